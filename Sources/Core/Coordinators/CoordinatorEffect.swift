@@ -1,14 +1,14 @@
 public import MartletModel
 
-/// Who waits for an answer, as the front counts its requests.
+/// The caller's identifier for a request that awaits its response.
 public struct CoordinatorWaiter: Identifier {
     public let number: UInt64
     public init(_ number: UInt64) { self.number = number }
 }
 
-/// A proposal of a coordinator, so that it hears what became of it.
+/// Identifies a proposal when its outcome is reported to the coordinator.
 public struct CoordinatorTicket: Sendable, Hashable {
-    /// In which the coordinator was made: tickets of an earlier one are unknown to the next.
+    /// The coordinator's Raft term; tickets from other terms are ignored.
     public var term: Term
     public var part: Part
     public var number: UInt64
@@ -20,12 +20,13 @@ public struct CoordinatorTicket: Sendable, Hashable {
     }
 }
 
-/// What a leader's coordinator wants done, in this order.
+/// An action that the caller must perform, in the order returned.
 public enum CoordinatorEffect: Sendable, Equatable {
     case answer(CoordinatorWaiter, GroupAnswer)
 
-    /// To be put into the group's log.
+    /// Proposes a command to the Raft log.
     ///
-    /// Once it is applied here, say `committed`; if it never will be, or nobody knows, `refused`.
+    /// The caller reports `committed` once it is applied locally, or `refused` if it failed or its
+    /// outcome is unknown.
     case propose(CoordinatorCommand, CoordinatorTicket)
 }

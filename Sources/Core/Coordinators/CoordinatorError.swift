@@ -1,52 +1,52 @@
-/// Why a coordinator refuses; the numbers are those of Kafka's protocol.
+/// A coordinator error; the raw values are Kafka's error codes.
 public enum CoordinatorError: Int16, Error, Sendable {
     /// The offset's metadata is longer than `Limits.offsetMetadataBytesMax`.
     case offsetMetadataTooLarge = 12
 
-    /// This node has just come to lead, and does not know yet all that the last one promised.
+    /// The new leader has not yet applied all entries of earlier terms.
     case coordinatorLoadInProgress = 14
 
-    /// The group is being deleted, or what was proposed did not get into the log; try again.
+    /// The group is being deleted or a proposal failed; the client should retry.
     case coordinatorNotAvailable = 15
 
-    /// This node leads no more; find the coordinator again.
+    /// This node is not the leader; the client must find the coordinator again.
     case notCoordinator = 16
 
-    /// Of an earlier generation, or of none; join again.
+    /// The request's generation is not current; the member must rejoin.
     case illegalGeneration = 22
 
-    /// No protocol that all members share, or another one than the group has.
+    /// The member's protocols are incompatible with the group's.
     case inconsistentGroupProtocol = 23
     case invalidGroupID = 24
 
-    /// Join again without a member ID.
+    /// The member is unknown and must rejoin without a member ID.
     case unknownMemberID = 25
 
     /// Outside of `Limits.sessionTimeoutMin ... sessionTimeoutMax`.
     case invalidSessionTimeout = 26
 
-    /// Join again.
+    /// The member must rejoin.
     case rebalanceInProgress = 27
 
     /// More partitions than `Limits.offsetsMax`.
     case invalidCommitOffsetSize = 28
 
-    /// What the request says goes beyond a limit, or contradicts itself.
+    /// The request is inconsistent or exceeds a limit.
     case invalidRequest = 42
 
-    /// The producer has another one with its ID and a later epoch behind it.
+    /// The producer ID has a newer epoch.
     case invalidProducerEpoch = 47
 
-    /// Nothing to commit or to abort, or the other of both was decided.
+    /// No transaction is open, or the opposite outcome was already decided.
     case invalidTransactionState = 48
 
     /// The producer ID is not that of the transactional ID.
     case invalidProducerIDMapping = 49
 
-    /// Not above zero, or above `Limits.transactionTimeoutMax`.
+    /// The timeout is not positive or exceeds `TransactionSettings.timeoutMax`.
     case invalidTransactionTimeout = 50
 
-    /// Something else is being done for the transactional ID; try again.
+    /// Another operation on the transactional ID is in progress; the client should retry.
     case concurrentTransactions = 51
 
     /// More groups than `Limits.groupsMax`; delete some.
@@ -69,11 +69,11 @@ public enum CoordinatorError: Int16, Error, Sendable {
     /// A transaction that is not decided yet holds an offset (KIP-447); try again.
     case unstableOffsetCommit = 88
 
-    /// Another producer has the transactional ID now; stop.
+    /// A newer producer owns the transactional ID; this error is fatal.
     case producerFenced = 90
     case transactionalIDNotFound = 105
 
-    /// Let everything go and join again.
+    /// The member must release all partitions and rejoin.
     case fencedMemberEpoch = 110
 
     /// The static member under that instance ID must leave first.
@@ -85,7 +85,7 @@ public enum CoordinatorError: Int16, Error, Sendable {
     /// Try again with the epoch that the next heartbeat brings.
     case staleMemberEpoch = 113
 
-    /// No regular expression in RE2's syntax, or one beyond `Limits.patternStepsMax`.
+    /// The pattern is not valid RE2 syntax or exceeds a complexity limit.
     case invalidRegularExpression = 128
 
     /// Abort the transaction and begin another (KIP-890).

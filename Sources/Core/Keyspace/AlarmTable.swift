@@ -1,22 +1,20 @@
 public import MartletKeyspaceModel
 
-/// The alarms that members have raised, in the order of their types and members.
-///
-/// What they forbid is looked up at each command, so it is kept beside them.
+/// The active alarms, sorted by type and member ID, with cached flags for per-command checks.
 public struct AlarmTable: Sendable, Equatable {
     public private(set) var members: [AlarmMember] = []
 
-    /// Some member has no space left: whatever needs more is refused.
+    /// Whether a NOSPACE alarm is active, which rejects commands that add data.
     public private(set) var isShortOfSpace = false
 
-    /// Some member's data differs: whatever changes something is refused.
+    /// Whether a CORRUPT alarm is active, which rejects writes.
     public private(set) var isCorrupt = false
 
     public init() {}
 
     public var isEmpty: Bool { members.isEmpty }
 
-    /// Those of one type, or all if there is none given.
+    /// Returns the alarms of `type`, or all alarms for `.none`.
     public func members(of type: AlarmType) -> [AlarmMember] {
         type == .none ? members : members.filter { $0.alarm == type }
     }
@@ -30,7 +28,7 @@ public struct AlarmTable: Sendable, Equatable {
         note()
     }
 
-    /// Whether it was there.
+    /// Removes an alarm and returns whether it was active.
     mutating func remove(_ member: AlarmMember) -> Bool {
         guard let place = members.firstIndex(of: member) else { return false }
         members.remove(at: place)

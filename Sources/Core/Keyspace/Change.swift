@@ -1,7 +1,7 @@
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// All that one revision changed, in order.
+/// The events of one revision, in order.
 public struct Change: Sendable, Equatable {
     public var revision: Revision
     public var events: [Event]

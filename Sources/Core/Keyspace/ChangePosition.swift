@@ -1,8 +1,6 @@
 public import MartletModel
 
-/// Where a change stands in the history: its revision, and its place among that revision's changes.
-///
-/// etcd calls the two main and sub.
+/// A change's revision and its index within that revision: etcd's main and sub.
 public struct ChangePosition: Sendable, Hashable, Comparable {
     public var revision: Revision
     public var sub: Int64
@@ -27,7 +25,7 @@ public struct ChangePosition: Sendable, Hashable, Comparable {
     var previous: ChangePosition { ChangePosition(revision: revision, sub: sub &- 1) }
 }
 
-/// Where to go on with a snapshot's records.
+/// The position at which to resume reading snapshot records.
 public typealias SnapshotCursor = ChangePosition
 
 extension ChangePosition: TreeKey {

@@ -1,7 +1,7 @@
 internal import MartletModel
 
 extension GroupTime {
-    /// The time `seconds` from here, or the end of time.
+    /// Adds `seconds`, saturating at the maximum time on overflow.
     func adding(seconds: Int64) -> GroupTime {
         let (milliseconds, isTooLong) = seconds.multipliedReportingOverflow(by: 1000)
         let (sum, isTooFar) = number.addingReportingOverflow(milliseconds)

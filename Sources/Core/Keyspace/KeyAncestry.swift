@@ -1,23 +1,22 @@
 internal import MartletModel
 
-/// The way from a version of a key to those before it: the one it superseded, and one farther back.
+/// Links from a key version to its predecessor and to one older version.
 ///
-/// Versions are named by position, not referred to: a compaction drops them from the log, and a way
-/// that leads there just ends. The farther one is chosen as in Myers' skew-binary lists (An Applicative
-/// Random-Access Stack, 1983), so that a search among n versions takes about log n steps, though
-/// each version knows but two.
+/// Links are log positions, so a chain simply ends at compacted versions. The jumps form a
+/// skew-binary list (Myers, "An Applicative Random-Access Stack", 1983), which makes a search O(log
+/// n).
 struct KeyAncestry: Sendable {
     /// The version that this one superseded.
     let previous: PackedPosition
 
-    /// The farther one, and how many versions it lies back.
+    /// The version that is `jumpLength` versions older.
     let jump: PackedPosition
     let jumpLength: UInt32
 
-    /// Of a key's first version.
+    /// The ancestry of a key's first version.
     static let none = KeyAncestry(previous: .none, jump: .none, jumpLength: 0)
 
-    /// Of the version that supersedes `version`, in a log that holds it.
+    /// Creates the ancestry of the successor of `version`, which must be in `log`.
     init(following version: KeyVersion, in log: OrderedTree<ChangePosition, KeyVersion>) {
         let ancestry = version.ancestry
         previous = version.packedPosition
@@ -47,14 +46,14 @@ struct KeyAncestry: Sendable {
     }
 }
 
-/// A position in twelve bytes: versions are many, and hold three.
+/// A `ChangePosition` packed into 12 bytes, because every version stores three.
 struct PackedPosition: Sendable {
     let revision: Revision
     let sub: UInt32
 
     static let none = PackedPosition(ChangePosition())
 
-    /// `position` is one of a change: see `Limits.changesPerRevisionMax`.
+    /// Packs a position whose `sub` must be in `0..<Limits.changesPerRevisionMax`.
     init(_ position: ChangePosition) {
         revision = position.revision
         sub = UInt32(position.sub)

@@ -1,13 +1,11 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// All versions of all keys since the last compaction.
+/// The MVCC store: all versions of all keys since the last compaction.
 ///
-/// The newest version of a key lies in a tree by key, where almost every read finds it; most keys
-/// have no other. The log holds every version by position, and each version knows where in it the
-/// ones before it are (`KeyAncestry`); so a version that is superseded stays where it is.
-/// etcd keeps an array of generations a key instead; an array that grows with every put to a hot
-/// key would be copied whole by the first put after each copy of the keyspace.
+/// `newest` indexes each key's latest version, and `log` holds every version by position, linked by
+/// `KeyAncestry`. etcd's per-key arrays are avoided because the first put after each keyspace copy
+/// would duplicate a hot key's whole array.
 struct KeyHistory: Sendable {
     private(set) var newest = OrderedTree<ByteSlice, KeyVersion>()
     private(set) var log = OrderedTree<ChangePosition, KeyVersion>()
@@ -38,8 +36,8 @@ struct KeyHistory: Sendable {
         return version
     }
 
-    /// A step back in a key's history: as far as what is reached is later than `position`, or else
-    /// the version just before; nil if there is none, or none any longer.
+    /// Follows the jump if it stays after `position`, or else the predecessor; nil at the chain's
+    /// end.
     private func ancestor(of version: KeyVersion, towards position: ChangePosition) -> KeyVersion? {
         guard version.ancestry.hasPrevious else { return nil }
         return log.value(of: version.ancestry.step(towards: position))
@@ -64,8 +62,10 @@ struct KeyHistory: Sendable {
         return log.value(of: version.ancestry.previous.position)
     }
 
-    /// Adds the version that `make` makes, of the newest so far and the way to it, behind all others;
-    /// answers with what it supersedes.
+    /// Appends the version that `make` builds from the key's latest one, and returns the superseded
+    /// version.
+    ///
+    /// The new position must be greater than all others.
     mutating func add(
         _ key: ByteSlice,
         _ make: (KeyVersion?, KeyAncestry) -> KeyVersion
@@ -76,7 +76,8 @@ struct KeyHistory: Sendable {
         return replaced
     }
 
-    /// A function of its own, so that no copy of the log is left when it is appended to.
+    /// Updates the key index; a separate function, so that its copy of `log` is released before the
+    /// append.
     private mutating func renew(
         _ key: ByteSlice,
         _ make: (KeyVersion?, KeyAncestry) -> KeyVersion
@@ -87,7 +88,7 @@ struct KeyHistory: Sendable {
         }
     }
 
-    /// Drops a version; of each key the oldest first.
+    /// Drops a version; each key's versions must be dropped oldest first.
     mutating func drop(_ version: KeyVersion) {
         if newest.value(of: version.key)?.position == version.position {
             newest.remove(version.key)
@@ -103,8 +104,10 @@ struct KeyHistory: Sendable {
         byteCount -= version.byteCount
     }
 
-    /// Whether a compaction at `revision` keeps this version: what a reader there sees, what came
-    /// later, and the tombstones of that very revision, which a watcher from it must see.
+    /// Whether a version survives compaction at `revision`.
+    ///
+    /// Versions visible at or written after it survive, as do its own tombstones, which a watch
+    /// from that revision must receive.
     func keeps(_ version: KeyVersion, compactedAt revision: Revision) -> Bool {
         guard version.position.revision <= revision else { return true }
         guard !version.isTombstone || version.position.revision == revision else { return false }

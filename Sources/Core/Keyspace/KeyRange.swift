@@ -9,10 +9,10 @@ struct KeyRange: Sendable {
         /// Only the lower key itself.
         case single
 
-        /// All keys below.
+        /// An exclusive upper bound.
         case below(ByteSlice)
 
-        /// All keys to the end.
+        /// No upper bound.
         case none
     }
 

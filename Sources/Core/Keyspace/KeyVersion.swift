@@ -14,15 +14,14 @@ final class KeyVersion: Sendable {
     let isTombstone: Bool
     let ancestry: KeyAncestry
 
-    /// When the key came into being; later than a deletion, if there was one.
+    /// The revision that created the key, or recreated it after its last deletion.
     let createRevision: Revision
 
-    /// How many puts since then; zero in a tombstone.
+    /// The number of puts since creation, starting at 1; zero in a tombstone.
     let version: Int64
 
     let lease: LeaseID
 
-    /// What a put writes; `ancestry` leads to what it supersedes.
     init(
         key: ByteSlice,
         value: ByteSlice,

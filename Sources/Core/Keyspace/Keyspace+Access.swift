@@ -3,23 +3,22 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// Who may do what: etcd's rules, with those that its later releases have added.
+/// Enforces etcd's authorization rules; denials throw `KeyspaceError.access`.
 ///
-/// It is decided when a command is applied, by the users and roles as of then, and so alike on every
-/// node. Reads ask by the same rules, of the keyspace that they then read.
+/// Commands are checked when applied, so all replicas agree. Reads are checked against the state
+/// that they read.
 extension Keyspace {
-    /// What the login allows; everything while authentication is off.
+    /// Returns the login's permissions, which are unlimited while authentication is disabled.
     public func permit(for login: Login) throws(KeyspaceError) -> Permit {
         try Self.check { () throws(AccessRefusal) in try access.permit(for: login) }
     }
 
-    /// Refuses whoever does not have the role `root`, where somebody must.
+    /// Requires the `root` role if authentication is enabled.
     public func authorizeAll(by login: Login) throws(KeyspaceError) {
         let permit = try permit(for: login)
         try Self.check { () throws(AccessRefusal) in try permit.checkAll() }
     }
 
-    /// Refuses a read that the login does not allow.
     public func authorize(_ request: RangeRequest, by login: Login) throws(KeyspaceError) {
         let permit = try permit(for: login)
         try Self.check { () throws(AccessRefusal) in
@@ -27,13 +26,13 @@ extension Keyspace {
         }
     }
 
-    /// Refuses a transaction of which the login does not allow all.
+    /// Requires permission for every compare and for both branches.
     public func authorize(_ request: TxnRequest, by login: Login) throws(KeyspaceError) {
         try authorize(.txn(request), by: login)
     }
 
-    /// Refuses to tell of changes that the login does not allow to read, as it may have done when the
-    /// watch began.
+    /// Requires read permission for each event, since it may have been revoked after the watch
+    /// began.
     public func authorize(_ events: [Event], by login: Login) throws(KeyspaceError) {
         let permit = try permit(for: login)
         guard !permit.isUnlimited else { return }
@@ -42,7 +41,7 @@ extension Keyspace {
         }
     }
 
-    /// Refuses to tell the keys of a lease that the login does not allow to read.
+    /// Requires read permission for every key of the lease.
     public func authorizeKeys(of lease: LeaseID, by login: Login) throws(KeyspaceError) {
         let permit = try permit(for: login)
         try Self.check { () throws(AccessRefusal) in

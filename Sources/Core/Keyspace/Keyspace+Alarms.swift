@@ -1,14 +1,11 @@
 public import MartletKeyspaceModel
 
-/// Alarms: what a member has found wrong, and what that forbids everybody.
+/// Implements etcd's alarms.
 ///
-/// An alarm is raised and disarmed by a command in the log, so that every node refuses the same
-/// commands. What a node measures by itself, as the quota, only makes it propose such a command; to
-/// apply one, nothing counts but this state.
+/// Alarms change only through the log, so all replicas reject the same commands. Local
+/// measurements, such as quota usage, only trigger proposals.
 extension Keyspace {
-    /// What etcd calls `Alarm`: lists, raises or disarms.
-    ///
-    /// Disarming names the member and the type, as each was raised by itself.
+    /// Lists, raises or disarms alarms; disarming must match both member and type.
     mutating func alarm(_ request: AlarmRequest) throws(KeyspaceError) -> AlarmResponse {
         let member = AlarmMember(memberID: request.memberID, alarm: request.alarm)
         var response = AlarmResponse(header: header)
@@ -31,9 +28,9 @@ extension Keyspace {
     /// etcd 3.5.1 panics where a client raises an alarm that it does not know; here nothing happens.
     private static func isAlarm(_ type: AlarmType) -> Bool { type == .noSpace || type == .corrupt }
 
-    /// What alarms forbid: without space whatever needs more, in a corrupt cluster every change.
+    /// Throws `noSpace` or `corrupt` if an alarm forbids the command.
     ///
-    /// Leases are still renewed, as in etcd: an alarm should not end what clients hold.
+    /// As in etcd, leases can still be renewed.
     func refuseAlarmed(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
         case .put:

@@ -2,12 +2,11 @@ public import MartletBytes
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// History in the order it happened, for watches.
 extension Keyspace {
-    /// The changes from `revision` on, whole revisions only.
+    /// Returns whole revisions from `revision` on, stopping once there are `limit` events.
     ///
-    /// Ends after the revision with which there are `limit` events. A deletion's key and revision
-    /// are all its event has; previous values are asked for with `previous(of:before:)`.
+    /// Throws `compacted` below the compact revision. Events have no previous values; use
+    /// `previous(of:before:)`.
     public func changes(
         from revision: Revision,
         limit: Int
@@ -16,7 +15,7 @@ extension Keyspace {
         var changes: [Change] = []
         var eventCount = 0
         history.log.visit(from: ChangePosition(revision: revision), to: nil) { position, version in
-            // What a compaction has yet to sweep is gone for every reader on every node.
+            // Hide compacted versions that this replica has not swept yet.
             guard history.keeps(version, compactedAt: compactRevision) else { return true }
             if let last = changes.indices.last, changes[last].revision == position.revision {
                 changes[last].events.append(version.event)
@@ -30,8 +29,8 @@ extension Keyspace {
         return changes
     }
 
-    /// What `prev_kv` shows of an event: nothing where the key came into being, as in etcd, also if
-    /// the same transaction deleted it before.
+    /// Returns an event's `prev_kv`; as in etcd, nil for a creation, even after a deletion in the
+    /// same transaction.
     func valueBefore(_ event: Event, at revision: Revision) -> KeyValue? {
         guard let pair = event.kv, event.type == .delete || pair.createRevision != pair.modRevision
         else { return nil }

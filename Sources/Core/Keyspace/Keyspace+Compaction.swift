@@ -1,22 +1,20 @@
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// Forgetting.
+/// Compacts history.
 ///
-/// A compaction takes effect at once: every reader, hash and snapshot from then on goes by the new
-/// compact revision. The versions themselves are dropped bit by bit, by the commands that follow
-/// and by whoever calls `sweep`, so that no compaction stops the writers however much it forgets.
-/// How far the sweep has come is a node's own matter and can be told by nothing but memory.
+/// Reads, hashes and snapshots honor a new compact revision immediately. Later commands and `sweep`
+/// free the versions incrementally, so writers never stall. Sweep progress is local to a replica
+/// and affects only memory use.
 ///
-/// A sweep goes through the changes since the last compaction, in order. Each change of a key
-/// makes the version before it superfluous, and a tombstone itself too. So its work is that of the
-/// changes, whatever the number of keys.
+/// A sweep visits the changes since the last compaction and drops their predecessors and
+/// tombstones. Its cost is independent of the number of keys.
 extension Keyspace {
     mutating func compact(_ request: CompactionRequest) throws(KeyspaceError) -> CompactionResponse
     {
         guard request.revision > compactRevision.number else { throw .compacted }
         guard request.revision <= revision.number else { throw .futureRevision }
-        // The last compaction kept the tombstones of its very revision, for a watcher from there.
+        // Revisit the tombstones that the previous compaction kept for watches.
         sweepPosition = min(sweepPosition, ChangePosition(revision: compactRevision))
         compactRevision = Revision(request.revision)
         sweep(limit: Limits.changesSweptByCompactionMax)
@@ -26,9 +24,7 @@ extension Keyspace {
     /// Whether there is more to sweep.
     public var isCompacting: Bool { sweepPosition.revision <= compactRevision }
 
-    /// Goes on with a compaction, for at most `limit` changes.
-    ///
-    /// A host calls it when idle; every command does a little of it too.
+    /// Sweeps at most `limit` changes; called when idle and by every command.
     public mutating func sweep(limit: Int) {
         guard isCompacting else { return }
         let end = ChangePosition(revision: compactRevision.next)

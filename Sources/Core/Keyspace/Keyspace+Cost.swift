@@ -9,9 +9,9 @@ extension Keyspace {
 
     public static func cost(of request: LeaseGrantRequest) -> Int { Limits.leaseCostBytes }
 
-    /// The dearer branch counts; zero where nothing is put.
+    /// Returns the cost of the more expensive branch.
     ///
-    /// etcd 3.5.1 does not count the puts of nested transactions, which so escape its quota.
+    /// Nested puts count, unlike in etcd 3.5.1.
     public static func cost(of request: TxnRequest) -> Int {
         max(cost(of: request.success), cost(of: request.failure))
     }

@@ -3,16 +3,16 @@ internal import MartletBytes
 internal import MartletKeyspaceModel
 public import MartletModel
 
-/// etcd's HashKV: equal for equal histories, whoever wrote the server.
+/// Implements etcd's HashKV, with identical results for identical histories.
 ///
-/// It is the CRC-32C of the word "key" and then, for each version in order, of what etcd keeps in
-/// its file: the revision's bytes and the `KeyValue` in protobuf.
+/// The hash is the CRC-32C of "key", then each version's revision bytes and protobuf `KeyValue`, in
+/// order.
 extension Keyspace {
-    /// The hash of all up to `revision`; zero means the latest.
+    /// Hashes the history through `revision` (zero for the latest), or throws `compacted` or
+    /// `futureRevision`.
     ///
-    /// Of what the last compaction kept, only those versions count that a reader at `revision`
-    /// sees, as the rest may be dropped by the next one. Should a reader there see nothing at all,
-    /// etcd counts everything; so do we.
+    /// Versions at or below the compact revision count only if visible at `revision`. As in etcd,
+    /// all retained versions count if no key is visible.
     public func hash(at revision: Revision) throws(KeyspaceError) -> KeyspaceHash {
         let revision = revision == .zero ? self.revision : revision
         guard revision <= self.revision else { throw .futureRevision }
@@ -39,11 +39,10 @@ extension Keyspace {
         )
     }
 
-    /// A hash of all there is: equal on nodes that have applied the same commands.
+    /// A hash that is equal on replicas that applied the same commands.
     ///
-    /// The CRC-32C of revision, compact revision, alarms and leases with their deadlines, as
-    /// little-endian numbers of eight bytes, of users and roles, and then of every version that the
-    /// last compaction kept, as `hash(at:)` takes them. The definition is ours: etcd hashes its file's pages.
+    /// It is the CRC-32C of the revisions, alarms and leases (64-bit little-endian), users and
+    /// roles, any pending import, and all retained versions. It is not comparable with etcd's Hash.
     public var contentHash: UInt32 {
         var digest = VersionDigest()
         digest.gathered.integer(revision.number)
@@ -88,9 +87,9 @@ extension Keyspace {
     }
 }
 
-/// The CRC-32C of what is given and of versions as etcd stores them, gathered in parts.
+/// A buffered CRC-32C over versions in etcd's storage format.
 private struct VersionDigest {
-    /// What is not hashed yet.
+    /// The bytes not yet hashed.
     var gathered = ByteWriter(capacity: 1024)
     private var checksum = CRC32C()
 

@@ -2,18 +2,17 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// Leases.
+/// Implements leases.
 ///
-/// In etcd only the leader knows when a lease ends, and a new one starts them all again. Here
-/// deadlines are part of the state, in the time that the log carries; the leader only looks for
-/// those that have passed and proposes to revoke them. Whether they have is decided anew when that
-/// command is applied: a keep-alive that committed before it wins.
+/// Unlike in etcd, deadlines are replicated in group time and survive leader changes. The leader
+/// proposes expiry, and the deadline is checked again on apply, so a keep-alive that commits first
+/// wins.
 extension Keyspace {
     mutating func grantLease(
         _ request: LeaseGrantRequest
     ) throws(KeyspaceError) -> LeaseGrantResponse {
         let id = LeaseID(request.id)
-        // A front picks an identifier where the client gave none; here nothing may be random.
+        // The front generates missing IDs, because applying must be deterministic.
         guard id != .none else { throw .leaseNotFound }
         guard request.ttl <= Limits.leaseTTLSecondsMax else { throw .leaseTTLTooLarge }
         guard !leaseTable.contains(id) else { throw .leaseExists }
@@ -40,12 +39,10 @@ extension Keyspace {
         return LeaseKeepAliveResponse(header: header, id: request.id, ttl: lease.timeToLive)
     }
 
-    /// Leases that have not ended.
     public var leaseCount: Int { leaseTable.leases.count }
 
-    /// Revokes those of the leases whose deadline has passed, each in a revision of its own.
-    ///
-    /// None in a corrupt cluster, where nothing may change.
+    /// Revokes the listed leases that have expired, each in its own revision, unless a CORRUPT
+    /// alarm is active.
     mutating func expireLeases(_ leases: [LeaseID]) -> KeyspaceResponse {
         guard !alarms.isCorrupt else { return .none }
         for id in leases {
@@ -76,7 +73,6 @@ extension Keyspace {
     }
 }
 
-/// What can be asked about leases.
 extension Keyspace {
     /// All leases, in the order of their identifiers.
     public var leases: [LeaseID] {
@@ -88,7 +84,7 @@ extension Keyspace {
         return leases
     }
 
-    /// The same in the order of their deadlines, as etcd lists them.
+    /// All leases in deadline order, as etcd lists them.
     public var leasesByDeadline: [LeaseID] {
         var leases: [LeaseID] = []
         leases.reserveCapacity(leaseCount)
@@ -99,12 +95,11 @@ extension Keyspace {
         return leases
     }
 
-    /// How many keys are attached to a lease.
     public func keyCount(attachedTo id: LeaseID) -> Int {
         leaseTable.lease(id)?.keys.count ?? 0
     }
 
-    /// How long a lease has still to live at `time`; minus one if there is no such lease.
+    /// Returns a lease's remaining TTL in seconds, or a TTL of −1 if it does not exist.
     public func timeToLive(
         of id: LeaseID,
         at time: GroupTime,
@@ -128,8 +123,8 @@ extension Keyspace {
         return response
     }
 
-    /// The leases whose deadline has passed at `time`, the earliest first: at most `limit`, and as
-    /// many as have at most `keysMax` keys together, but one at least.
+    /// Returns up to `limit` expired leases, earliest first; only the first may exceed the total of
+    /// `keysMax` keys.
     public func expiredLeases(at time: GroupTime, limit: Int, keysMax: Int = .max) -> [LeaseID] {
         var expired: [LeaseID] = []
         var keyCount = 0

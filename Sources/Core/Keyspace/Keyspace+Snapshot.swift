@@ -1,9 +1,9 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A keyspace out as records in the order of its history, and back.
+/// Exports and restores snapshot records in history order.
 ///
-/// To write one while the keyspace goes on, take a copy of it.
+/// Export from a copy to let writes continue. Invalid input throws `malformedSnapshot`.
 extension Keyspace {
     public func snapshotHeader() -> KeyspaceSnapshotHeader {
         KeyspaceSnapshotHeader(
@@ -24,9 +24,9 @@ extension Keyspace {
         return records
     }
 
-    /// At most `limit` records from `cursor` on, and where to go on; nil at the end.
+    /// Returns up to `limit` records and the next cursor, which is nil at the end.
     ///
-    /// Ends also with the record that makes keys and values `bytes` long or longer.
+    /// The page also ends once its keys and values reach `bytes`.
     public func snapshotRecords(
         from cursor: SnapshotCursor,
         limit: Int,

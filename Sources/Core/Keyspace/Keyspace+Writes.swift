@@ -38,12 +38,12 @@ extension Keyspace {
         guard history.liveVersion(of: request.key) != nil else { throw .keyNotFound }
     }
 
-    /// Puts a key; everything that could be wrong with the request has been checked.
+    /// Writes a key; the request must already be validated.
     mutating func put(_ request: PutRequest, _ writes: inout Writes) -> PutResponse {
         let position = writes.nextPosition()
         let isCopying = writes.isCopyingBytes
         let key = isCopying ? request.key.compacted : request.key
-        // Taken out of the request, as what the closure holds is counted at each level of the tree.
+        // Capturing the whole request would add reference counting at every tree level.
         let value = request.ignoreValue ? nil : isCopying ? request.value.compacted : request.value
         let givenLease = request.ignoreLease ? nil : LeaseID(request.lease)
         let firstVersion = firstVersion(of: key)
@@ -72,7 +72,7 @@ extension Keyspace {
         return PutResponse(header: header, prevKv: request.prevKv ? previous?.keyValue : nil)
     }
 
-    /// A key that comes into being, or again after its deletion, counts its versions from one.
+    /// Returns the version number of a created or recreated key.
     private func firstVersion(of key: ByteSlice) -> Int64 {
         1
     }
@@ -94,8 +94,9 @@ extension Keyspace {
         )
     }
 
-    /// Leaves a tombstone for a key that is there.
+    /// Writes a tombstone and detaches the lease; `version` must be live.
     mutating func delete(_ version: KeyVersion, _ writes: inout Writes) {
+        precondition(!version.isTombstone, "deleting a key that is already deleted")
         let position = writes.nextPosition()
         _ = history.add(version.key) { newest, ancestry in
             KeyVersion(tombstoneOf: version.key, at: position, ancestry: ancestry)

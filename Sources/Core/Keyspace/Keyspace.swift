@@ -2,33 +2,20 @@ public import MartletAccess
 internal import MartletKeyspaceModel
 public import MartletModel
 
-// Keyspace: etcd's data model as a pure value.
+// Keyspace implements etcd's data model as a pure state machine.
 //
-// A keyspace holds keys, each with its versions since the last compaction, and leases, to which
-// keys may be attached. Commands come from a Raft group's log and are applied in its order; equal
-// commands in equal order give equal keyspaces on every node: there is no clock but the time that
-// the log carries, no randomness, and nothing whose order depends on a hash.
+// Commands are applied in Raft log order. They use only the log's time, and no randomness or hash
+// order, so all replicas reach the same state.
 //
-// Every command that writes raises the revision by one, and all its changes stand under that
-// revision in order (etcd's main and sub). A range can be read at any revision since the last
-// compaction; a watch is the log of changes, read from a revision on.
+// Each write increments the revision and orders its changes within it (etcd's main and sub). Ranges
+// can read, and watches can start at, any revision since the last compaction.
 //
-// All is kept in ordered trees that are copied in constant time (`OrderedTree`), so a snapshot, a
-// hash or a long range takes a copy and never stops the writers.
+// `OrderedTree` copies in O(1), so snapshots, hashes and long reads use a copy and never block
+// writers.
 //
-//   Keyspace+Writes      put, deleteRange          Keyspace+Leases      grant, revoke, keep-alive
-//   Transaction          compares, branches        Keyspace+Compaction  forgetting, bit by bit
-//   RangeRead            range with its options    Keyspace+Hash        etcd's HashKV
-//   RequestCheck         what etcd refuses early   Keyspace+Snapshot    out as records, and back
-//   Keyspace+Alarms      what is forbidden, why    Keyspace+Cost        what a request would add
-//   Keyspace+Access      who may do what           RequestRights        what each operation takes
-//   KeyHistory           the versions              LeaseTable           the leases
-//   WatchHub             who watches it on this node
-//   Keyspace+Import      filling it from a snapshot
-//
-// The semantics are etcd's (its reference and sources, 3.6); where ours differ, the place says so.
+// The semantics follow etcd 3.6; differences are noted where they occur.
 
-/// A store of keys and leases, as etcd has one; copying it takes constant time.
+/// An etcd-compatible store of versioned keys and leases; copying is O(1).
 public struct Keyspace: Sendable {
     /// What etcd reports as compact revision of a store that was never compacted.
     public static let neverCompacted = Revision(-1)
@@ -36,16 +23,15 @@ public struct Keyspace: Sendable {
     /// The revision of the last write; 1 if there was none.
     public internal(set) var revision = Revision.initial
 
-    /// Below it, revisions can no longer be read; at it they can.
+    /// The oldest readable revision, or `neverCompacted`; at most `revision`.
     public internal(set) var compactRevision = Keyspace.neverCompacted
 
-    /// The group's time, as far as the log has told it; lease deadlines are measured by it.
+    /// The latest group time applied from the log; it never decreases.
     public internal(set) var time = GroupTime.zero
 
-    /// What members have found wrong.
     public internal(set) var alarms = AlarmTable()
 
-    /// Who may do what.
+    /// The users, roles and permissions.
     public internal(set) var access = AccessTable()
 
     /// Nil unless an import has begun and was not aborted.
@@ -60,14 +46,14 @@ public struct Keyspace: Sendable {
     var history = KeyHistory()
     var leaseTable = LeaseTable()
 
-    /// From here on, changes up to the compact revision have yet to be swept.
+    /// The first change that this replica has not swept.
     var sweepPosition = ChangePosition()
 
     public init() {}
 
     public var keyCount: Int { history.liveCount }
 
-    /// Keys that a reader may have to pass: also those deleted and not yet forgotten.
+    /// The number of indexed keys, including unswept tombstones, which bounds a scan.
     public var keysHeld: Int { history.newest.count }
 
     /// About how much memory all of it takes, without an unfinished replacement.
@@ -76,11 +62,11 @@ public struct Keyspace: Sendable {
         return history.byteCount + leaseTable.byteCount
     }
 
-    /// Applies a command that the group's log holds, at the time its entry carries, for whoever had
-    /// logged in.
+    /// Applies a committed command with its entry's time and login.
     ///
-    /// A failure changes nothing but the time. All checks but the size limits are made again,
-    /// because the command may have been proposed by a node that checks less.
+    /// A failure changes only the time, except that an invalid import chunk discards its import.
+    /// All checks except size limits are repeated, because the proposing node may have checked
+    /// less.
     public mutating func apply(
         _ command: consuming KeyspaceCommand,
         at time: GroupTime,

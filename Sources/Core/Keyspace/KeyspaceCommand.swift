@@ -1,7 +1,7 @@
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// What a group's log can tell a keyspace to do.
+/// A command in a keyspace's Raft log.
 public enum KeyspaceCommand: Sendable {
     case put(PutRequest)
     case deleteRange(DeleteRangeRequest)
@@ -11,13 +11,13 @@ public enum KeyspaceCommand: Sendable {
     case leaseRevoke(LeaseRevokeRequest)
     case leaseKeepAlive(LeaseKeepAliveRequest)
 
-    /// Proposed by a leader; revokes those of the leases whose deadline has passed indeed.
+    /// Revokes the listed leases that are still expired when applied; proposed by the leader.
     case expireLeases([LeaseID])
 
-    /// Proposed by a leader; a compaction that nobody asked for, as the history is long enough without.
+    /// An automatic compaction, proposed by the leader.
     case expireHistory(CompactionRequest)
 
-    /// Proposed by a leader, so that time passes where nobody writes.
+    /// Advances the time of an idle keyspace; proposed by the leader.
     case advanceTime
 
     /// A transaction that writes a mirror's checkpoint, and so starts, continues or ends the read-only mode.
@@ -26,7 +26,7 @@ public enum KeyspaceCommand: Sendable {
     /// Raises, disarms or lists alarms.
     case alarm(AlarmRequest)
 
-    /// Users, roles, and whether they count.
+    /// Changes users or roles, or enables or disables authentication.
     case changeAccess(AccessChange)
 
     /// One step of filling an untouched keyspace from a snapshot.

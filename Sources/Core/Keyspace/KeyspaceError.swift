@@ -1,17 +1,17 @@
 public import MartletAccess
 
-/// Why a keyspace refuses; etcd's clients know each by its message.
+/// The reason why a request was rejected; etcd clients match errors by message.
 public enum KeyspaceError: Error, Sendable, Equatable {
     /// A request without a key.
     case keyNotProvided
 
-    /// The key to keep value or lease of does not exist; or an operation that says nothing.
+    /// `ignore_value` or `ignore_lease` names a missing key, or a transaction operation is empty.
     case keyNotFound
 
-    /// A value beside `ignore_value`.
+    /// The request sets both a value and `ignore_value`.
     case valueProvided
 
-    /// A lease beside `ignore_lease`.
+    /// The request sets both a lease and `ignore_lease`.
     case leaseProvided
 
     /// More operations than a transaction may have.
@@ -23,7 +23,7 @@ public enum KeyspaceError: Error, Sendable, Equatable {
     /// The revision is gone; read again at the keyspace's `compactRevision` or later.
     case compacted
 
-    /// The revision is not here yet.
+    /// The requested revision is above the current one.
     case futureRevision
 
     case leaseNotFound
@@ -42,16 +42,16 @@ public enum KeyspaceError: Error, Sendable, Equatable {
     /// The keyspace is the target of a mirror, and has not been promoted.
     case readOnly
 
-    /// More alarms than any cluster has members; disarm some.
+    /// `Limits.alarmsMax` alarms are active; disarm some.
     case tooManyAlarms
 
-    /// Whoever asks may not; or users and roles cannot be changed like that.
+    /// Permission was denied, or a change to users or roles is invalid.
     case access(AccessRefusal)
 
-    /// The request's bytes exceed the limit; fronts find it, a keyspace never.
+    /// The request exceeds the size limit; only fronts raise this.
     case requestTooLarge
 
-    /// A snapshot's record that no keyspace can have written.
+    /// Snapshot content is invalid or out of order.
     case malformedSnapshot
 
     /// An import is in progress, or one of its steps is rejected.

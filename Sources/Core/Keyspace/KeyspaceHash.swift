@@ -7,7 +7,7 @@ public struct KeyspaceHash: Sendable, Equatable {
     /// The compact revision it was computed under; hashes under different ones differ.
     public var compactRevision: Revision
 
-    /// The revision up to which it goes.
+    /// The last revision that the hash covers.
     public var revision: Revision
 
     public init(hash: UInt32, compactRevision: Revision, revision: Revision) {

@@ -1,6 +1,6 @@
 public import MartletKeyspaceModel
 
-/// What became of a command; headers hold the revision and nothing else.
+/// A command's result; its headers contain only the revision.
 public enum KeyspaceResponse: Sendable, Equatable {
     case put(PutResponse)
     case deleteRange(DeleteRangeResponse)

@@ -1,6 +1,5 @@
 public import MartletModel
 
-/// What a snapshot says before its records.
 public struct KeyspaceSnapshotHeader: Sendable, Equatable {
     public var revision: Revision
     public var compactRevision: Revision

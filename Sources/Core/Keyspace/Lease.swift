@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A lease, and the keys that go with it.
+/// A lease and its attached keys, which are deleted when it ends.
 struct Lease: TreeValue {
     /// Granted time to live in seconds.
     let timeToLive: Int64

@@ -1,6 +1,6 @@
 internal import MartletModel
 
-/// Leases in the order of their deadlines; equal deadlines in that of their identifiers.
+/// An index key that orders leases by deadline, then ID.
 struct LeaseExpiry: TreeKey {
     let deadline: GroupTime
     let id: LeaseID

@@ -6,7 +6,7 @@ public import MartletModel
 public struct LeaseRecord: Sendable, Equatable {
     public var id: LeaseID
 
-    /// Seconds.
+    /// The granted TTL in seconds.
     public var timeToLive: Int64
     public var deadline: GroupTime
 

@@ -13,6 +13,7 @@ struct LeaseTable: Sendable {
     func contains(_ id: LeaseID) -> Bool { leases.contains(id) }
 
     mutating func add(_ id: LeaseID, _ lease: Lease) {
+        precondition(id != .none, "lease ID zero is reserved")
         leases.set(id, to: lease)
         expiries.set(LeaseExpiry(deadline: lease.deadline, id: id), to: Membership())
         byteCount += Limits.leaseOverheadBytes

@@ -1,17 +1,16 @@
-/// The limits of this module, each with its reason.
 enum Limits {
     /// Slots of a tree node: as many as `TreeNode.liveMask` has bits; a search then touches few
     /// cache lines, and an insertion moves at most a kilobyte.
     static let treeSlotsMax = 64
 
-    /// Fingerprints that are looked at together: a cache line of them.
+    /// The number of fingerprints in one cache line.
     static let fingerprintsPerRow = 8
 
-    /// Below this a node joins a neighbour; far below the half, so that churn at a node's edge does
-    /// not split and join it again and again.
+    /// The size below which a node is rebalanced; well under half, to avoid repeated splits and
+    /// merges.
     static let treeSlotsMin = 16
 
-    /// Up to this two neighbours become one node, with room left for insertions.
+    /// The combined size up to which siblings merge, leaving room for insertions.
     static let treeSlotsAfterJoinMax = 48
 
     /// The default of `--max-txn-ops`, as in etcd: operations in one list, nested lists included.
@@ -23,14 +22,14 @@ enum Limits {
     /// that the check for duplicate keys takes seconds.
     static let operationsTotalMin = 16_384
 
-    /// The shortest lease in seconds: etcd's minimum at its default election timeout, as a lease
-    /// that ends before a leader can be replaced would promise what nobody can keep.
+    /// The minimum TTL, as in etcd with its default election timeout; a lease must outlast an
+    /// election.
     static let leaseTTLSecondsMin: Int64 = 2
 
     /// The longest lease in seconds: etcd's, so that milliseconds never overflow.
     static let leaseTTLSecondsMax: Int64 = 9_000_000_000
 
-    /// Alarms at once: more than any cluster has members, as a client may raise any.
+    /// The maximum active alarms; needed because clients can name arbitrary member IDs.
     static let alarmsMax = 1_024
 
     /// What a put costs beside its key and value: etcd's estimate, for its quota.
@@ -39,19 +38,16 @@ enum Limits {
     /// What a lease costs: etcd's estimate.
     static let leaseCostBytes = 64
 
-    /// The highest revision and version that a snapshot may carry; counting on from it cannot
-    /// overflow within the age of the universe.
+    /// The highest revision or version in a snapshot, which leaves 2^61 increments before overflow.
     static let snapshotNumberMax: Int64 = 3 << 61
 
-    /// Changes of one revision: what a position has room for (`PackedPosition`), and far more than
-    /// there can be keys in memory.
+    /// The maximum changes per revision, set by `PackedPosition`.
     static let changesPerRevisionMax: Int64 = 1 << 32
 
-    /// Changes that a compaction removes or keeps at once; about a millisecond.
+    /// The changes that the compaction command itself sweeps, about a millisecond of work.
     static let changesSweptByCompactionMax = 1_000
 
-    /// Changes that every later command sweeps while a compaction is unfinished: more than it
-    /// usually writes, so that the compaction ends, and little enough not to be felt.
+    /// The changes that each later command sweeps; more than a typical command writes.
     static let changesSweptByCommandMax = 32
 
     /// What a version costs beside its key and value, for `Keyspace.byteCount`.
@@ -62,13 +58,13 @@ enum Limits {
     /// What a lease costs without its keys.
     static let leaseOverheadBytes = 200
 
-    /// Writes of one transaction that may keep the request's bytes alive together.
+    /// The maximum writes that share a request's buffer.
     ///
-    /// Beyond this each gets bytes of its own: one survivor must not keep the whole request in
-    /// memory.
+    /// Larger transactions copy their bytes, so that one surviving key cannot retain the whole
+    /// request.
     static let writesSharingBytesMax = 4
 
-    /// Places reserved for a range before it is read, as it may be cut short.
+    /// The maximum capacity reserved for a range result, since the read may stop early.
     static let versionsReservedMax = 8_192
 
     /// Bytes of encoded versions that are gathered before they are hashed.

@@ -2,18 +2,16 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 internal import MartletModel
 
-/// A range's answer, read bit by bit from the keyspace as it was when the cursor was made.
+/// Reads a range incrementally from an O(1) copy of the keyspace.
 ///
-/// It holds a copy of the keyspace, which costs nothing to take and no writer a wait; so a list of
-/// any length needs no memory of that length. In the order of keys the tree itself is walked, from
-/// where the last walk ended; any other order needs a list, which holds references. What a cursor
-/// gives, and the summary, are together what `Keyspace.range` answers.
+/// Key order needs constant memory; other orders build a list of references. The keys and the
+/// summary together equal the response of `Keyspace.range`.
 public struct RangeCursor: Sendable {
     private enum Source {
-        /// Keys of the tree from here on.
+        /// A tree scan that resumes at this key.
         case tree(from: ByteSlice)
 
-        /// Versions of a list in their order.
+        /// A sorted result and the index of its next version.
         case list([KeyVersion], next: Int)
         case end
     }
@@ -23,22 +21,22 @@ public struct RangeCursor: Sendable {
     private let revision: Revision
     private var source: Source
 
-    /// How many keys may still be given.
+    /// The number of keys that the limit still allows.
     private var left: Int64
 
-    /// What an answer says beside its keys.
+    /// The fields of a range response other than its keys.
     public struct Summary: Sendable, Equatable {
-        /// All keys of the range, whatever limit and filters.
+        /// The number of keys in the range, ignoring the limit and filters.
         public var count: Int64 = 0
 
         /// Whether the limit left keys out.
         public var more = false
 
-        /// The sum of what was measured of each key given.
+        /// The sum of the caller's measure over the returned keys.
         public var measure = 0
     }
 
-    /// Refuses what `Keyspace.range` would refuse.
+    /// Creates a cursor, throwing the same errors as `Keyspace.range`.
     public init(_ request: RangeRequest, in keyspace: Keyspace) throws(KeyspaceError) {
         try Keyspace.check(request)
         revision = try keyspace.revisionToRead(by: request, seeing: keyspace.revision)
@@ -59,9 +57,7 @@ public struct RangeCursor: Sendable {
         source = request.countOnly ? .end : .tree(from: request.key)
     }
 
-    /// Gives keys in the answer's order until `body` says that it has enough, or none is left.
-    ///
-    /// Returns whether some may be left; `body` returns whether it takes another one.
+    /// Passes keys to `body` until it returns false, and returns whether more may remain.
     public mutating func next(_ body: (KeyValue) -> Bool) -> Bool {
         switch source {
         case .tree(let lower): walk(from: lower, body)
@@ -72,7 +68,7 @@ public struct RangeCursor: Sendable {
         return true
     }
 
-    /// Looks one key ahead, so that whoever has taken the last one knows it.
+    /// Walks the tree one key ahead, so that the end is detected with the last key.
     private mutating func walk(from lower: ByteSlice, _ body: (KeyValue) -> Bool) {
         var rest = left
         var isFull = false
@@ -110,13 +106,12 @@ public struct RangeCursor: Sendable {
         request.keysOnly ? version.keyValueWithoutValue : version.keyValue
     }
 
-    /// How many keys the range has in all, whatever limit and filters, and whether the limit left some
-    /// out, once `given` were given.
+    /// Returns the response's `count` and `more` fields after `given` keys were returned.
     public func extent(given: Int64) -> (count: Int64, more: Bool) {
         keyspace.extent(of: request, at: revision, given: given)
     }
 
-    /// What the answer says beside its keys; walks over all of them, as a copy of the cursor would.
+    /// Scans the remaining keys without advancing the cursor.
     public func summary(measuring measure: (KeyValue) -> Int) -> Summary {
         var summary = Summary()
         var cursor = self
@@ -132,17 +127,17 @@ public struct RangeCursor: Sendable {
 }
 
 extension RangeRequest {
-    /// Whether the answer has its keys as the tree has them.
+    /// Whether the response is in ascending key order.
     var isInOrderOfKeys: Bool { sortTarget == .key && sortOrder != .descend }
 
-    /// Whether etcd streams its order: by keys, as `none` is whatever the target.
+    /// Whether etcd can stream this order: unsorted with any target, or ascending by key.
     public var isOrderStreamed: Bool {
         sortOrder == .none || (sortOrder == .ascend && sortTarget == .key)
     }
 }
 
 extension Keyspace {
-    /// How many keys the range has in all, and whether more than `given` of them were asked for.
+    /// Returns the response's `count` and `more` fields after `given` keys were returned.
     fileprivate func extent(
         of request: RangeRequest,
         at revision: Revision,

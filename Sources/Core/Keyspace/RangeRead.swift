@@ -2,7 +2,6 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 internal import MartletModel
 
-/// Reading ranges.
 extension Keyspace {
     /// Serves a range with all of etcd's options, at the latest revision or an older one.
     public func range(_ request: RangeRequest) throws(KeyspaceError) -> RangeResponse {
@@ -10,8 +9,8 @@ extension Keyspace {
         return try range(request, seeing: revision)
     }
 
-    /// The same, if it takes no more than so many steps, one for each key that is passed, also of
-    /// those that are deleted; else nil.
+    /// Serves a range, or returns nil if that visits more than `stepsMax` keys, including
+    /// tombstones.
     public func range(
         _ request: RangeRequest,
         stepsMax: Int
@@ -71,7 +70,7 @@ extension Keyspace {
         return response
     }
 
-    /// What a range has, in the order asked for and up to the limit; of count-only nothing.
+    /// Returns the filtered, sorted and limited versions; empty for a count-only request.
     func select(
         _ request: RangeRequest,
         at revision: Revision,
@@ -204,9 +203,7 @@ extension RangeRequest {
             && (minCreateRevision == 0 || create >= minCreateRevision)
     }
 
-    /// Sorts what lies in order of the keys; equals stay in that order.
-    ///
-    /// A target other than the key is sorted in ascending order if none is given.
+    /// Stably sorts versions that are in key order; the default direction is ascending.
     func sort(_ versions: inout [KeyVersion]) {
         let isDescending = sortOrder == .descend
         switch sortTarget {

@@ -1,7 +1,7 @@
 internal import MartletBytes
 public import MartletKeyspaceModel
 
-/// What etcd refuses before a request gets anywhere: needs no keyspace.
+/// etcd's stateless request validation.
 extension Keyspace {
     public static func check(_ request: RangeRequest) throws(KeyspaceError) {
         guard !request.key.isEmpty else { throw .keyNotProvided }
@@ -38,7 +38,7 @@ extension Keyspace {
         try check(request, operationsMax: limits.perList, &remaining)
     }
 
-    /// The longest list counts, and nested lists may have only what it leaves.
+    /// Checks a transaction; its longest list reduces the limit for nested transactions.
     private static func check(
         _ request: TxnRequest,
         operationsMax: Int,

@@ -3,12 +3,12 @@ internal import MartletBytes
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// What each operation of a request takes of whoever makes it.
+/// Checks the permissions that a request's operations require.
 struct RequestRights {
     private let permit: Permit
     private let leases: LeaseTable
 
-    /// A lease may have many keys, and a transaction many puts with it.
+    /// The leases already authorized, so that each lease's keys are checked once.
     private var allowed: Set<LeaseID> = []
 
     init(_ permit: Permit, _ leases: LeaseTable) {
@@ -18,7 +18,7 @@ struct RequestRights {
 
     mutating func check(_ request: PutRequest) throws(AccessRefusal) {
         try permit.checkWrite(request.key)
-        // Who ends the lease deletes the other keys with it.
+        // Revoking the lease would also delete its other keys.
         try check(LeaseID(request.lease))
         if request.prevKv { try permit.checkRead(request.key) }
     }
@@ -28,14 +28,14 @@ struct RequestRights {
         if request.prevKv { try permit.checkRead(request.key, request.rangeEnd) }
     }
 
-    /// Both branches count: which one is taken tells what the compares have seen.
+    /// Checks both branches and the compares, since the branch taken reveals the compared values.
     mutating func check(_ request: TxnRequest) throws(AccessRefusal) {
         for compare in request.compare { try permit.checkRead(compare.key, compare.rangeEnd) }
         for operation in request.success { try check(operation) }
         for operation in request.failure { try check(operation) }
     }
 
-    /// To write all keys that end with the lease.
+    /// Requires write permission for every key of the lease.
     mutating func check(_ lease: LeaseID) throws(AccessRefusal) {
         guard lease != .none, !allowed.contains(lease) else { return }
         try permit.checkWrite(allOf: leases.nextKey(of: lease))
@@ -55,7 +55,7 @@ struct RequestRights {
 }
 
 extension LeaseTable {
-    /// Finds the first of a lease's keys from one on.
+    /// Returns a function that finds the lease's first key at or after a given key.
     func nextKey(of lease: LeaseID) -> (ByteSlice) -> ByteSlice? {
         let keys = self.lease(lease)?.keys
         return { keys?.first(from: $0)?.key }

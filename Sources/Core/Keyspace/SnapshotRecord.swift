@@ -7,7 +7,7 @@ public struct SnapshotRecord: Sendable, Equatable {
     public var key: ByteSlice
     public var isTombstone: Bool
 
-    /// These four are empty in a tombstone.
+    /// The value; this and the following fields are empty or zero in a tombstone.
     public var value: ByteSlice
     public var createRevision: Revision
     public var version: Int64
@@ -54,7 +54,7 @@ extension SnapshotRecord {
             && (1...Limits.snapshotNumberMax).contains(version)
     }
 
-    /// The version that it stands for, with bytes of its own.
+    /// Builds the stored version, copying the value out of the snapshot chunk.
     func keyVersion(of key: ByteSlice, _ ancestry: KeyAncestry) -> KeyVersion {
         guard !isTombstone else {
             return KeyVersion(tombstoneOf: key, at: position, ancestry: ancestry)

@@ -1,24 +1,22 @@
-/// How many entries of a tree a reader may still look at, seen or not.
-///
-/// A range may hold few keys and many that were deleted: what holds the loop is how many are passed.
+/// Limits the tree entries that a read visits, including tombstones, to bound its time on the event
+/// loop.
 struct StepBudget {
     private var left: Int
 
-    /// Set once the reader had to stop early; what it has read is then a part.
+    /// Whether the read stopped early, leaving its result incomplete.
     private(set) var isExceeded = false
 
     init(_ steps: Int) { left = steps }
 
-    /// A reader that may go on as long as it likes.
     static var unlimited: StepBudget { StepBudget(.max) }
 
-    /// Whether so many steps, which are needed at least, can be taken; if not, none is begun.
+    /// Checks that `steps` remain without spending them, and otherwise sets `isExceeded`.
     mutating func allows(_ steps: Int) -> Bool {
         if steps > left { isExceeded = true }
         return !isExceeded
     }
 
-    /// False if there is nothing left to spend.
+    /// Spends one step, or returns false if none remains.
     mutating func spend() -> Bool {
         guard left > 0 else {
             isExceeded = true

@@ -3,12 +3,11 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 public import MartletModel
 
-/// Transactions.
+/// Runs transactions atomically in three passes.
 ///
-/// A transaction runs in three passes, so that nothing is written unless everything can be: all
-/// compares, nested ones too, decide against the state before it which branches are taken; the
-/// operations of these branches are checked against that same state; then they are carried out.
-/// The branches are listed in the order in which the passes come to them.
+/// All compares, including nested ones, select branches against the initial state. The selected
+/// operations are validated against that state, and only then executed. `branches` lists the
+/// choices in traversal order.
 extension Keyspace {
     /// Whether a transaction can be served without the log, as a read.
     public static func isReadOnly(_ request: TxnRequest) -> Bool {
@@ -25,7 +24,7 @@ extension Keyspace {
         }
     }
 
-    /// Answers a transaction that only reads; one that writes changes nothing here.
+    /// Runs a transaction on a copy, discarding any writes.
     public func read(
         _ request: TxnRequest,
         by login: Login = .none
@@ -59,7 +58,7 @@ extension Keyspace {
         }
     }
 
-    /// What a read or a put may find wrong, before anything is written.
+    /// Validates the selected operations before anything is written.
     private func check(
         _ request: TxnRequest,
         _ branches: [Bool],
@@ -79,8 +78,8 @@ extension Keyspace {
         }
     }
 
-    /// A negative revision is latest in a range, but may be called compacted in a transaction: so
-    /// does etcd.
+    /// Validates a read's revision; as in etcd, a negative one can count as compacted in a
+    /// transaction.
     private func checkRevision(of request: RangeRequest) throws(KeyspaceError) {
         guard request.revision != 0 else { return }
         guard request.revision <= revision.number else { throw .futureRevision }
@@ -130,12 +129,11 @@ extension Keyspace {
     }
 }
 
-/// Compares.
 extension Keyspace {
-    /// Whether every key of the range is as the compare says.
+    /// Whether the compare holds for every key in its range.
     ///
-    /// A range without keys compares like a key of zeros, but for values: of those, no comparison
-    /// holds, as the wire cannot tell a missing value from an empty one.
+    /// An empty range compares as zero, except that value compares fail: protobuf cannot
+    /// distinguish a missing value from an empty one.
     private func holds(_ compare: Compare) -> Bool {
         var isEmpty = true
         var holds = true
@@ -162,7 +160,7 @@ extension Compare {
         }
     }
 
-    /// The version's property against the compare's; one that was not given counts as zero.
+    /// Orders the version's field against the operand, which defaults to zero.
     private func order(of version: KeyVersion?) -> Int {
         switch target {
         case .version:

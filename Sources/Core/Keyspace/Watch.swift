@@ -1,12 +1,11 @@
 internal import MartletModel
 
-/// One watch of a stream.
 struct Watch: Sendable {
-    /// The stream's number in the hub, and the watch's place among the stream's watches.
+    /// The stream's slot in the hub.
     let stream: Int
     var placeInStream: Int
 
-    /// As the client names it.
+    /// The client-visible ID, unique within the stream.
     let watchID: Int64
 
     let audience: WatchAudience.Key
@@ -14,30 +13,27 @@ struct Watch: Sendable {
     /// The revision that the client asked to start from; zero if it asked for what comes next.
     let requestedStart: Revision
 
-    /// Whether it is to hear of progress now and then while nothing happens.
+    /// Whether the client set `progress_notify`.
     let wantsProgress: Bool
 
-    /// Whether it got events since it was last due for that.
+    /// Whether events were sent since the last progress interval.
     var hadEvents = false
 
     var state: WatchState
 }
 
-/// How far a watch is.
 enum WatchState: Sendable {
-    /// Has everything up to the hub's position; becomes `lagging` when its stream is slow.
+    /// The watch is synced to the hub's position; backpressure makes it `lagging`.
     case live(audience: Int, place: Int)
 
     /// Starts at a revision that the hub has yet to reach; becomes `live` or `lagging` there.
     case future(start: Revision)
 
-    /// Still needs the history from `next` on; becomes `live` when there is no more of it.
-    ///
-    /// `ticket` is that of its place in the queue, or among its stream's parked watches.
+    /// The watch must catch up from `next`; `ticket` identifies its queued or parked entry.
     case lagging(next: Revision, ticket: UInt64)
 }
 
-/// A lagging watch's place in a queue; void if the watch has another ticket by now.
+/// A lagging watch's queue entry, which is stale unless the watch still holds this number.
 struct WatchTicket: Sendable {
     let watch: Int
     let number: UInt64

@@ -1,17 +1,16 @@
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// Live watches that hear exactly the same: one range, one set of options.
+/// The live watches that share a range and options.
 ///
-/// Events are gathered once for all of them, so that a prefix which thousands of clients watch
-/// costs a change one look-up, and each client one reference.
+/// Their events are collected once, so a change costs one lookup plus one reference per watch.
 struct WatchAudience: Sendable {
     let key: Key
 
-    /// Their numbers in the hub.
+    /// The watches' slots in the hub.
     var members: [Int] = []
 
-    /// Events that no member has yet.
+    /// The events not yet delivered.
     private(set) var pending: [Event] = []
     private var pendingBytes = 0
 
@@ -33,7 +32,7 @@ struct WatchAudience: Sendable {
         return pendingBytes
     }
 
-    /// All events that no member has, and the revision of the first.
+    /// Removes and returns the pending events and their first revision.
     mutating func takePending() -> (events: [Event], from: Revision) {
         defer {
             pending = []

@@ -2,9 +2,9 @@ internal import MartletBytes
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// All audiences, and which of them a key concerns.
+/// Indexes audiences by watched key.
 ///
-/// Watches of single keys are found by a dictionary, which is never iterated; ranges by a tree.
+/// Single keys use a dictionary, which is never iterated, and ranges use an interval tree.
 struct WatchAudiences: Sendable {
     var slots = WatchSlots<WatchAudience>()
     private var byKey: [WatchAudience.Key: Int] = [:]
@@ -14,15 +14,15 @@ struct WatchAudiences: Sendable {
     /// Audiences with pending events, in the order of their first.
     private var touched: [Int] = []
 
-    /// Of the audience that has the most pending events.
+    /// The largest pending size of any audience.
     private(set) var largestPendingBytes = 0
 
-    /// Memory for `gather`.
+    /// A scratch buffer for `gather`.
     private var found: [Int] = []
 
     var isEmpty: Bool { slots.count == 0 }
 
-    /// The audience for the key, and the new member's place in it.
+    /// Adds a watch and returns its audience's slot and its index there.
     mutating func join(_ key: WatchAudience.Key, _ member: Int) -> (audience: Int, place: Int) {
         let audience = byKey[key] ?? open(key)
         let place = slots.elements[audience]?.members.count ?? 0
@@ -30,7 +30,7 @@ struct WatchAudiences: Sendable {
         return (audience, place)
     }
 
-    /// Returns the member that took the leaver's place, if another had to move.
+    /// Removes a member by swapping in the last, and returns the moved watch, if any.
     mutating func leave(_ audience: Int, place: Int) -> Int? {
         guard let count = slots.elements[audience]?.members.count,
             let last = slots.elements[audience]?.members.popLast()
@@ -41,7 +41,7 @@ struct WatchAudiences: Sendable {
         return last
     }
 
-    /// Adds the change to what is pending for all whom it concerns.
+    /// Queues a revision's events for every matching audience.
     mutating func gather(_ change: Change, from keyspace: Keyspace) {
         for event in change.events {
             guard let key = event.kv?.key else { continue }
@@ -69,15 +69,14 @@ struct WatchAudiences: Sendable {
         }
     }
 
-    /// The audiences whose events are to be delivered, each with pending events; none is touched
-    /// then.
+    /// Returns and clears the list of audiences with pending events.
     mutating func takeTouched() -> [Int] {
         largestPendingBytes = 0
         defer { touched.removeAll(keepingCapacity: true) }
         return touched
     }
 
-    /// Takes what is pending out of an audience.
+    /// Removes and returns the pending events and their first revision.
     mutating func takePending(_ audience: Int) -> (events: [Event], from: Revision) {
         slots.elements[audience]?.takePending() ?? ([], .zero)
     }

@@ -1,6 +1,6 @@
 public import MartletKeyspaceModel
 
-/// A watch stream of a client, as its front knows it; it carries any number of watches.
+/// The front's identifier for a stream, which multiplexes watches.
 public struct WatchStreamID: Sendable, Hashable {
     public var client: UInt32
     public var request: UInt64

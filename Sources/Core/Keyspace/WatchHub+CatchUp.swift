@@ -2,11 +2,10 @@ internal import DequeModule
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// How those who lag catch up, in turns.
+/// Serves lagging watches round-robin.
 ///
-/// The first in the queue decides which part of the history is read; whoever is next in line and
-/// needs the same part rides along (after a restart of clients, all do). Then the first goes to the
-/// end of the queue: a watch far behind delays nobody longer than one such pass.
+/// The head of the queue selects the history to read, and following watches that need the same part
+/// share it. The head then requeues, so it delays others by at most one pass.
 extension WatchHub {
     mutating func lag(_ number: Int, from next: Revision) {
         guard let stream = watches.elements[number]?.stream else { return }
@@ -16,7 +15,7 @@ extension WatchHub {
         enqueue(WatchTicket(watch: number, number: lastTicket), of: stream)
     }
 
-    /// What the ticket's watch needs next; nil if the ticket is void.
+    /// Returns the next revision that the watch needs, or nil if the ticket is stale.
     func next(of ticket: WatchTicket) -> Revision? {
         guard case .lagging(let next, ticket.number) = watches.elements[ticket.watch]?.state else {
             return nil
@@ -100,7 +99,7 @@ extension WatchHub {
         deliveries.append(compacted(watch.watchID, on: id, in: keyspace))
     }
 
-    /// Gives a watch its part of what was read, and lets it go live if nothing is left.
+    /// Delivers a watch's events from a pass, and makes it live if it has caught up.
     private mutating func advance(
         _ ticket: WatchTicket,
         through pass: WatchPass,
@@ -150,7 +149,7 @@ extension WatchHub {
     }
 }
 
-/// What one collect may still spend on those who lag.
+/// The catch-up work that remains allowed in one `collect`.
 struct WatchBudget: Sendable {
     var comparisons: Int
     var bytes: Int
@@ -158,23 +157,23 @@ struct WatchBudget: Sendable {
     var isSpent: Bool { comparisons <= 0 || bytes <= 0 }
 }
 
-/// A part of the history, read once for all who need it.
+/// A span of history that is read once for several watches.
 struct WatchPass: Sendable {
     let changes: [Change]
 
     /// The last revision that it covers.
     let end: Revision
 
-    /// What one watch gets ends with the revision by which it is as much.
+    /// The size at which a delivery ends, after completing the current revision.
     let bytesMax: Int
 
-    /// What one watch gets of it.
+    /// One watch's matching events and their cost.
     struct Found: Sendable {
         var events: [Event] = []
         var bytes = 0
         var comparisons = 0
 
-        /// The last revision that the watch need not hear of again.
+        /// The last revision scanned for this watch.
         var end: Revision
     }
 

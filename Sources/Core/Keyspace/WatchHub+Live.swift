@@ -1,9 +1,8 @@
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// What live watches hear.
 extension WatchHub {
-    /// Tells the live watches everything up to the keyspace's revision.
+    /// Delivers all events through the keyspace's revision to live watches.
     mutating func follow(_ keyspace: Keyspace, into deliveries: inout [WatchDelivery]) {
         guard position < keyspace.revision else { return }
         if !audiences.isEmpty { tell(from: keyspace, into: &deliveries) }
@@ -16,7 +15,7 @@ extension WatchHub {
             let limit = pace.eventsPerPassMax
             guard let changes = try? keyspace.changes(from: position.next, limit: limit)
             else {
-                // A compaction overtook us; whoever lags learns of it when it is served.
+                // The history was compacted; catch-up cancels the affected watches.
                 deliverPending(upTo: position, into: &deliveries)
                 return lagAllLive(from: position.next)
             }
@@ -88,7 +87,7 @@ extension WatchHub {
         for number in watches.elements.indices { stopLive(number, needing: next) }
     }
 
-    /// Those whose start the position has reached or passed.
+    /// Activates future watches whose start revision is next or has passed.
     private mutating func reachFutures() {
         while let first = futures.last, first.start <= position.next {
             futures.removeLast()

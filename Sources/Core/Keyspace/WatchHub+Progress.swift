@@ -1,16 +1,15 @@
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// How clients hear how far they are while nothing happens.
+/// Sends progress notifications.
 ///
-/// A progress notification at revision R promises that no event of R or before will follow, so it
-/// is given only to who has everything (etcd's `progressIfSync`).
+/// A notification at revision R promises that no event at or before R follows, so only synced
+/// watches receive one (etcd's `progressIfSync`).
 extension WatchHub {
-    /// Answers with watch −1 once all watches of the stream have everything: here or in a
+    /// Responds with watch ID −1 once all the stream's watches are synced, now or in a later
     /// `collect`.
     ///
-    /// A stream without watches gets no answer, as in etcd. Requests that wait are answered
-    /// together.
+    /// Pending requests share one response. As in etcd, a stream without watches gets none.
     public mutating func requestProgress(
         on stream: WatchStreamID,
         in keyspace: Keyspace
@@ -26,8 +25,8 @@ extension WatchHub {
         return nil
     }
 
-    /// For the front's timer: progress of each watch of the stream that asked for it when it was
-    /// created, has everything, and got no event since the last call.
+    /// Notifies synced `progress_notify` watches that were idle since the last call; driven by the
+    /// front's timer.
     public mutating func notifyProgress(
         on stream: WatchStreamID,
         into deliveries: inout [WatchDelivery]
@@ -47,7 +46,7 @@ extension WatchHub {
         }
     }
 
-    /// Tells those who waited and have everything by now.
+    /// Answers the pending progress requests of streams that are now synced.
     mutating func answerProgress(into deliveries: inout [WatchDelivery]) {
         isProgressDue = false
         guard !progressWaiters.isEmpty else { return }
@@ -65,7 +64,7 @@ extension WatchHub {
         progressWaiters = waiting
     }
 
-    /// Something changed by which the stream may have become due for an answer.
+    /// Sets `isProgressDue` if the stream's pending request can now be answered.
     mutating func expectProgress(of number: Int) {
         guard streams.elements[number]?.awaitsProgress == true, isSynced(number) else { return }
         isProgressDue = true
@@ -77,14 +76,15 @@ extension WatchHub {
         return WatchDelivery(stream: id, response: WatchResponse(header: header, watchID: -1))
     }
 
-    /// Whether all watches of the stream have everything, and the stream takes an answer.
+    /// Whether the stream is writable and all its watches are synced.
     private func isSynced(_ number: Int) -> Bool {
         guard let stream = streams.elements[number], stream.isWritable else { return false }
         guard stream.laggingCount == 0 else { return false }
         return stream.watches.allSatisfy { watches.elements[$0].map(isSynced) ?? true }
     }
 
-    /// A watch that starts in the future hears nothing of what is before (etcd #20221).
+    /// Whether a watch may report progress, which must not precede its start revision (etcd
+    /// #20221).
     private func isSynced(_ watch: Watch) -> Bool {
         switch watch.state {
         case .live: watch.requestedStart <= position

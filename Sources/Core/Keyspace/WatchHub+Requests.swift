@@ -2,11 +2,10 @@ internal import MartletBytes
 public import MartletKeyspaceModel
 internal import MartletModel
 
-/// What clients ask for.
 extension WatchHub {
-    /// Begins a watch: the answer, and, if the start is compacted already, its end.
+    /// Creates a watch and returns its response, plus a cancellation if its start is compacted.
     ///
-    /// Deliveries that a call returns are to go out in order with those of `collect`.
+    /// The caller must send these in order with the deliveries of `collect`.
     public mutating func create(
         _ request: WatchCreateRequest,
         on stream: WatchStreamID,
@@ -17,7 +16,7 @@ extension WatchHub {
         let range = WatchRange(key: request.key, rangeEnd: request.rangeEnd)
         let header = ResponseHeader(revision: keyspace.revision.number)
         if let reason = refusal(of: request, range, on: number) {
-            // etcd names a watch that never was −1.
+            // etcd reports ID −1 for a rejected watch.
             let response = WatchResponse(
                 header: header,
                 watchID: -1,
@@ -50,7 +49,7 @@ extension WatchHub {
         return deliveries
     }
 
-    /// Ends a watch; nil if there is none of that name, which etcd does not answer.
+    /// Cancels a watch; nil for an unknown ID, which etcd does not answer.
     public mutating func cancel(
         _ watchID: Int64,
         on stream: WatchStreamID,
@@ -81,7 +80,7 @@ extension WatchHub {
         return number
     }
 
-    /// Why a watch cannot begin, in etcd's words.
+    /// Returns etcd's cancel reason if the watch must be rejected.
     private func refusal(
         of request: WatchCreateRequest,
         _ range: WatchRange,
@@ -109,7 +108,7 @@ extension WatchHub {
         place(number, from: start)
     }
 
-    /// Takes a watch out of all that knows it.
+    /// Removes a watch from all indexes; its queued tickets become stale.
     mutating func remove(_ number: Int) {
         guard let watch = watches.elements[number] else { return }
         switch watch.state {
@@ -135,7 +134,7 @@ extension WatchHub {
         }
     }
 
-    /// The end of a watch that needs what is forgotten; etcd says no revision then.
+    /// Builds the cancellation for compacted history; as in etcd, its header has no revision.
     func compacted(
         _ watchID: Int64,
         on stream: WatchStreamID,

@@ -1,34 +1,27 @@
 internal import DequeModule
 internal import MartletModel
 
-// WatchHub: who watches a keyspace on this node, and what they have been told.
+// Watches are local to a node and not replicated. As in etcd, a watch receives every change in its
+// range from its start revision exactly once and in order, and a revision is never split across
+// deliveries.
 //
-// Watches are local: every node serves its own clients from its own keyspace, so the hub is not
-// replicated. It promises what etcd promises: a watch gets the changes of its range in the order
-// of revisions, each once, none left out, all of one revision in one delivery, from the revision it
-// asked for on.
-//
-// The hub follows the keyspace. Its position is the last revision that it has told; a live watch
-// has everything up to there. `collect`, called once a turn, reads the changes since and gives them
-// to the live watches (WatchHub+Live), which form audiences: watches of one range with the same
-// options get the same events. Whoever asks for history, or whose client is slow, lags: such
-// watches queue, and each `collect` reads a bounded part of the history for them
-// (WatchHub+CatchUp) until they have reached the position and go live.
+// `collect` runs once per turn. It sends the changes after `position` to live watches, grouped into
+// audiences, and a bounded amount of history to lagging watches until they catch up.
 //
 //      create ─┬─ start > position + 1 ─→ future ─┐ position reaches start
 //              ├─ start = position + 1 ─→ live ←──┤
 //              └─ start ≤ position ────→ lagging ←┘   lagging ⇄ live: caught up ⇄ client is slow
 //
-// Compaction ends a watch that still needs what is forgotten, and says from where to watch anew.
-// When a snapshot replaces the keyspace, `reset` lets every watch catch up from where it stood.
+// Compaction cancels watches that still need the removed history and reports the compact revision.
+// After a snapshot is installed, `reset` resumes every watch.
 //
-// Not here: splitting large responses (`fragment`), timers, permissions; those are the front's.
+// The front handles fragmentation, timers and permissions.
 
 /// All watches of a keyspace's clients on this node.
 public struct WatchHub: Sendable {
     public var pace = WatchPace()
 
-    /// Live watches have everything up to here.
+    /// The revision through which live watches have received all events.
     var position = Revision.zero
 
     var watches = WatchSlots<Watch>()
@@ -46,29 +39,29 @@ public struct WatchHub: Sendable {
     /// Streams that asked for progress and await it.
     var progressWaiters: [Int] = []
 
-    /// Whether one of them may be answered without anything new in the keyspace.
+    /// Whether a pending progress request can be answered without new changes.
     var isProgressDue = false
 
     public init() {}
 
-    /// Whether `collect` has something to do though the keyspace did not change.
+    /// Whether `collect` has work even without new changes; check it after every call.
     ///
-    /// To be asked after every call; false while all that is left waits for slow clients.
+    /// Work that waits for an unwritable stream does not count.
     public var hasBacklog: Bool { !queue.isEmpty || isProgressDue }
 
     public var watchCount: Int { watches.count }
 
     public var streamCount: Int { streams.count }
 
-    /// Watches whose clients do not have everything yet.
+    /// The number of watches that are catching up.
     public var laggingCount: Int {
         streams.elements.reduce(0) { $0 + ($1?.laggingCount ?? 0) }
     }
 
-    /// Tells what happened since the last call, and lets those who lag catch up a bit.
+    /// Delivers new events and a bounded amount of catch-up history.
     ///
-    /// To be called before a compaction is applied as well as at the end of a turn: what is written
-    /// and compacted between two calls cannot be told any longer.
+    /// Call it at the end of each turn and before applying a compaction, which could remove
+    /// undelivered events.
     public mutating func collect(
         from keyspace: Keyspace,
         into deliveries: inout [WatchDelivery]
@@ -79,9 +72,9 @@ public struct WatchHub: Sendable {
         answerProgress(into: &deliveries)
     }
 
-    /// What a slow client's front says, and takes back; a slow stream's watches lag behind.
+    /// Reports a stream's backpressure; watches of an unwritable stream lag instead of buffering.
     ///
-    /// Unknown streams are writable. A stream is known from its first watch until it is closed.
+    /// The call is ignored before the stream's first watch and after it closes.
     public mutating func setWritable(_ stream: WatchStreamID, _ isWritable: Bool) {
         guard let number = streamNumbers[stream],
             streams.elements[number]?.isWritable != isWritable
@@ -93,7 +86,7 @@ public struct WatchHub: Sendable {
         expectProgress(of: number)
     }
 
-    /// After a snapshot was restored: every watch goes on from what it has told its client.
+    /// Resumes every watch from its last delivered revision after a snapshot is installed.
     public mutating func reset(to keyspace: Keyspace) {
         let next = position.next
         var waiting = futures.reversed().map { (watch: $0.watch, start: $0.start) }
@@ -116,7 +109,7 @@ public struct WatchHub: Sendable {
         for (number, start) in waiting { place(number, from: start) }
     }
 
-    /// Makes the watch what it is when it needs everything from `start` on.
+    /// Makes a watch future, live or lagging, according to the next revision that it needs.
     mutating func place(_ watch: Int, from start: Revision) {
         if start > position.next {
             watches.elements[watch]?.state = .future(start: start)
@@ -152,7 +145,7 @@ struct WatchFuture: Sendable, Equatable {
 }
 
 extension Array {
-    /// The first place whose element fulfils the condition, which no element before one does.
+    /// Returns the first matching index by binary search; all matches must follow all non-matches.
     func firstPlace(where condition: (Element) -> Bool) -> Int {
         var lower = 0
         var upper = count

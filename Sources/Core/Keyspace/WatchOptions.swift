@@ -1,6 +1,6 @@
 internal import MartletKeyspaceModel
 
-/// What a watch wants to hear of the changes in its range.
+/// A watch's event filters and `prev_kv` flag.
 struct WatchOptions: OptionSet, Sendable, Hashable {
     let rawValue: UInt8
 
@@ -10,7 +10,7 @@ struct WatchOptions: OptionSet, Sendable, Hashable {
 
     init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// Filters that we do not know filter nothing, as in etcd.
+    /// Reads a request's options, ignoring unknown filters as etcd does.
     init(_ request: WatchCreateRequest) {
         var options: WatchOptions = request.prevKv ? .previousValues : []
         for filter in request.filters {

@@ -1,6 +1,5 @@
 internal import MartletBytes
 
-/// The keys that a watch is for.
 struct WatchRange: Sendable, Hashable {
     let lower: ByteSlice
     let upper: Upper
@@ -9,10 +8,10 @@ struct WatchRange: Sendable, Hashable {
         /// Only the lower key itself.
         case single
 
-        /// All keys below.
+        /// An exclusive upper bound.
         case below(ByteSlice)
 
-        /// All keys to the end.
+        /// No upper bound.
         case none
     }
 

@@ -18,7 +18,7 @@ struct WatchRangeTree: Sendable {
     private struct Node {
         var lower: ByteSlice
 
-        /// Nil: no bound.
+        /// The exclusive upper bound, or nil if unbounded.
         var upper: ByteSlice?
 
         /// The highest `upper` of this node and all below.
@@ -118,7 +118,6 @@ struct WatchRangeTree: Sendable {
     }
 }
 
-/// How the tree keeps its shape.
 extension WatchRangeTree {
     private mutating func insert(_ new: Int, under node: Int) -> Int {
         guard node != Self.none else { return new }
@@ -147,7 +146,7 @@ extension WatchRangeTree {
         return node
     }
 
-    /// One tree of two, all of `left` being before all of `right`.
+    /// Merges two subtrees; all of `left` must precede all of `right`.
     private mutating func join(_ left: Int, _ right: Int) -> Int {
         if left == Self.none { return right }
         if right == Self.none { return left }

@@ -1,8 +1,6 @@
-/// Elements with a number of their own, which is free again once they are removed.
+/// A slab of elements with stable indexes, which are reused after removal.
 struct WatchSlots<Element: Sendable>: Sendable {
-    /// Nil where a number is free.
-    ///
-    /// To be changed in place through `elements[number]?`.
+    /// The slots, nil where free; callers may only mutate occupied ones in place.
     var elements: [Element?] = []
 
     private var free: [Int] = []

@@ -4,14 +4,14 @@ internal import MartletModel
 struct WatchStream: Sendable {
     let id: WatchStreamID
 
-    /// Numbers of watches in the hub: by the client's name for them, and in a row.
+    /// The hub slot of each watch in `watches`, by watch ID.
     var byID: [Int64: Int] = [:]
     var watches: [Int] = []
 
-    /// Where to look for a free name.
+    /// The next candidate for an automatic watch ID.
     var nextID: Int64 = 0
 
-    /// False while the client takes less than it is sent.
+    /// False while the front reports backpressure.
     var isWritable = true
 
     /// Lagging watches, which wait for the stream to be writable.
@@ -19,16 +19,16 @@ struct WatchStream: Sendable {
 
     var laggingCount = 0
 
-    /// Asked for progress that it could not be told yet.
+    /// Whether a progress request is pending.
     var awaitsProgress = false
 
-    /// What its lagging watches got in the collect of that number.
+    /// The `collect` call that `servedBytes` refers to.
     var servedIn: UInt64 = 0
     var servedBytes = 0
 
     init(id: WatchStreamID) { self.id = id }
 
-    /// A name that no watch has; etcd's way to choose it.
+    /// Allocates the next unused watch ID, as etcd does.
     mutating func takeID() -> Int64 {
         while byID[nextID] != nil { nextID &+= 1 }
         defer { nextID &+= 1 }

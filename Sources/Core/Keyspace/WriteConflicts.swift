@@ -11,7 +11,7 @@ internal import MartletKeyspaceModel
 /// All put keys are sorted once and then known by their rank; a deletion is the ranks that it
 /// covers. What a list writes is then two sorted arrays of numbers, joined level by level.
 struct WriteConflicts {
-    /// Every key that is put somewhere, sorted, once.
+    /// The distinct keys of all puts, sorted.
     private let keys: [ByteSlice]
 
     /// Ranks put and ranges of ranks deleted, both sorted; the ranges do not touch.

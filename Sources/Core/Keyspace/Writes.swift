@@ -5,12 +5,12 @@ struct Writes: Sendable {
     private let before: Revision
     private(set) var count: Int64 = 0
 
-    /// Whether the written keys and values get bytes of their own.
+    /// Whether keys and values are copied out of the request's buffer.
     var isCopyingBytes = false
 
     init(after revision: Revision) { before = revision }
 
-    /// What a read in the middle of a transaction sees and reports.
+    /// The revision that reads within the transaction see and report.
     var visibleRevision: Revision { count == 0 ? before : before.next }
 
     mutating func nextPosition() -> ChangePosition {

@@ -1,15 +1,15 @@
 internal import MartletModel
 
-/// A replica's run for leadership.
+/// The state of a pre-candidate or candidate.
 struct Campaign: Sendable {
     enum Kind: Sendable, Equatable {
-        /// The question whether it would win; becomes `election` if so.
+        /// A pre-vote, which leaves the term unchanged and leads to `election` if won
+        /// (thesis §9.6).
         case preVote
 
         case election
 
-        /// An election that the leader has asked for: without the question, and nobody sticks to
-        /// that leader.
+        /// An election requested by the leader, which bypasses pre-vote and leader stickiness.
         case transfer
     }
 

@@ -7,18 +7,18 @@ public struct Entry: Sendable, Equatable {
     public let term: Term
     public let kind: Kind
 
-    /// What the state machine is to apply; empty unless the kind is `command` or `configuration`.
+    /// The encoded command or configuration; empty if the kind is `empty`.
     public let payload: ByteSlice
 
-    /// What an entry says; its numbers are on disk and on the wire.
+    /// The entry type, whose raw values are part of the disk and wire formats.
     public enum Kind: UInt8, Sendable {
-        /// A new leader's first entry, by which it commits those of earlier terms (§5.4.2).
+        /// A no-op: a new leader's first entry (Raft §5.4.2) or a repair point.
         case empty = 0
 
         /// A command for the state machine.
         case command = 1
 
-        /// The group's voters and learners from here on (§4.3): a `GroupConfiguration`'s bytes.
+        /// An encoded `GroupConfiguration`, effective as soon as it is appended (thesis §4.1).
         case configuration = 2
     }
 
@@ -30,12 +30,12 @@ public struct Entry: Sendable, Equatable {
     }
 }
 
-/// What a replica must remember besides its log: written before any message that depends on it.
+/// The state that must be durable before any message that depends on it is sent (thesis §3.8).
 public struct HardState: Sendable, Equatable {
     public var term: Term
     public var votedFor: ReplicaID?
 
-    /// A hint from which to apply after a restart; may lag, never leads.
+    /// A lower bound on the commit index, up to which entries can be applied after a restart.
     public var commitIndex: LogIndex
 
     public init(term: Term, votedFor: ReplicaID?, commitIndex: LogIndex) {
@@ -47,7 +47,7 @@ public struct HardState: Sendable, Equatable {
     public static let initial = HardState(term: .zero, votedFor: nil, commitIndex: .zero)
 }
 
-/// What a snapshot stands for: all entries up to and with `index`.
+/// A snapshot's last included index and term, and the configuration at that index (thesis §5.1).
 public struct SnapshotMark: Sendable, Equatable {
     public var index: LogIndex
     public var term: Term

@@ -1,17 +1,15 @@
-/// What bounds one replica's memory and messages.
-///
-/// `RaftSettings` begins with these; the numbers that guard arithmetic are fixed.
+/// The defaults for `RaftSettings`, and fixed bounds on one replica's memory and arithmetic.
 enum Limits {
-    /// The highest term that is believed.
+    /// The highest valid term.
     ///
-    /// A term of 2⁶⁴ - 1 from a broken peer must not make the next election overflow; four billion
-    /// elections a second reach this after thirty years.
+    /// It prevents a faulty peer from making the next election overflow. Reaching it would take
+    /// four billion elections per second for thirty years.
     static let termMax: UInt64 = 1 << 62
 
-    /// The highest log index that is believed, for the same reason.
+    /// The highest valid log index, which likewise prevents overflow.
     static let indexMax: UInt64 = 1 << 62
 
-    /// The highest round number that is believed; a leader counts rounds from 1.
+    /// The highest valid read round number.
     static let readRoundMax: UInt64 = 1 << 62
 
     /// Ten heartbeats may be lost before an election (Raft §5.6: election timeout ≫ round trip).
@@ -19,48 +17,44 @@ enum Limits {
 
     static let heartbeatTicks = 1
 
-    /// How long a group is left awake after its last request: not at all, as each tick costs its leader and
-    /// its followers four messages, and to wake costs none.
+    /// Groups quiesce immediately, because each tick costs four messages and waking costs none.
     static let quiesceTicks = 0
 
-    /// Appends under way to one follower; at one a turn this is far more than a round trip takes.
+    /// Unacknowledged appends per follower, far more than one round trip needs at one per `Ready`.
     static let inflightAppendsMax = 256
 
-    /// Bytes under way to one follower: what 10 Gbit/s carry in 13 ms, and the most that a dead
-    /// connection can keep in memory.
+    /// Unacknowledged bytes per follower: 13 ms at 10 Gbit/s, and the most a dead connection
+    /// retains.
     static let inflightBytesMax = 16 << 20
 
-    /// Bytes of one append.
+    /// The bytes of entries in one append.
     ///
-    /// Large enough for throughput, small enough that a heartbeat behind it on the same connection
-    /// is not late, and that large entries make up a good part of it: who receives it copies the others.
+    /// This is large enough for throughput but does not delay a heartbeat on the same connection.
+    /// It also lets a large entry fill much of its message, so that the receiver need not copy it.
     static let appendBytesMax = 256 << 10
 
-    /// Bytes proposed but not committed, beyond which proposals are refused: with a majority away
-    /// the leader must not collect writes without end.
+    /// The uncommitted bytes above which proposals are rejected, bounding a leader without a
+    /// quorum.
     static let uncommittedBytesMax = 64 << 20
 
-    /// Bytes of committed entries given out at once, so that a long backlog after a restart does
-    /// not hold up other groups of the shard.
+    /// The committed bytes in one `Ready`, so that a backlog does not starve the shard's other
+    /// groups.
     static let applyBytesMax = 4 << 20
 
-    /// Entries kept behind a snapshot, so that a follower that was briefly away needs no snapshot;
-    /// etcd's number (`SnapshotCatchUpEntries`).
+    /// The entries retained before a snapshot for lagging followers (etcd's
+    /// `SnapshotCatchUpEntries`).
     static let catchUpEntries = 5_000
 
-    /// Reads waiting for a round; one request each, some ten bytes.
+    /// The reads that may wait for a round, at about ten bytes each.
     static let readsWaitingMax = 65_536
 
-    /// Read rounds open at once.
-    ///
-    /// Rounds cost a heartbeat to each voter; beyond this many within one round trip, later reads
-    /// gather for the next.
+    /// The most concurrent read rounds; each costs a heartbeat per follower, so further reads wait.
     static let readRoundsMax = 16
 
-    /// A learner may become a voter once it lacks at most this share of the leader's log: etcd's
-    /// measure (`readyPercentThreshold`), so that the first commit need not wait for it for long.
+    /// A learner is caught up when it lacks at most 1/n of the log (etcd's
+    /// `readyPercentThreshold`).
     static let learnerLagShare: UInt64 = 10
 
-    /// What an entry weighs besides its payload: so that empty entries count against limits, too.
+    /// The bytes added to each payload's size, so that empty entries also count against limits.
     static let entryOverheadBytes = 48
 }

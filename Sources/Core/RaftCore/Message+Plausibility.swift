@@ -1,10 +1,9 @@
 internal import MartletModel
 
 extension Message {
-    /// Whether a correct replica could have sent this.
+    /// Whether a correct replica could have sent this message.
     ///
-    /// What is not plausible is dropped: its numbers would overflow, or its entries could not stand
-    /// in any log.
+    /// Other messages are dropped, because they could cause overflow or break the log's invariants.
     var isPlausible: Bool {
         guard term.isPlausible else { return false }
         return switch body {

@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// What replicas of one group say to each other.
+/// A message between two replicas of one group, which may be lost, duplicated or reordered.
 public struct Message: Sendable, Equatable {
     public var source: ReplicaID
     public var target: ReplicaID
@@ -22,26 +22,27 @@ public struct Message: Sendable, Equatable {
         case heartbeat(Heartbeat)
         case heartbeatReply(HeartbeatReply)
 
-        /// The snapshot that Host is to stream; the follower's Host steps `snapshotReceived`.
+        /// Asks the host to stream a snapshot; the follower's host then calls `snapshotReceived`.
         case installSnapshot(SnapshotMark)
 
-        /// The leader hands over: its successor is to campaign at once (thesis §3.10).
+        /// Tells the target of a leadership transfer to campaign immediately (thesis §3.10).
         case timeoutNow
 
-        /// A damaged replica's answer to whatever its leader sends: it counts for nothing.
+        /// A damaged replica's acknowledgement, which does not count towards any quorum.
         case repairing(RepairProgress)
 
-        /// The leader's answer to that: here the repair ends.
+        /// The leader's reply to `repairing`, naming the entry that completes the repair.
         case repairPoint(RepairPoint)
     }
 }
 
-/// Asks for a vote, or, as pre-vote, whether one would be given (§3.4, §9.6).
+/// A request for a vote or a pre-vote (thesis §3.4, §9.6).
 public struct RequestVote: Sendable, Equatable {
     public var isPreVote: Bool
 
-    /// The leader has asked the candidate to take over, so that who hears that leader votes all the
-    /// same (§3.10, §4.2.3); never together with `isPreVote`.
+    /// Whether the leader requested this election, overriding leader stickiness (thesis §4.2.3).
+    ///
+    /// It is never set together with `isPreVote`.
     public var isTransfer: Bool
 
     public var lastIndex: LogIndex
@@ -70,14 +71,14 @@ public struct VoteReply: Sendable, Equatable {
     }
 }
 
-/// Entries that follow `previousIndex`; empty as a probe (§3.5).
+/// A request to append contiguous entries, possibly none, after `previousIndex` (thesis §3.5).
 public struct AppendEntries: Sendable, Equatable {
     public var previousIndex: LogIndex
     public var previousTerm: Term
     public var entries: [Entry]
     public var commitIndex: LogIndex
 
-    /// Whether the leader wants to hear at once that they are here, and not only when they are on disk.
+    /// Whether the follower should also reply `received` before the entries are durable.
     public var wantsReceipt: Bool
 
     public init(
@@ -96,24 +97,23 @@ public struct AppendEntries: Sendable, Equatable {
 }
 
 public enum AppendReply: Sendable, Equatable {
-    /// All entries up to `matchIndex` are the leader's, and on this follower's disk.
+    /// The follower's log matches the leader's through `matchIndex` and is durable that far.
     case accepted(matchIndex: LogIndex)
 
-    /// All entries up to `lastIndex` are the leader's, and in this follower's memory: it may forget them.
+    /// The follower's log matches through `lastIndex` in memory, so a crash may lose entries.
     case received(lastIndex: LogIndex)
 
     /// The log differs at `previousIndex`; it may agree at `hintIndex`, where its term is `hintTerm`.
     case rejected(previousIndex: LogIndex, hintIndex: LogIndex, hintTerm: Term)
 }
 
-/// Keeps followers quiet, tells them what is committed, and carries a read round's context.
+/// Resets a follower's election timer, and carries the commit index and the open read round.
 public struct Heartbeat: Sendable, Equatable {
-    /// Never above what the follower is known to hold.
+    /// The leader's commit index, capped at the follower's match index.
     public var commitIndex: LogIndex
     public var round: ReadRound?
 
-    /// Whether the leader quiesces: if `commitIndex` is the end of the follower's log, too, there will
-    /// be no further heartbeat until something happens.
+    /// Whether the leader is quiescing; a follower whose log ends at `commitIndex` does so too.
     public var isLast: Bool
 
     public init(commitIndex: LogIndex, round: ReadRound?, isLast: Bool = false) {
@@ -129,8 +129,9 @@ public struct HeartbeatReply: Sendable, Equatable {
     public init(round: ReadRound?) { self.round = round }
 }
 
-/// One round of ReadIndex (§6.4); its number is never used twice by a leader in its term, so a late
-/// reply cannot confirm a later read.
+/// Identifies a ReadIndex round (thesis §6.4).
+///
+/// Numbers are unique within a term, so a late reply cannot confirm a later read.
 public struct ReadRound: Identifier {
     public let number: UInt64
     public init(_ number: UInt64) { self.number = number }

@@ -1,28 +1,29 @@
 public import MartletModel
 
-/// What became of a proposal.
+/// The result of `Raft.propose`.
 public enum ProposeOutcome: Sendable, Equatable {
-    /// In the leader's log at this index; it may still be lost to a new leader.
+    /// The entry was appended at this index; a new leader may still overwrite it.
     case accepted(LogIndex)
 
-    /// Certainly not in the log; the leader, if known, would take it.
+    /// Nothing was appended; retry at the given leader, if one is known.
     case notLeader(ReplicaID?)
 
-    /// Certainly not in the log; to be tried again once a majority has caught up.
+    /// Nothing was appended; retry after more of the log has been committed.
     case tooManyUncommittedBytes(limit: Int)
 
-    /// Certainly not in the log, as this leader hands over: to be kept until that has worked, and
-    /// the successor leads, or was given up.
+    /// Nothing was appended; retry after the leadership transfer completes or is aborted.
     case handingOver(to: ReplicaID)
 }
 
-/// What became of a request to hand leadership over.
+/// The result of `Raft.transferLeadership`.
 public enum TransferOutcome: Sendable, Equatable {
-    /// Under way: it has worked once `Raft.leader` is the successor, and was given up if `successor`
-    /// is nil while this replica still leads.
+    /// The transfer is in progress.
+    ///
+    /// It has succeeded when `Raft.leader` is the successor, and was aborted if `Raft.successor`
+    /// becomes nil while this replica still leads.
     case begun
 
-    /// The successor is this leader itself: nothing to do; a transfer under way is given up.
+    /// The target is this leader; any transfer in progress was aborted.
     case leadsAlready
 
     case notLeader(ReplicaID?)
@@ -31,33 +32,33 @@ public enum TransferOutcome: Sendable, Equatable {
     case notVoter
 }
 
-/// What became of a request to change who votes and who learns.
+/// The result of `Raft.changeMembers`.
 public enum ChangeOutcome: Sendable, Equatable {
-    /// In the leader's log at this index, and in force; done once `Raft.isSettled`.
+    /// The configuration was appended at this index; the change is complete when `Raft.isSettled`.
     case begun(LogIndex)
 
-    /// The group is as it is wanted already.
+    /// The group already has the requested configuration.
     case unchanged
 
     case notLeader(ReplicaID?)
 
-    /// To be tried again once this leader has committed an entry of its own term.
+    /// Retry after this leader has committed an entry of its own term.
     case tooEarly
 
-    /// To be tried again once the change before it is committed, or leadership handed over.
+    /// Retry after the current membership change or leadership transfer has finished.
     case changeUnderWay
 
-    /// A group needs a voter, and a replica has one part in it.
+    /// The request has no voters or lists a replica twice.
     case notAGroup
 }
 
-/// What became of a request to read.
+/// The result of `Raft.read`.
 public enum ReadOutcome: Sendable, Equatable {
-    /// Will be in `Ready.readable` or in `Ready.droppedReads`, exactly once.
+    /// The request will appear exactly once, in `Ready.readable` or `Ready.droppedReads`.
     case accepted
 
     case notLeader(ReplicaID?)
 
-    /// To be tried again once a majority has answered.
+    /// The read queue is full; retry after a round has been confirmed.
     case tooManyReads(limit: Int)
 }

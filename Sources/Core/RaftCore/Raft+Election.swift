@@ -2,13 +2,13 @@ internal import MartletModel
 
 // Terms and timers.
 extension Raft {
-    /// A newer term was heard of: whoever this replica was, now it follows, and has not voted.
+    /// Becomes a follower with no leader or vote in `term`, which must be above the current term.
     mutating func enter(_ term: Term) {
         precondition(term > state.term, "term \(term) is not above \(state.term)")
         state.term = term
         state.votedFor = nil
         forgetRepairPoint()
-        // What was said in the old term, nobody in the new one needs; it is as if it were lost.
+        // Unsent replies from the old term are obsolete, and Raft tolerates message loss.
         guardedMessages.removeAll(keepingCapacity: true)
         becomeFollower(of: nil)
     }
@@ -22,9 +22,9 @@ extension Raft {
         resetElectionTimer()
     }
 
-    /// Waits anew, this time for [T, 2T) ticks, so that not all campaign at once (Raft §5.2).
+    /// Restarts the election timer with a random timeout in [T, 2T) ticks (Raft §5.2).
     ///
-    /// Where there is nobody to wait for, the next tick will do.
+    /// A sole voter waits only one tick.
     mutating func resetElectionTimer() {
         ticksElapsed = 0
         let ticks = settings.electionTicks
@@ -32,10 +32,10 @@ extension Raft {
             isOnlyVoter ? 1 : ticks + Int(random.next() % UInt64(ticks))
     }
 
-    /// Stands for election before the others do: for whoever was chosen to lead the group.
+    /// Shortens the election timeout so that the preferred leader campaigns first.
     ///
-    /// Of a new one a few heartbeats later, when the others will have heard of it, too. After a start by half
-    /// an election timeout, in which a leader would be heard of, if there is one.
+    /// A new group waits two heartbeat intervals for the other replicas to be created. A restarted
+    /// replica waits half an election timeout, long enough to hear from an existing leader.
     public mutating func standEarly() {
         guard leader == nil, !isOnlyVoter else { return }
         let ticks =
@@ -43,7 +43,7 @@ extension Raft {
         electionTimeoutTicks = min(electionTimeoutTicks, ticks)
     }
 
-    /// Leader stickiness (thesis §4.2.3): who hears its leader does not help another to replace it.
+    /// Whether leader stickiness requires ignoring the candidate's request (thesis §4.2.3).
     private func hearsLeader(otherThan candidate: ReplicaID) -> Bool {
         guard let leader, leader != candidate else { return false }
         return leadership != nil || ticksElapsed < settings.electionTicks
@@ -52,7 +52,7 @@ extension Raft {
 
 // Running for election.
 extension Raft {
-    /// Asks all voters whether they would give their vote, or, in a new term, for it.
+    /// Starts a pre-vote, or increments the term and starts an election.
     mutating func campaign(_ kind: Campaign.Kind) {
         guard state.term.number < Limits.termMax else { return }
         becomeFollower(of: nil)
@@ -64,9 +64,9 @@ extension Raft {
         state.term = state.term.next
         state.votedFor = replica
         guardedMessages.removeAll(keepingCapacity: true)
-        // Neither its own vote counts nor is any other asked for before this one is on disk: after
-        // a crash it would ask again in the same term, with a log that lost its unsynced tail, and
-        // take votes that were given to the longer one.
+        // The own vote is counted and requests are sent only once that vote is durable. Otherwise a
+        // crashed candidate could campaign again in the same term with a shorter log, and count
+        // votes that were granted to the longer one.
         requestVotes(in: state.term, kind)
     }
 
@@ -93,13 +93,13 @@ extension Raft {
         }
     }
 
-    /// Whether it is elected as soon as its disk has its vote.
+    /// Whether a sole voter is waiting for its own vote to become durable.
     ///
-    /// A new term would need a new sync: where that takes longer than a timeout, which is one tick here,
-    /// it would stand for ever.
+    /// It must not time out meanwhile: each new term needs another sync, so with syncs slower than
+    /// its one-tick timeout it would never win.
     var awaitsOnlyOwnVote: Bool { campaign != nil && isOnlyVoter && !isStateDurable }
 
-    /// Its own vote is on disk: now it counts.
+    /// Counts a candidate's own vote if it is durable.
     mutating func countOwnVote() {
         guard let campaign, !campaign.isPreVote, isStateDurable else { return }
         count(VoteReply(isPreVote: false, isGranted: true), of: replica)
@@ -131,10 +131,10 @@ extension Raft {
 
 // Voting.
 extension Raft {
-    /// Somebody asks for a vote, in this term or a newer one.
+    /// Handles a vote request for the current term or a later one.
     ///
-    /// A learner votes, too, if asked: a candidate that asks it holds a newer configuration, in which
-    /// it is a voter (thesis §4.1). Only the candidate's configuration says whose votes count.
+    /// A learner also votes, because the candidate may have a newer configuration in which it is a
+    /// voter (thesis §4.1). The candidate's configuration decides which votes count.
     mutating func consider(_ request: RequestVote, of candidate: ReplicaID, term: Term) {
         guard request.isTransfer || !hearsLeader(otherThan: candidate) else { return }
         if term > state.term && !request.isPreVote { enter(term) }
@@ -147,7 +147,7 @@ extension Raft {
         let isGranted = isFree && isElectable(request)
         if isGranted && !request.isPreVote {
             state.votedFor = candidate
-            // Who has voted gives its candidate time to win (Raft §5.2).
+            // Granting a vote resets the election timer (Raft §5.2).
             ticksElapsed = 0
         }
         answer(request, isGranted: isGranted, to: candidate, term: term)
@@ -158,7 +158,7 @@ extension Raft {
         log.isCovered(byLastIndex: request.lastIndex, lastTerm: request.lastTerm)
     }
 
-    /// A pre-vote is granted in the term that was asked about; all else is said in one's own term.
+    /// Queues a vote reply; a granted pre-vote carries the requested term, others the current term.
     private mutating func answer(
         _ request: RequestVote,
         isGranted: Bool,
@@ -174,13 +174,11 @@ extension Raft {
         guardedMessages.append(answer)
     }
 
-    /// A message of an earlier term. Mostly it is of no use, but its sender may need to hear of the
-    /// newer term:
+    /// Replies to a message from an earlier term if its sender needs to learn the current term.
     ///
-    /// - A leader whom this replica has outrun, while it was cut off, would never win it back: with
-    ///   pre-vote this replica cannot disturb it, yet ignores its appends. The answer makes that
-    ///   leader step down; the next one's term is above both (etcd-io/raft, `Step`).
-    /// - A candidate whose log is longer but whose term is lower would ask for ever.
+    /// - A stale leader must step down. Otherwise this replica would ignore its appends forever,
+    ///   while pre-vote keeps it from forcing an election (etcd-io/raft, `Step`).
+    /// - A candidate with a longer log but a lower term would otherwise retry forever.
     mutating func answerStale(_ message: Message) {
         switch message.body {
         case .append, .heartbeat, .installSnapshot, .timeoutNow, .repairPoint:
@@ -196,7 +194,8 @@ extension Raft {
         }
     }
 
-    /// Says what waits for term and vote to be on disk, and, if it acknowledges entries, for those.
+    /// Queues a message to be sent once the term, the vote and any acknowledged entries are
+    /// durable.
     mutating func say(_ body: Message.Body, to target: ReplicaID) {
         guardedMessages.append(
             Message(source: replica, target: target, term: state.term, body: body)

@@ -1,9 +1,9 @@
 internal import MartletModel
 
 extension Raft {
-    /// A leader has spoken in this term: there is no other, so this replica follows it.
+    /// Recognizes `leader` for the current term and resets the election timer.
     ///
-    /// False if it speaks to another leader of the same term, which cannot be.
+    /// Returns false if this replica leads that term, in which case the sender is faulty.
     mutating func follow(_ leader: ReplicaID) -> Bool {
         guard leadership == nil else { return false }
         if campaign != nil || self.leader != leader { becomeFollower(of: leader) }
@@ -11,16 +11,16 @@ extension Raft {
         return true
     }
 
-    /// Entries from the leader (Raft §5.3).
+    /// Handles AppendEntries (Raft §5.3).
     mutating func accept(_ append: AppendEntries, from leader: ReplicaID) {
         guard follow(leader) else { return }
-        // What is committed agrees with every leader's log, so only what follows matters.
+        // Committed entries match every leader's log, so only later ones need checking.
         let known = min(max(commitIndex, append.previousIndex), append.lastIndex)
         guard known >= commitIndex else { return acknowledge(commitIndex, to: leader) }
         let skipped = known - append.previousIndex
         let knownTerm = skipped == 0 ? append.previousTerm : append.entries[skipped - 1].term
         guard log.term(at: known) == knownTerm else {
-            // Nobody who contradicts what is committed was ever elected.
+            // Only a faulty sender can contradict a committed entry, and it gets no reply.
             return skipped == 0 ? reject(append, to: leader) : ()
         }
         write(append.entries[skipped...])
@@ -29,16 +29,14 @@ extension Raft {
         acknowledge(append.lastIndex, to: leader)
     }
 
-    /// Only what the append has shown to agree may be committed: entries beyond it may be another
-    /// leader's (Raft figure 2, "index of last new entry").
+    /// Caps the leader's commit index at the last entry that `append` has verified (Raft figure 2).
     private func confirmedCommit(by append: AppendEntries) -> LogIndex {
         min(append.commitIndex, append.lastIndex)
     }
 
-    /// Takes the entries that the log lacks.
+    /// Appends the missing entries, truncating the log only at a conflict.
     ///
-    /// It is cut only where it differs: an append that was overtaken by a later one must not undo what
-    /// that one brought (Raft figure 2, AppendEntries, 3).
+    /// A reordered append must not remove newer entries (Raft figure 2, AppendEntries step 3).
     private mutating func write(_ entries: ArraySlice<Entry>) {
         let news = entries.dropFirst(log.agreeingCount(of: entries))
         guard let first = news.first else { return }
@@ -48,14 +46,14 @@ extension Raft {
         adopt(configurationsOf: news)
     }
 
-    /// Says up to where the logs agree; waits until that is on disk.
+    /// Acknowledges the log through `agreed` once it is durable.
     ///
-    /// After a repair at least up to its point, which is the leader's own entry: should the first word
-    /// of it be lost, the next one tells the leader all the same that the repair is over.
+    /// After a repair, every acknowledgement covers at least the repair point, so the leader learns
+    /// that the repair has ended even if the first one is lost.
     mutating func acknowledge(_ agreed: LogIndex, to leader: ReplicaID) {
         if let progress = progress(upTo: agreed) { return say(progress, to: leader) }
         let matchIndex = max(agreed, repairedIndex ?? .zero)
-        // One answer speaks for all appends of a turn.
+        // Coalesce consecutive acknowledgements within one `Ready`.
         if let last = guardedMessages.last, last.target == leader,
             case .appendReply(.accepted(let earlier)) = last.body
         {
@@ -65,7 +63,7 @@ extension Raft {
         say(.appendReply(.accepted(matchIndex: matchIndex)), to: leader)
     }
 
-    /// The log differs at the append's previous entry: the hint skips whole terms (thesis §3.5).
+    /// Rejects an append, with a conflict hint that skips whole terms (thesis §3.5).
     private mutating func reject(_ append: AppendEntries, to leader: ReplicaID) {
         let hint = log.lastPossibleAgreement(
             at: min(append.previousIndex, log.lastIndex),
@@ -83,28 +81,28 @@ extension Raft {
         )
     }
 
-    /// The leader lives.
+    /// Handles a heartbeat.
     ///
-    /// What it says of commits is about entries this replica has acknowledged. Whoever is damaged may
-    /// have others in their place: to it only an append says what is committed.
+    /// Its commit index refers to entries that this replica acknowledged. A damaged replica may now
+    /// hold different ones, so it takes the commit index only from appends.
     mutating func accept(_ heartbeat: Heartbeat, from leader: ReplicaID) {
         guard follow(leader) else { return }
         if !isDamaged, heartbeat.commitIndex <= log.lastIndex {
             commit(upTo: heartbeat.commitIndex)
         }
-        // Who has all that the leader has agrees, in silence, to hear no more of it.
+        // An up-to-date follower quiesces without replying.
         if heartbeat.isLast, heartbeat.commitIndex == log.lastIndex, !isDamaged {
             isQuiescent = true
             return
         }
-        // What is committed agrees with every leader's log.
+        // A damaged replica can report its commit index, which matches every leader's log.
         say(
             progress(upTo: commitIndex) ?? .heartbeatReply(HeartbeatReply(round: heartbeat.round)),
             to: leader
         )
     }
 
-    /// Everything up to `index` is committed.
+    /// Raises the commit index to `index`, which must not exceed the last log index.
     mutating func commit(upTo index: LogIndex) {
         guard index > commitIndex else { return }
         precondition(
@@ -116,6 +114,6 @@ extension Raft {
 }
 
 extension AppendEntries {
-    /// The last index that this append shows to agree.
+    /// The index of the last entry, or `previousIndex` if there are no entries.
     var lastIndex: LogIndex { previousIndex + entries.count }
 }

@@ -1,10 +1,11 @@
 public import MartletBytes
 internal import MartletModel
 
-// In office.
+// Leader state and proposals.
 extension Raft {
-    /// Won: an empty entry of the new term commits what earlier leaders left (thesis §3.6.2).
+    /// Becomes leader and appends a no-op that commits entries of earlier terms (thesis §3.6.2).
     mutating func becomeLeader() {
+        precondition(leadership == nil, "a leader cannot be elected again")
         campaign = nil
         leader = replica
         ticksElapsed = 0
@@ -18,8 +19,8 @@ extension Raft {
         appendOwn(.empty, payload: .empty)
     }
 
-    /// Heartbeats, and once in an election timeout the question whether a majority still answers: a
-    /// leader that is cut off must know it, and let clients look elsewhere (thesis §6.2).
+    /// Schedules heartbeats, and steps down after an election timeout without a quorum
+    /// (thesis §6.2).
     mutating func tickLeader() {
         quietTicks += 1
         leadership?.ticksSinceHeartbeat += 1
@@ -36,11 +37,10 @@ extension Raft {
         leadership?.forgetActivity()
     }
 
-    /// A client's command; the group's members are changed with `changeMembers`.
+    /// Appends a client command to the leader's log; `kind` must be `.command`.
     ///
-    /// Nothing is sent yet: all that is proposed until `takeReady` shares one append a follower.
-    ///
-    /// With `wantsReceipt`, `replicatedIndex` tells when a majority has it in memory.
+    /// Proposals are batched and sent by the next `takeReady`. With `wantsReceipt`,
+    /// `replicatedIndex` shows when a majority has the entry in memory.
     public mutating func propose(
         _ payload: ByteSlice,
         kind: Entry.Kind,
@@ -74,13 +74,13 @@ extension Raft {
     }
 }
 
-// What followers answer.
+// Replies from followers.
 extension Raft {
     mutating func learn(_ reply: AppendReply, from follower: ReplicaID) {
         guard leadership != nil else { return }
         switch reply {
         case .accepted(let matchIndex):
-            // Nobody can hold more of this term's entries than their leader.
+            // A correct follower cannot match beyond the end of the leader's log.
             guard matchIndex <= log.lastIndex else { return }
             let firstIndex = log.firstIndex
             leadership?.update(follower) {
@@ -95,7 +95,7 @@ extension Raft {
                 $0.received(upTo: lastIndex)
             }
         case .rejected(let previousIndex, let hintIndex, let hintTerm):
-            // The hint's term skips those of this log's entries that cannot agree, either.
+            // Use the hint's term to skip the leader's own entries that cannot match.
             let hint = log.lastPossibleAgreement(at: hintIndex, term: hintTerm)
             leadership?.update(follower) {
                 $0.isRecentlyActive = true
@@ -115,8 +115,9 @@ extension Raft {
         if reply.round != nil { confirmReads() }
     }
 
-    /// Commits what a majority has on disk, itself included once its own write is synced; only an
-    /// entry of its own term, and with it all before (Raft §5.4.2, figure 8).
+    /// Commits the highest entry of the current term that is durable on a quorum (Raft §5.4.2).
+    ///
+    /// The leader counts itself only as far as its own log is synced.
     mutating func advanceCommit() {
         guard let firstIndexOfTerm = leadership?.firstIndexOfTerm else { return }
         let agreed = LogIndex(

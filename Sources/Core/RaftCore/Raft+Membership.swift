@@ -1,21 +1,22 @@
 public import MartletModel
 
-// Changes of who votes and who learns (thesis §4): by joint consensus (§4.3), one at a time. The leader
-// appends the joint configuration, which is in force at once; when both majorities have it, it appends
-// the new one. Nothing of it is kept but the log, so whoever leads next goes on from there.
+// Membership changes use joint consensus, one change at a time (thesis §4.3). The leader appends
+// the joint configuration and, once that is committed, the final one. All state is in the log, so
+// the next leader can finish an interrupted change.
 extension Raft {
     /// Begins a change to these voters and learners.
     ///
-    /// A change of voters takes two entries, one of learners alone a single one. A leader that is to be
-    /// no voter leads on, counting the others only, until the change is committed; then it steps down.
+    /// Changing voters takes two entries; changing only learners takes one. A leader that is being
+    /// removed as a voter keeps leading, without counting itself in the new configuration, and
+    /// steps down when the change is committed.
     public mutating func changeMembers(
         voters: [ReplicaID],
         learners: [ReplicaID]
     ) -> ChangeOutcome {
         guard let leadership else { return .notLeader(leader) }
         guard Self.isGroup(voters: voters, learners: learners) else { return .notAGroup }
-        // An earlier leader's uncommitted change could come back (the bug of single-server changes,
-        // Ongaro's message to raft-dev of July 2015); so it must be known what is committed.
+        // Until an entry of this term is committed, an earlier leader's uncommitted change could
+        // reappear (Ongaro's report on single-server changes, raft-dev, July 2015).
         guard commitIndex >= leadership.firstIndexOfTerm else { return .tooEarly }
         guard isSettled, successor == nil else { return .changeUnderWay }
         let next = configuration.step(towards: voters, learners: learners)
@@ -33,28 +34,27 @@ extension Raft {
         configurations.latest.index <= commitIndex && !configuration.isJoint
     }
 
-    /// Where the log says what the configuration is.
+    /// The index of the entry or snapshot that set the current configuration.
     public var configurationIndex: LogIndex { configurations.latest.index }
 
-    /// The configuration that was in force when the log was applied up to `index`; what a snapshot
-    /// there is to say.
+    /// Returns the configuration in effect at `index`, which a snapshot at that index must record.
     public func configuration(at index: LogIndex) -> GroupConfiguration {
         configurations.configuration(at: index)
     }
 
     public var committedConfiguration: GroupConfiguration { configuration(at: commitIndex) }
 
-    /// Up to where a replica's disk has the log, as far as is known here.
+    /// Returns this replica's durable index or, on a leader, a follower's match index; otherwise
+    /// nil.
     public func heldIndex(of replica: ReplicaID) -> LogIndex? {
         guard replica != self.replica else { return log.durableIndex }
         return leadership?.followers.first { $0.replica == replica }?.matchIndex
     }
 
-    /// Whether a replica has nine tenths of what the leader has, etcd's measure for a learner that
-    /// may vote; false if this replica does not lead, or has not heard of it lately.
+    /// Whether a recently active follower has 90% of the log, etcd's condition for promotion.
     ///
-    /// False, too, while it is repaired: it could neither lead nor vote, and as a voter it would be
-    /// waited for by the very entry that is to make it whole.
+    /// The result is false unless this replica leads. It is also false during the follower's
+    /// repair, because as a voter it could be needed to commit its own repair point.
     public func isCaughtUp(_ replica: ReplicaID) -> Bool {
         guard let leadership,
             let follower = leadership.followers.first(where: { $0.replica == replica }),
@@ -71,8 +71,7 @@ extension Raft {
         return index
     }
 
-    /// Something was committed: a joint configuration among it is left, and a leader that is no voter
-    /// any longer steps down.
+    /// Leaves a committed joint configuration, or steps down if this leader's removal is committed.
     mutating func concludeChange() {
         guard leadership != nil, configurations.latest.index <= commitIndex || leavesTooEarly
         else { return }
@@ -87,9 +86,7 @@ extension Raft {
         false
     }
 
-    /// Its own removal is committed.
-    ///
-    /// The voter that has all is told to take over, so that the group need not wait for a timeout.
+    /// Steps down, asking the most up-to-date voter to campaign without waiting for a timeout.
     private mutating func resign() {
         if let successor = likelySuccessor {
             messages.append(
@@ -105,16 +102,16 @@ extension Raft {
     }
 }
 
-// What is in force.
+// The active configuration.
 extension Raft {
-    /// Entries were appended: the latest configuration among them is in force (§4.1).
+    /// Activates the last configuration among newly appended entries (thesis §4.1).
     mutating func adopt(configurationsOf entries: ArraySlice<Entry>) {
         let before = configurations.latest.index
         for entry in entries where entry.kind == .configuration { configurations.append(entry) }
         if configurations.latest.index != before { useLatestConfiguration() }
     }
 
-    /// Entries from `index` on were cut off, and their configurations with them.
+    /// Restores the earlier configuration after the log was truncated from `index`.
     mutating func rollBackConfigurations(from index: LogIndex) {
         guard configurations.latest.index >= index else { return }
         configurations.truncate(from: index)
@@ -131,12 +128,12 @@ extension Raft {
         if leadership != nil {
             followConfiguration()
         } else if campaign == nil, !isOnlyVoter, electionTimeoutTicks < settings.electionTicks {
-            // It waited for nobody, as there was nobody; now there is.
+            // Drop a shortened timeout, such as that of a former sole voter.
             resetElectionTimer()
         }
     }
 
-    /// A leader sends to all whom the configuration names.
+    /// Makes the leader track exactly the other replicas of the current configuration.
     mutating func followConfiguration() {
         let nextIndex = log.lastIndex.next
         let settings = settings

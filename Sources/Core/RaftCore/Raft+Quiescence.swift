@@ -1,21 +1,20 @@
 public import MartletModel
 
-// Quiescence: a group in which nothing happens costs neither ticks nor messages, so that a node can
-// hold thousands of them (the way of CockroachDB's quiesced ranges and TiKV's hibernated regions).
+// Quiescence lets an idle group run without ticks or messages, so that a node can host thousands
+// (like CockroachDB's quiesced ranges and TiKV's hibernated regions).
 //
-// A leader whose followers all have its whole log says so with a last heartbeat, and stops its clock;
-// so do the followers that agree. What heartbeats told them before, that the leader lives, nodes tell
-// each other once for all their groups; Host says here when one of them falls silent or comes back.
+// When its followers are up to date, a leader sends a final heartbeat, and they all stop their
+// timers. Node-level heartbeats take over failure detection: the host reports when a node becomes
+// unreachable or returns.
 //
-// Only the clock stops. Who leads, what is committed and who may vote is decided as ever, and every
-// message but that last heartbeat, and late answers to those before, wakes its receiver: so quiescence can
-// make a group late, never wrong. A quiescent leader that was replaced meanwhile answers no read, as a
-// read needs a round.
+// Quiescence affects liveness only, because election and commit rules are unchanged. Every message
+// wakes its receiver, except the final heartbeat and late heartbeat replies. A deposed quiescent
+// leader cannot serve stale reads, because every read needs a quorum round.
 extension Raft {
-    /// Whether there is nothing to agree on: a leader's clients, log and followers are at rest.
+    /// Whether this replica is a leader with no pending work and up-to-date followers.
     ///
-    /// `isSilent` says which replicas' nodes are not heard of. They are not waited for, as a node that
-    /// is away for long must not keep its groups awake; when it comes back, Host wakes them.
+    /// Replicas for which `isSilent` is true are ignored as long as a quorum remains, so that an
+    /// unreachable node does not keep groups awake. The host must wake them when it returns.
     public func canQuiesce(excusing isSilent: (ReplicaID) -> Bool) -> Bool {
         guard let leadership, !hasReady, leadership.isAtRest,
             quietTicks >= settings.quiesceTicks,
@@ -30,16 +29,17 @@ extension Raft {
         }
     }
 
-    /// A leader's last heartbeat to those that have all; to be called only if it can (`canQuiesce`).
+    /// Schedules the final heartbeat and stops the timer; `canQuiesce` must be true.
     public mutating func quiesce() {
         leadership?.dueLastHeartbeat()
         isQuiescent = true
         ticksElapsed = 0
     }
 
-    /// Whether a leader at rest hears only that it was still followed a moment ago, by who has its whole log.
+    /// Whether `message` is a late heartbeat reply from an up-to-date follower to a quiescent
+    /// leader.
     ///
-    /// Were it to wake for that, groups of nodes that are far from each other would never rest.
+    /// Waking for these would prevent groups on high-latency links from ever quiescing.
     func isLateAnswer(_ message: Message) -> Bool {
         guard isQuiescent, message.term == state.term, case .heartbeatReply = message.body else {
             return false
@@ -47,9 +47,7 @@ extension Raft {
         return leadership?.matchIndex(of: message.source) == log.lastIndex
     }
 
-    /// Goes on as before; a leader says so, and its followers wake.
-    ///
-    /// It may rest again as soon as they have answered.
+    /// Leaves quiescence; a leader also schedules a heartbeat, which wakes its followers.
     public mutating func wake() {
         guard isQuiescent else { return }
         isQuiescent = false
@@ -57,7 +55,7 @@ extension Raft {
         leadership?.dueHeartbeat()
     }
 
-    /// Somebody asks something of the leader: what it sends for that wakes its followers.
+    /// Wakes the leader for a request, whose own messages will wake the followers.
     mutating func noteRequest() {
         quietTicks = 0
         guard isQuiescent else { return }
@@ -65,10 +63,10 @@ extension Raft {
         ticksElapsed = 0
     }
 
-    /// The node of another replica fell silent, or has started anew.
+    /// Reports that the node of `peer` became unreachable or restarted.
     ///
-    /// Whoever followed it has waited for an election timeout already, without ticks, as have all
-    /// other groups that it led; so each chooses a moment within the next.
+    /// Detecting that already took an election timeout, so a quiescent follower of `peer` waits
+    /// only the random part of its timeout.
     public mutating func lost(_ peer: ReplicaID) {
         leadership?.update(peer) { $0.isLost() }
         guard isQuiescent else { return }
@@ -78,14 +76,14 @@ extension Raft {
 }
 
 extension Leadership {
-    /// Whether nobody waits for a read or for a successor.
+    /// Whether no read or leadership transfer is pending.
     var isAtRest: Bool { transfer == nil && reads.isIdle }
 }
 
 extension Progress {
-    /// Whether the follower has the whole log on its disk, and has said so since its node was lost.
+    /// Whether the follower is intact, recently active and durable through `lastIndex`.
     ///
-    /// A node that starts anew may have lost what it had, and its word of that may be lost as well.
+    /// Activity is required because a restarted node may have lost data without the leader knowing.
     func isSettled(at lastIndex: LogIndex) -> Bool {
         mode == .replicate && matchIndex == lastIndex && repairState.point == nil
             && (isRecentlyActive || wasRecentlyActive)

@@ -1,8 +1,10 @@
 internal import MartletModel
 
 extension Raft {
-    /// A linearizable read is asked for; it is answered through `Ready.readable`, or dropped when
-    /// leadership is lost.
+    /// Requests a linearizable read (thesis §6.4).
+    ///
+    /// An accepted request appears in `Ready.readable`, or in `Ready.droppedReads` if leadership is
+    /// lost.
     public mutating func read(_ request: ReadRequest) -> ReadOutcome {
         guard let waiting = leadership?.reads.waiting.count else { return .notLeader(leader) }
         guard waiting < settings.readsWaitingMax else {
@@ -14,14 +16,14 @@ extension Raft {
         return .accepted
     }
 
-    /// Whether the commit index is not behind what the last leader may have acknowledged: until an
-    /// entry of the own term is committed it can be (thesis §6.4, step 1).
+    /// Whether this leader has committed an entry of its term, as reads require (thesis §6.4, step
+    /// 1).
     private var knowsCommitIndex: Bool {
         guard let leadership else { return false }
         return commitIndex >= leadership.firstIndexOfTerm
     }
 
-    /// Puts the reads that wait into a round, and asks the voters.
+    /// Starts a heartbeat round for the waiting reads, if one can be opened.
     mutating func beginReadRound() {
         guard leadership?.reads.canOpenRound ?? false, knowsCommitIndex else { return }
         leadership?.reads.beginRound(at: commitIndex)
@@ -29,8 +31,9 @@ extension Raft {
         confirmReads()
     }
 
-    /// A round is confirmed by a majority that has answered it or a later one; the leader answers
-    /// itself, so alone in its group it need not ask.
+    /// Releases the reads of all rounds through the latest one that a quorum has acknowledged.
+    ///
+    /// The leader counts itself, so a sole voter needs no messages.
     mutating func confirmReads() {
         guard let lastRound = leadership?.reads.lastNumber, lastRound > 0 else { return }
         var confirmed = quorum.reached {
@@ -41,7 +44,7 @@ extension Raft {
         leadership?.wake()
     }
 
-    /// No longer leader: what was not confirmed never will be.
+    /// Moves all unconfirmed reads to `droppedReads` when the leader steps down.
     mutating func dropReads() {
         guard let leadership else { return }
         droppedReads += leadership.reads.unanswered

@@ -1,17 +1,17 @@
 public import MartletModel
 
 extension Raft {
-    /// Whether `takeReady` may bring something; never false if it would.
+    /// Whether `takeReady` may return work; false positives are possible, false negatives are not.
     public var hasReady: Bool {
         !messages.isEmpty || !guardedMessages.isEmpty || log.hasUnwritten || !isStateWritten
             || deliveredIndex < commitIndex || !readable.isEmpty || !droppedReads.isEmpty
             || (leadership?.hasWork ?? false)
     }
 
-    /// Whether more is committed than was given out to be applied.
+    /// Whether some committed entries have not yet been returned in `Ready.committed`.
     public var hasBacklog: Bool { deliveredIndex < commitIndex }
 
-    /// Everything that is to be done now; to be carried out in the order that `Ready` states.
+    /// Returns the pending work, which the host must perform in the order that `Ready` documents.
     public mutating func takeReady() -> Ready {
         beginReadRound()
         var ready = Ready()
@@ -33,7 +33,7 @@ extension Raft {
         return ready
     }
 
-    /// A write is synced, and with it all before it.
+    /// Reports that the write with this receipt and all earlier writes are durable.
     public mutating func persisted(_ receipt: PersistReceipt) {
         log.completeWrite(receipt.number)
         finishRepair()
@@ -41,18 +41,19 @@ extension Raft {
         advanceCommit()
     }
 
-    /// The state machine has applied everything up to `index`.
+    /// Reports that entries through `index` are applied; they must have come from
+    /// `Ready.committed`.
     public mutating func applied(upTo index: LogIndex) {
         precondition(index <= deliveredIndex, "entry \(index) was never given out to be applied")
         appliedIndex = max(appliedIndex, index)
     }
 }
 
-// What is on disk, and what waits for it.
+// Persistence, and the messages that wait for it.
 extension Raft {
-    /// Whether the disk was told of the current term and vote, and of the end of a repair.
+    /// Whether the current term, vote and any completed repair have been handed out in a `Persist`.
     ///
-    /// The commit index may lag behind: it is a hint, written along with what is written anyway.
+    /// The commit index is only a hint and never causes a write by itself.
     private var isStateWritten: Bool {
         writtenState.term == state.term && writtenState.votedFor == state.votedFor && !isNewlyWhole
     }
@@ -60,10 +61,10 @@ extension Raft {
     /// Whether the current term and vote are on disk.
     var isStateDurable: Bool { isStateWritten && stateWrite <= log.writes.durableNumber }
 
-    /// Sends what speaks only for what is on disk; returns what must wait for the next write.
+    /// Releases the guarded messages whose state is durable, and returns those that must wait.
     ///
-    /// Without this, a follower that has everything would need a write to say so, and answers to
-    /// heartbeats, on which reads wait, would queue behind the entries of others.
+    /// This avoids a write for a repeated acknowledgement, and keeps heartbeat replies, on which
+    /// reads depend, from queuing behind log writes.
     private mutating func releaseGuarded(into messages: inout [Message]) -> [Message] {
         var waiting: [Message] = []
         swap(&waiting, &guardedMessages)
@@ -108,11 +109,10 @@ extension Raft {
         )
     }
 
-    /// The state to be written, if it has changed.
+    /// Returns the hard state if it needs to be written.
     ///
-    /// The commit index goes along with entries, and only as far as the disk holds them: should
-    /// a crash keep this state but lose the entries of the same write, what stands in their place must
-    /// not be taken for committed.
+    /// Its commit index is capped at the durable index. If a crash kept this state but lost the
+    /// entries of the same write, stale entries at those indexes would otherwise appear committed.
     private mutating func takeHardState(withEntries: Bool) -> HardState? {
         state.commitIndex = min(commitIndex, log.durableIndex)
         guard !isStateWritten || (withEntries && writtenState != state) else { return nil }
@@ -121,8 +121,12 @@ extension Raft {
         return state
     }
 
-    /// The next committed entries, as many as may be applied at once.
+    /// Returns the next committed entries, limited by `applyBytesMax`.
     private mutating func deliverCommitted() -> [Entry] {
+        precondition(
+            appliedIndex <= deliveredIndex && deliveredIndex <= commitIndex,
+            "entries must be committed, delivered and applied in that order"
+        )
         guard deliveredIndex < commitIndex else { return [] }
         let batch = log.batch(
             from: deliveredIndex.next,

@@ -1,16 +1,15 @@
 public import MartletModel
 
-// Who has an entry in memory: for answers that need not wait for the disks.
+// Tracks in-memory replication, for acknowledgements that need not wait for a sync.
 extension Raft {
-    /// The last entry that a majority has, in memory at least, and with it all before; nil unless this
-    /// replica leads, and has an entry of its own term there.
+    /// The highest index that a quorum holds at least in memory.
     ///
-    /// What the disk of every one of them still lacks is gone if they all lose it at once. Until then no
-    /// other can be elected who does not have it, by the rule that commits entries (Raft §5.4): whoever
-    /// votes has it, too.
+    /// It is nil unless this replica leads and that entry belongs to its term.
     ///
-    /// Only entries that were proposed with `wantsReceipt`, and those that go with them, are counted before
-    /// they are committed.
+    /// This is weaker than commitment, because crashes can lose unsynced entries. While the quorum
+    /// retains them, the election restriction puts them in every new leader's log (Raft §5.4).
+    ///
+    /// Followers report unsynced entries only for appends up to a proposal with `wantsReceipt`.
     public var replicatedIndex: LogIndex? {
         guard let leadership else { return nil }
         let lastIndex = log.lastIndex.number
@@ -22,21 +21,21 @@ extension Raft {
         return agreed >= leadership.firstIndexOfTerm ? agreed : nil
     }
 
-    /// What a leader has proposed and not committed, in bytes; zero for others.
+    /// The weight in bytes of a leader's uncommitted entries; zero on other replicas.
     public var uncommittedBytes: Int { leadership?.uncommittedBytes ?? 0 }
 
-    /// Entries that the log has, from `first` to `last`.
+    /// Returns the entries from `first` through `last`; a nonempty range must lie within the log.
     public func entries(from first: LogIndex, through last: LogIndex) -> [Entry] {
         log.entries(from: first, through: last)
     }
 
-    /// Tells a leader who wants to know it that the log agrees up to `index`, before the disk has it.
+    /// Tells the leader that the log matches through `index`, without waiting for a sync.
     ///
-    /// It says nothing of the disk, so it waits for nothing. Whoever is damaged counts for nothing.
+    /// A damaged replica sends no receipt.
     mutating func confirmReceipt(of index: LogIndex, to leader: ReplicaID) {
         guard !isDamaged, index > log.durableIndex else { return }
         var lastIndex = index
-        // One answer speaks for all appends of a turn.
+        // Coalesce consecutive receipts within one `Ready`.
         if let last = messages.last, last.target == leader, last.term == state.term,
             case .appendReply(.received(let earlier)) = last.body
         {

@@ -1,32 +1,30 @@
 internal import MartletBytes
 public import MartletModel
 
-// A replica whose disk has lost something (damage, or a snapshot that is gone) does not know what it
-// has promised: which entries it acknowledged, its term, its vote. So it promises nothing more: it
-// neither stands for election nor votes, and what it holds counts for no majority. It follows, takes
-// what it lacks from the leader, and says how far it has come (`repairing`).
+// A replica that lost durable data may have forgotten its term, its vote and entries that it
+// acknowledged. Until it is repaired, it does not campaign, vote or count towards a quorum. It
+// receives the log from the leader and reports its progress with `repairing`.
 //
-// When a leader first hears of that it appends an empty entry, the repair point. Once that is
-// committed, by others alone, and on this replica's own disk, the replica is whole:
+// On the first such report the leader appends a no-op, the repair point. The repair ends when the
+// other replicas have committed that entry and it is durable here. This is safe because:
 //
-// - whoever committed the point was in the leader's term after this replica's restart, and each of
-//   them was in no later term. So no leader of a later term had been elected with this replica's
-//   vote before, nor can a candidate that has such a vote still win: its log lacks the point, and
-//   every majority has somebody who holds it;
-// - what this replica had acknowledged was acknowledged to that leader, or to one before it. The
-//   leader holds all of that before the point, and now so does this replica.
+// - A quorum was still in the leader's term after this replica restarted, so a forgotten vote has
+//   elected no later leader. Nor can it still elect one: that candidate's log lacks the repair
+//   point, which a member of every quorum holds.
+// - Forgotten acknowledgements went to this leader or an earlier one. Any entry committed with them
+//   precedes the repair point in the leader's log, and so is on this replica again.
 //
-// It is the recovery of Viewstamped Replication Revisited (Liskov & Cowling 2012, §4.3), with a
-// committed entry in place of a majority's answers; the rules are those of Alagappan et al.,
-// Protocol-Aware Recovery for Consensus-Based Storage (FAST '18), at their most careful. ADR 10.
+// This is the recovery protocol of Viewstamped Replication Revisited (Liskov & Cowling 2012, §4.3)
+// with a committed entry in place of a quorum of replies, under the most conservative rules of
+// Alagappan et al., Protocol-Aware Recovery for Consensus-Based Storage (FAST '18). See ADR 10.
 
-/// One repair of a replica: the node's count of starts, so that none bears the name of another.
+/// Identifies a repair by the node's start count; each repair of a replica needs a higher ID.
 public struct RepairID: Identifier {
     public let number: UInt64
     public init(_ number: UInt64) { self.number = number }
 }
 
-/// How far a damaged replica has come: its log is the leader's up to here, on its disk.
+/// A damaged replica's report that its durable log matches the leader's through `heldIndex`.
 public struct RepairProgress: Sendable, Equatable {
     public var repair: RepairID
     public var heldIndex: LogIndex
@@ -37,7 +35,7 @@ public struct RepairProgress: Sendable, Equatable {
     }
 }
 
-/// Where a damaged replica is whole again: an entry of the leader's term, committed without it.
+/// The entry that ends a repair: one of the leader's term, committed without the damaged replica.
 public struct RepairPoint: Sendable, Equatable {
     public var repair: RepairID
     public var index: LogIndex
@@ -48,13 +46,13 @@ public struct RepairPoint: Sendable, Equatable {
     }
 }
 
-/// A damaged replica's own part.
+/// The repair state on the damaged replica.
 struct Repair: Sendable {
     enum Stage: Sendable {
-        /// No leader has said yet where it ends; becomes `known`.
+        /// No leader has announced a repair point in the current term.
         case unknown
 
-        /// Over once this entry is on disk.
+        /// The repair ends when this entry is durable.
         case known(index: LogIndex, term: Term, leader: ReplicaID)
     }
 
@@ -62,52 +60,52 @@ struct Repair: Sendable {
     var stage = Stage.unknown
 }
 
-// The replica that is repaired.
+// The damaged replica's side.
 extension Raft {
-    /// Whether it follows without a voice until it is repaired.
+    /// Whether this replica is excluded from elections and quorums until it is repaired.
     public var isDamaged: Bool { repair != nil }
 
-    /// Whether it may stand for election.
+    /// Whether this replica may campaign.
     ///
-    /// Who is to leave may until that is committed, though its own vote counts no more: it may be the
-    /// only one that holds the entry that says so, and then nobody else can win (thesis §4.2.2).
+    /// A removed voter may do so until its removal is committed, without counting its own vote. It
+    /// may hold the only copy of that entry, in which case no other replica can win
+    /// (thesis §4.2.2).
     var mayLead: Bool {
         let isVoter = isVoter || configuration(at: commitIndex).isVoter(replica)
         return isVoter && repair == nil
     }
 
-    /// Whether it may give its vote, or tell anybody that it would.
+    /// Whether this replica may grant votes and pre-votes.
     var mayVote: Bool {
         repair == nil
     }
 
-    /// How far its log agrees with the leader's, said so that it counts for nothing; nil if it is
-    /// not damaged.
+    /// Returns the `repairing` reply that replaces an acknowledgement, or nil if not damaged.
     func progress(upTo index: LogIndex) -> Message.Body? {
         repair.map { .repairing(RepairProgress(repair: $0.id, heldIndex: index)) }
     }
 
-    /// Wakes the others when nobody leads, or none that has noticed.
+    /// Sends repair progress to all replicas after an election timeout.
     ///
-    /// A leader may be at rest, and those who rest may still take this replica for theirs, if it led
-    /// when it was found to be damaged. Any word wakes them.
+    /// This wakes a quiescent leader, or quiescent followers that still regard this replica as
+    /// leader.
     mutating func seekLeader() {
         resetElectionTimer()
         guard let progress = progress(upTo: commitIndex) else { return }
         for other in configuration.replicas where other != replica { say(progress, to: other) }
     }
 
-    /// The leader says which entry ends the repair.
+    /// Handles the leader's repair point, ignoring one meant for another repair.
     mutating func accept(_ point: RepairPoint, from leader: ReplicaID) {
         guard follow(leader), repair?.id == point.repair else { return }
         repair?.stage = .known(index: point.index, term: state.term, leader: leader)
         finishRepair()
     }
 
-    /// Ends the repair if its point is reached.
+    /// Ends the repair if the repair point is durable.
     ///
-    /// The leader hears of it after the next write. Else it might make a voter of a replica that is
-    /// damaged again after a crash, and a group that needs its vote would have no leader to repair it.
+    /// The leader is told only after the next write has recorded this. Otherwise it could promote a
+    /// replica that a crash makes damaged again, leaving the group without a quorum to repair it.
     mutating func finishRepair() {
         guard case .known(let index, let term, let leader) = repair?.stage,
             holdsDurably(index, term)
@@ -118,21 +116,22 @@ extension Raft {
         acknowledge(index, to: leader)
     }
 
-    /// A point is one leader's: another, of a newer term, sets its own, and would wait for it for ever
-    /// if this replica were whole without having said so to it.
+    /// Discards the repair point on a term change.
+    ///
+    /// The new leader sets its own, and would wait forever if the repair ended at the old one.
     mutating func forgetRepairPoint() {
         repair?.stage = .unknown
         repairedIndex = nil
     }
 
     private func holdsDurably(_ index: LogIndex, _ term: Term) -> Bool {
-        // What is committed and compacted is part of this replica's snapshot.
+        // Compacted entries are committed and covered by the durable snapshot.
         guard index > log.baseIndex else { return true }
         return index <= log.durableIndex && log.term(at: index) == term
     }
 }
 
-// The leader that repairs it.
+// The leader's side.
 extension Raft {
     mutating func learn(_ progress: RepairProgress, from follower: ReplicaID) {
         guard let known = leadership?.repair(of: follower), progress.heldIndex <= log.lastIndex,
@@ -162,7 +161,7 @@ extension Raft {
         )
     }
 
-    /// An entry from after the damaged replica's restart.
+    /// Appends the repair point, which is necessarily newer than the damaged replica's restart.
     private mutating func repairPoint() -> LogIndex {
         appendOwn(.empty, payload: .empty)
     }

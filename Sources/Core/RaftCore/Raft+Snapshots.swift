@@ -1,23 +1,25 @@
 public import MartletModel
 
 extension Raft {
-    /// This replica's own snapshot is durable: the log before it is needed no more, but for a stretch
-    /// from which followers that are a little late catch up.
+    /// Reports a durable local snapshot and compacts the log, keeping `catchUpEntries` before it.
+    ///
+    /// The mark must not exceed `appliedIndex`. A mark that is not newer than `snapshot` is
+    /// ignored.
     public mutating func snapshotTaken(_ mark: SnapshotMark) {
         guard mark.index > snapshot.index else { return }
         precondition(mark.index <= appliedIndex, "a snapshot at \(mark.index) is not applied yet")
         snapshot = mark
-        // Not beyond what is on disk: entries under way are still to be vouched for.
+        // Entries that are not yet durable must stay until their write completes.
         let newest = min(mark.index, log.durableIndex)
         guard newest.number > UInt64(settings.catchUpEntries) else { return }
         log.compact(to: LogIndex(newest.number - UInt64(settings.catchUpEntries)))
         configurations.forget(before: log.baseIndex)
     }
 
-    /// Lets go of entries that the snapshot covers, but for the last, which weigh `byteCount` at most,
-    /// or twice that if a follower that is there still needs them.
+    /// Compacts the entries that the snapshot covers, keeping at most `byteCount` bytes of them.
     ///
-    /// For a state machine whose snapshots cost a follower only what it lacks.
+    /// Up to twice as much is kept if an active follower needs it. This suits state machines with
+    /// incremental snapshot transfer.
     public mutating func compactLog(keeping byteCount: Int) {
         let newest = min(snapshot.index, log.durableIndex)
         guard newest > log.baseIndex else { return }
@@ -29,7 +31,8 @@ extension Raft {
         configurations.forget(before: log.baseIndex)
     }
 
-    /// The entries behind the snapshot, if all are on disk and weigh `byteCount` at most; else none.
+    /// Returns the entries after the snapshot if all are durable and fit `byteCount`; otherwise
+    /// none.
     public func durableTail(upTo byteCount: Int) -> [Entry] {
         let first = snapshot.index.next
         guard log.durableIndex == log.lastIndex, first <= log.lastIndex,
@@ -38,20 +41,19 @@ extension Raft {
         return log.entries(from: first, through: log.lastIndex)
     }
 
-    /// The leader sends a snapshot.
+    /// Handles a snapshot offer, acknowledging it immediately if it is already committed here.
     ///
-    /// Host receives it, if it lies above `commitIndex`; otherwise the leader learns at once that
-    /// there is no need.
+    /// Otherwise the host receives the snapshot and calls `snapshotReceived`.
     mutating func expectSnapshot(_ mark: SnapshotMark, from leader: ReplicaID) {
         guard follow(leader), mark.index <= commitIndex else { return }
         acknowledge(commitIndex, to: leader)
     }
 
-    /// Host has `leader`'s snapshot on disk and its state machine restored from it.
+    /// Reports that the host has made a leader's snapshot durable and restored the state machine.
     ///
-    /// The snapshot is of committed state, so it holds whatever term it was sent in. If the log agrees
-    /// at the mark, the entries behind it are kept; otherwise they belong to a leader that lost, and
-    /// Host's journal must drop them with the same rule (thesis §5.1).
+    /// A snapshot holds committed state, so it is valid even if `term` is stale. Entries after the
+    /// mark are kept only if the log matches at the mark, and the host's journal must apply the
+    /// same rule (thesis §5.1).
     public mutating func snapshotReceived(
         _ mark: SnapshotMark,
         from leader: ReplicaID,
@@ -66,7 +68,7 @@ extension Raft {
     }
 
     private mutating func restore(_ mark: SnapshotMark) {
-        // A leader holds all that is committed, so this was sent to what this replica was before.
+        // A leader has all committed entries, so this transfer started before it was elected.
         if leadership != nil { becomeFollower(of: nil) }
         if isInLog(mark) {
             log.compact(to: mark.index)
@@ -94,7 +96,7 @@ extension Raft {
         mark.term
     }
 
-    /// Leader's Host has ended the stream of a snapshot to `replica`, or has given it up.
+    /// Reports that the leader's host has finished or aborted streaming a snapshot to `replica`.
     public mutating func snapshotSent(to replica: ReplicaID, delivered isDelivered: Bool) {
         leadership?.update(replica) { $0.snapshotEnded(isDelivered: isDelivered) }
     }

@@ -1,29 +1,26 @@
 public import MartletModel
 
-// Handing leadership over (thesis §3.10; etcd-io/raft's ways): the leader takes no more proposals,
-// brings its successor up to date, and has it campaign at once. So the group is without a leader for
-// a round trip and a sync, not for an election timeout.
+// Leadership transfer (thesis §3.10, as in etcd-io/raft): the leader stops accepting proposals,
+// brings its successor up to date and tells it to campaign. The group is then leaderless for a
+// round trip and a sync instead of an election timeout.
 
-/// A leader's attempt to hand over.
 struct LeadershipTransfer: Sendable {
     let successor: ReplicaID
 
-    /// After an election timeout the leader goes on: clients must not wait for a successor that is
-    /// dead.
+    /// The ticks since the transfer started; it is aborted at `electionTicks`.
     var ticks = 0
 
-    /// Whether it was told to campaign; told again with each heartbeat, as messages may be lost.
+    /// Whether `timeoutNow` was sent; cleared at each heartbeat so that a lost message is resent.
     var isSummoned = false
 }
 
 extension Raft {
-    /// Who is to lead next, while this leader hands over; it takes no proposals meanwhile.
+    /// The target of the leadership transfer in progress, during which proposals are rejected.
     public var successor: ReplicaID? { leadership?.transfer?.successor }
 
-    /// Hands leadership over to a voter, without an election timeout's pause.
+    /// Starts transferring leadership to a voter.
     ///
-    /// A second request for the same successor changes nothing; for another, it takes the first
-    /// one's place.
+    /// Repeating a request has no effect, and a request for another successor replaces the first.
     public mutating func transferLeadership(to successor: ReplicaID) -> TransferOutcome {
         guard leadership != nil else { return .notLeader(leader) }
         guard successor != replica else {
@@ -38,13 +35,12 @@ extension Raft {
         return .begun
     }
 
-    /// The voter that would take over soonest: it was heard of late, has not just declined, and lacks
-    /// the fewest entries.
+    /// The most up-to-date other voter that is recently active, intact and has not just declined.
     ///
-    /// Nil if no other voter was heard of, or this replica does not lead.
+    /// It is nil if there is none or this replica does not lead.
     public var likelySuccessor: ReplicaID? { likelySuccessor(among: configuration.voters) }
 
-    /// The same, of some of the voters.
+    /// Returns the `likelySuccessor` among the given voters only.
     public func likelySuccessor(among voters: [ReplicaID]) -> ReplicaID? {
         var likeliest: Progress?
         for follower in leadership?.followers ?? []
@@ -68,17 +64,17 @@ extension Raft {
         }
     }
 
-    /// Tells a leader that wants to be succeeded (`timeoutNow`) that this replica shall not lead.
+    /// Declines a `timeoutNow` message; the host calls this instead of `step` if it is unfit to
+    /// lead.
     ///
-    /// For Host, which knows of disks and of a node that is about to stop. Said as a refused vote: the
-    /// leader goes on at once, and its clients do not wait for an election timeout.
+    /// The reply is a rejected vote, which makes the leader abort the transfer without a timeout.
     public mutating func decline(_ summons: Message) {
         guard summons.isPlausible, summons.target == replica, summons.term == state.term, mayVote
         else { return }
         say(.voteReply(VoteReply(isPreVote: false, isGranted: false)), to: summons.source)
     }
 
-    /// The leader of this term wants this replica to lead the next.
+    /// Handles `timeoutNow` by campaigning immediately.
     mutating func succeed(_ leader: ReplicaID) {
         guard follow(leader), mayLead else { return }
         campaign(.transfer)
@@ -86,17 +82,16 @@ extension Raft {
 }
 
 extension Leadership {
-    /// A replica refuses its vote to whoever leads already: if it was told to campaign, it will not.
+    /// Aborts the transfer if the successor rejects a vote after it was sent `timeoutNow`.
     ///
-    /// Refusals from before the election arrive before what shows that it has the whole log.
+    /// Rejections from the original election arrive earlier, before the successor has caught up.
     mutating func endTransfer(refusedBy replica: ReplicaID) {
         guard let transfer, transfer.successor == replica, transfer.isSummoned else { return }
         self.transfer = nil
         update(replica) { $0.declined() }
     }
 
-    /// Tells the successor to campaign, once its disk has all that this leader has: with less it
-    /// would not be elected.
+    /// Sends `timeoutNow` once the leader's entire log is durable on the successor.
     mutating func summonSuccessor(of log: RaftLog, into broadcast: inout Broadcast) {
         guard let transfer, !transfer.isSummoned,
             matchIndex(of: transfer.successor) == log.lastIndex

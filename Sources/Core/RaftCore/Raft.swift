@@ -1,46 +1,45 @@
 internal import MartletBytes
 public import MartletModel
 
-/// One replica's Raft: a value that knows no clock, disk or network.
+/// The Raft state machine of one replica, as a deterministic value without a clock or I/O.
 ///
-/// It turns messages, ticks, proposals and completed writes into a `Ready`: what is to be done.
+/// Its owner, the host, supplies messages, ticks, proposals and write completions, and performs the
+/// work that `takeReady` returns.
 ///
-/// **Elections** (Raft §5.2, thesis §9.6). A replica that hears no leader for [T, 2T) ticks first asks
-/// whether it would win (pre-vote), so that one which was merely cut off disturbs nobody. Who has heard
-/// a leader within T ignores such questions. A leader that hears no majority for T steps down.
+/// **Elections** (Raft §5.2, thesis §9.6). After [T, 2T) ticks without a leader, a replica starts a
+/// pre-vote, so a partitioned replica cannot disrupt the group. A replica that heard from a leader
+/// within T ticks ignores vote requests. A leader without a quorum for T ticks steps down.
 ///
-/// **Replication** (thesis §3.5, §10.2.1). The leader sends entries while it writes them itself, without
-/// waiting for answers, as each follower's window allows. It counts itself once its own write is synced,
-/// and commits by counting only entries of its own term (§3.6.2).
+/// **Replication** (thesis §3.5, §10.2.1). The leader pipelines appends within each follower's
+/// window, in parallel with its own write. It counts itself once that write is synced, and commits
+/// by counting replicas only for entries of its own term (§3.6.2).
 ///
-/// **Reads** (§6.4). All reads between two turns share one round of heartbeats; a majority's answers
-/// prove that the leader still led after the reads came.
+/// **Reads** (thesis §6.4). Reads between two calls of `takeReady` share one heartbeat round, which
+/// proves that the leader still led after they arrived. Leader leases are not used.
 ///
-/// **What goes out when.** Followers' acknowledgements, votes and requests for votes speak for what
-/// is on disk: each waits until what it speaks for is synced. If that is so already, it goes with
-/// `Ready.messages`; otherwise with the next `Persist`, which comes after all writes under way. A
-/// refusal or a heartbeat's answer speaks for no entries: it waits only for term and vote. All else,
-/// a leader's messages above all, waits for nothing: that it leads proves that its term is on disk.
+/// **Durability.** Acknowledgements, votes and vote requests wait until the state they report is
+/// synced. They go into `Ready.messages` if it already is, and otherwise into the next `Persist`.
+/// Rejections and heartbeat replies wait only for the term and vote. Other messages do not wait; in
+/// particular, a leader's term is always durable.
 ///
-/// **Handing over** (§3.10). A leader that is asked to takes no more proposals, brings its successor's
-/// log up to date, and has it campaign at once; after an election timeout it gives up and goes on.
+/// **Leadership transfer** (thesis §3.10). The leader rejects proposals, brings its successor up to
+/// date and tells it to campaign. It aborts the transfer after an election timeout.
 ///
-/// **Membership** (§4.1, §4.3). A configuration is in force as soon as its entry is in the log. A
-/// change of voters goes through a joint configuration, which the leader leaves by itself once it is
-/// committed; so whoever leads next completes what another began.
+/// **Membership** (thesis §4.1, §4.3). A configuration takes effect when it is appended. Voters
+/// change through a joint configuration, which any leader leaves once it is committed.
 ///
-/// Nothing from outside traps: messages with impossible numbers are dropped (`Message.isPlausible`).
+/// Peer input never traps: invalid messages are dropped (`Message.isPlausible`).
 ///
-/// Missing as yet: leader leases.
-///
-/// Sources: Ongaro & Ousterhout 2014 ("Raft §"), Ongaro's thesis 2014 ("thesis §"), and etcd-io/raft
-/// for flow control, conflict hints and the ways of pre-vote together with check-quorum.
+/// Sources: Ongaro & Ousterhout 2014 ("Raft §"), Ongaro's thesis 2014 ("thesis §"), and
+/// etcd-io/raft for flow control, conflict hints and the interaction of pre-vote with check-quorum.
 public struct Raft: Sendable {
     public let replica: ReplicaID
     let settings: RaftSettings
     var random: SeededRandom
 
-    /// Current term and vote; `writtenState` is what the disk was last told, by write `stateWrite`.
+    /// The current term and vote; `writtenState` is the copy last handed out for writing.
+    ///
+    /// Its term and vote are durable once write number `stateWrite` completes.
     var state: HardState
     var writtenState: HardState
     var stateWrite: UInt64 = 0
@@ -48,54 +47,54 @@ public struct Raft: Sendable {
     var log: RaftLog
     var configurations: ConfigurationHistory
 
-    /// The latest in the log, committed or not, and its quorum.
+    /// The latest configuration in the log, whether or not it is committed.
     public internal(set) var configuration: GroupConfiguration
     var quorum: JointQuorum
 
-    /// The latest snapshot that is durable here: what a follower gets that is too far behind.
+    /// The latest durable snapshot, sent to followers that need compacted entries.
     public internal(set) var snapshot: SnapshotMark
 
     public internal(set) var leader: ReplicaID?
 
-    /// Present while this replica makes up for what its disk has lost.
+    /// The repair in progress, or nil if this replica is intact.
     var repair: Repair?
 
-    /// The point that ended a repair in the current term: its leader must hear of it (`Raft+Repair`).
+    /// The point of a repair completed in this term, which acknowledgements must cover.
     var repairedIndex: LogIndex?
 
-    /// Whether a repair has ended since the last write, with which the host records that.
+    /// Whether a repair has ended and the host has yet to record that with a write.
     var isNewlyWhole = false
 
-    /// Present while this replica runs for election, or leads; never both.
+    /// The candidate state; at most one of `campaign` and `leadership` is set.
     ///
-    /// Not cases of one enum with payloads: Swift cannot change a payload in place, and a leader's
-    /// progress changes with each message.
+    /// They are not enum payloads, which Swift cannot mutate in place, because a leader's progress
+    /// changes with every message.
     var campaign: Campaign?
     var leadership: Leadership?
 
     public internal(set) var commitIndex: LogIndex
 
-    /// Term and vote, whether the disk has them yet or not.
+    /// The current term and vote, which may not be durable yet.
     public var hardState: HardState { state }
 
-    /// Committed entries up to here were given out to be applied.
+    /// The last index returned in `Ready.committed`, in `appliedIndex...commitIndex`.
     var deliveredIndex: LogIndex
     public internal(set) var appliedIndex: LogIndex
 
-    /// Since the leader was last heard; for a leader, since it last counted its majority.
+    /// The ticks since the election timer was reset or, on a leader, since the last quorum check.
     var ticksElapsed = 0
 
-    /// How many ticks this replica waits for a leader this time.
+    /// The current randomized election timeout.
     var electionTimeoutTicks = 0
 
-    /// Whether the clock stands still, as there is nothing to agree on.
+    /// Whether the group is idle and `tick` has no effect.
     public internal(set) var isQuiescent = false
 
-    /// A leader's ticks since something was last asked of it; many, if nothing was.
+    /// The ticks since a leader's last request; starts at `quiesceTicks`.
     var quietTicks = 0
 
-    /// What the next `Ready` will carry: messages that wait for nothing, those that speak for what
-    /// is on disk, and reads.
+    /// The messages that can be sent immediately, unlike `guardedMessages`, which need durable
+    /// state.
     var messages: [Message] = []
     var guardedMessages: [Message] = []
     var readable: [ReadableRound] = []
@@ -123,8 +122,8 @@ public struct Raft: Sendable {
             baseTerm: restored.snapshot.term,
             entries: restored.entries
         )
-        // A snapshot may reach the disk before the term of its last entry does; whoever lost a
-        // term has not voted in it, as the vote would have been synced before anybody heard of it.
+        // A snapshot can become durable before its term does. No vote was sent in such a term,
+        // because votes are synced first.
         state = restored.hardState
         if log.lastTerm > state.term {
             state = HardState(term: log.lastTerm, votedFor: nil, commitIndex: state.commitIndex)
@@ -138,7 +137,7 @@ public struct Raft: Sendable {
         adopt(configurationsOf: restored.entries[...])
     }
 
-    /// Time passes.
+    /// Advances the logical clock by one tick.
     public mutating func tick() {
         guard !isQuiescent else { return }
         ticksElapsed += 1
@@ -149,7 +148,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// A message from another replica, or from anybody who reached the port.
+    /// Processes an untrusted message, ignoring it if it is misaddressed or implausible.
     public mutating func step(_ message: Message) {
         guard message.target == replica, message.source != replica, message.isPlausible else {
             return
@@ -161,7 +160,7 @@ public struct Raft: Sendable {
             return consider(request, of: message.source, term: message.term)
         }
         if case .voteReply(let reply) = message.body, reply.isPreVote, reply.isGranted {
-            // Carries the term that was asked about, which nobody has entered.
+            // A granted pre-vote carries the proposed term, which must not be adopted yet.
             return count(reply, of: message.source, term: message.term)
         }
         if message.term > state.term { enter(message.term) }
@@ -180,7 +179,7 @@ public struct Raft: Sendable {
     }
 }
 
-// What it is, for those who ask.
+// Status.
 extension Raft {
     public var role: Role {
         if leadership != nil { return .leader }
@@ -188,7 +187,7 @@ extension Raft {
         return isVoter ? .follower : .learner
     }
 
-    /// As `role` says, but quicker to tell.
+    /// A cheaper equivalent of `role == .leader`.
     public var isLeader: Bool { leader == replica }
 
     public var term: Term { state.term }
@@ -196,15 +195,15 @@ extension Raft {
     public var firstIndex: LogIndex { log.firstIndex }
     public var lastIndex: LogIndex { log.lastIndex }
 
-    /// Entries up to here are on this replica's disk.
+    /// The last index that is synced to this replica's disk.
     public var durableIndex: LogIndex { log.durableIndex }
 
-    /// Nil where the log does not reach: above its last entry, or compacted.
+    /// Returns the term at `index`, or nil outside `firstIndex - 1...lastIndex`.
     public func term(at index: LogIndex) -> Term? { log.term(at: index) }
 
     var isVoter: Bool { configuration.isVoter(replica) }
 
-    /// Whether no other replica can vote, so that nobody need be asked.
+    /// Whether this replica is the sole voter and the configuration is not joint.
     var isOnlyVoter: Bool {
         configuration.voters == [replica] && configuration.outgoingVoters.isEmpty
     }

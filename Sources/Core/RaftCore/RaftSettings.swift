@@ -1,20 +1,22 @@
-/// How one replica behaves; all replicas of a group should agree on the ticks.
+/// A replica's timeouts and limits; all replicas of a group should use the same tick counts.
 public struct RaftSettings: Sendable {
-    /// T: an election begins after [T, 2T) ticks without a leader, and a leader that has not heard
-    /// from a majority for T ticks steps down.
+    /// The election timeout T, which must exceed `heartbeatTicks`, itself at least 1.
+    ///
+    /// An election starts after [T, 2T) ticks without a leader. A leader steps down after T ticks
+    /// without a quorum.
     public var electionTicks = Limits.electionTicks
 
     public var heartbeatTicks = Limits.heartbeatTicks
 
-    /// Whether followers hear of a commit at once, or with the next append or heartbeat.
+    /// Whether a new commit index is sent immediately instead of with the next append or heartbeat.
     ///
-    /// For a group whose followers nobody asks, the second saves half of all messages.
+    /// Disabling this halves the messages of a group whose followers serve no requests.
     public var tellsCommitsAtOnce = true
 
-    /// A leader that was asked nothing for so long may quiesce.
+    /// The ticks without a request after which a leader may quiesce.
     public var quiesceTicks = Limits.quiesceTicks
 
-    /// Appends, and bytes of them, that may be under way to one follower.
+    /// The maximum number of unacknowledged appends per follower.
     public var inflightAppendsMax = Limits.inflightAppendsMax
     public var inflightBytesMax = Limits.inflightBytesMax
 
@@ -27,7 +29,7 @@ public struct RaftSettings: Sendable {
     /// Bytes of entries in one `Ready.committed`; a single entry may exceed it.
     public var applyBytesMax = Limits.applyBytesMax
 
-    /// Entries kept behind a snapshot for followers that are a little late.
+    /// The number of entries retained before a snapshot, so that lagging followers can catch up.
     public var catchUpEntries = Limits.catchUpEntries
 
     public var readsWaitingMax = Limits.readsWaitingMax

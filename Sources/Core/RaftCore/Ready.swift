@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// What is to be done after a batch of steps.
+/// The work that the host must perform after a batch of inputs.
 ///
 /// In this order:
 ///
@@ -16,7 +16,7 @@ public struct Ready: Sendable, Equatable {
     public var committed: [Entry] = []
     public var readable: [ReadableRound] = []
 
-    /// Read requests that will never be answered, as this replica leads no longer.
+    /// The reads that failed because this replica lost leadership.
     public var droppedReads: [ReadRequest] = []
 
     public init() {}
@@ -27,18 +27,18 @@ public struct Ready: Sendable, Equatable {
     }
 }
 
-/// What must be durable before anybody hears of it.
+/// A write, and the messages that must not be sent until it is durable.
 ///
 /// With neither hard state nor entries it needs no sync of its own: its messages wait only for the
 /// writes before it.
 public struct Persist: Sendable, Equatable {
-    /// Present if term, vote or (lazily) commit index changed.
+    /// The hard state to write, or nil if the stored one is sufficient.
     public var hardState: HardState?
 
-    /// Replaces whatever the log holds from the first entry's index on.
+    /// Contiguous entries that overwrite the stored log from the first one's index on.
     public var entries: [Entry]
 
-    /// To be sent once this is synced: votes and append replies.
+    /// The messages to send once this write and all earlier ones are synced.
     public var messages: [Message]
 
     public var receipt: PersistReceipt
@@ -56,10 +56,10 @@ public struct Persist: Sendable, Equatable {
     }
 }
 
-/// Names a write, so that Raft knows what a completed sync covers: this write and all before it.
+/// Identifies a write; passing it to `Raft.persisted` also completes all earlier writes.
 ///
-/// The number decides. Index and term alone would not do, as the log may be truncated, rewritten and
-/// brought back while the sync is under way (the ABA race of etcd-io/raft); they are here to be read.
+/// Raft uses only `number`. The index and term are informational, because the log can be truncated
+/// and rewritten during a sync (the ABA race of etcd-io/raft).
 public struct PersistReceipt: Sendable, Equatable {
     public var number: UInt64
     public var lastIndex: LogIndex
@@ -72,7 +72,7 @@ public struct PersistReceipt: Sendable, Equatable {
     }
 }
 
-/// A read as its asker knows it; Host's number, echoed.
+/// An opaque read identifier, chosen by the host and returned in `Ready`.
 public struct ReadRequest: Identifier {
     public let number: UInt64
     public init(_ number: UInt64) { self.number = number }

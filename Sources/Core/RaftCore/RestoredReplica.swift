@@ -1,17 +1,16 @@
 internal import MartletModel
 
-/// What a replica finds on its disk when it starts.
+/// The durable state from which a replica starts.
 public struct RestoredReplica: Sendable {
     public var hardState: HardState
 
     /// The latest snapshot; for a new group the mark at index 0 with its first configuration.
     public var snapshot: SnapshotMark
 
-    /// Contiguous, the first right after the snapshot.
+    /// The log, which must be contiguous from `snapshot.index + 1` with nondecreasing terms.
     public var entries: [Entry]
 
-    /// Present if more was on the disk once: then this replica must be repaired before its vote, its
-    /// term and its entries count (`Raft+Repair`).
+    /// Set if durable data was lost, so that the replica must be repaired first (`Raft+Repair`).
     public var repair: RepairID?
 
     public init(hardState: HardState, snapshot: SnapshotMark, entries: [Entry]) {
@@ -20,7 +19,7 @@ public struct RestoredReplica: Sendable {
         self.entries = entries
     }
 
-    /// A group's beginning: no entries, no votes, only who belongs to it.
+    /// Creates the state of a new group, with an empty log and the given configuration.
     public init(bootstrap configuration: GroupConfiguration) {
         self.init(
             hardState: .initial,

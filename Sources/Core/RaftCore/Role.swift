@@ -1,12 +1,12 @@
-/// What a replica is at the moment (Raft §5.1, thesis §4.2.1, §9.6).
+/// A replica's current role (Raft §5.1, thesis §4.2.1, §9.6).
 public enum Role: Sendable, Hashable {
     /// Follows a leader, or waits for one; becomes `preCandidate` when it hears of none.
     case follower
 
-    /// Follows, but neither votes nor counts.
+    /// Receives the log but does not count towards a quorum.
     case learner
 
-    /// Asks whether it would be elected; becomes `candidate` if so, `follower` if not.
+    /// Requests pre-votes; becomes `candidate` if it wins and `follower` if it loses.
     case preCandidate
 
     /// Asks for votes in a new term; becomes `leader` or `follower`.

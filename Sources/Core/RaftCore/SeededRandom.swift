@@ -1,4 +1,4 @@
-/// SplitMix64 (Steele, Lea, Flood 2014): a few bits for election timeouts, the same for every run.
+/// A deterministic generator for election timeouts: SplitMix64 (Steele, Lea, Flood 2014).
 struct SeededRandom: RandomNumberGenerator, Sendable {
     private var state: UInt64
 

@@ -1,34 +1,31 @@
-/// The limits of this module, each with its reason.
 public enum Limits {
-    /// Batches that a producer may send again and be told their first offset: Kafka's
-    /// NUM_BATCHES_TO_RETAIN, which is what clients keep in flight.
+    /// The batches per producer whose retries get their original offsets: Kafka's
+    /// NUM_BATCHES_TO_RETAIN, the clients' in-flight limit.
     static let batchesKeptPerProducer = 5
 
-    /// Batches in a chunk of a partition's log: what the first append after a copy copies, 48 bytes
-    /// each.
+    /// The maximum batches per chunk, which bounds copy-on-write at 48 bytes per batch.
     static let batchesPerChunkMax = 256
 
-    /// Bytes after which a chunk ends, as the front of the log goes by whole chunks, and thousands of
-    /// partitions share a node's memory.
+    /// The size at which a chunk is closed; small, because memory is freed in whole chunks.
     static let chunkBytesWanted = 256 << 10
 
-    /// Chunks forgotten at the front before the places they had are reused.
+    /// The minimum number of dropped chunks before their array slots are reclaimed.
     static let chunksForgottenMin = 32
 
-    /// Producers that a partition knows; some 200 bytes each.
+    /// The maximum producers per partition, at about 200 bytes each.
     static let producersMax = 100_000
 
-    /// Producers of a bucket on average, so that a search and an insertion stay small.
+    /// The average bucket size at which the producer table doubles.
     static let producersPerBucket = 16
 
-    /// A producer silent for so long may give its place to another where there are too many: far
-    /// longer than clients go on trying (`delivery.timeout.ms`, two minutes).
+    /// The idle time after which a full table may evict a producer; well above
+    /// `delivery.timeout.ms` (two minutes).
     static let producerIdleMillisecondsMin: Int64 = 15 * 60_000
 
     /// Kafka's `producer.id.expiration.ms`: a day.
     public static let producerExpirationMillisecondsDefault: Int64 = 86_400_000
 
-    /// Group time between two looks for producers that have expired.
+    /// The group time between scans for expired producers.
     static let producerSweepMilliseconds: Int64 = 10 * 60_000
 
     /// Transactions open at once in a partition.
@@ -38,13 +35,13 @@ public enum Limits {
     /// each.
     static let transactionsAbortedMax = 1_000_000
 
-    /// Compactions whose tombstones are still to be seen, each told apart.
+    /// The maximum compactions whose tombstone retention is tracked separately.
     static let compactionMarksMax = 1_000
 
-    /// Keys that a compaction learns at a time, some 50 bytes each; where there are more, it comes again.
+    /// The keys per compaction pass, at about 50 bytes each; more keys need further passes.
     public static let keysCompactedMax = 1 << 20
 
-    /// Leader epochs remembered; what is older counts to the first one kept.
+    /// The maximum leader epochs retained; at the limit, the older half is dropped.
     static let leaderEpochsMax = 100_000
 
     /// The arrival time of records without timestamps is overestimated by at most one part in this many
@@ -59,6 +56,6 @@ public enum Limits {
     /// Producers, epochs or aborted transactions in one chunk of a snapshot.
     static let snapshotItemsPerChunk = 8_192
 
-    /// The latest group time that is believed, in milliseconds: sums with it cannot overflow.
+    /// The largest accepted group time in milliseconds, low enough that sums cannot overflow.
     static let groupTimeMax: Int64 = 1 << 53
 }

@@ -1,27 +1,19 @@
 // Every user of a partition also handles its batches.
 @_exported public import MartletRecords
 
-// Streams: Kafka's topics as pure values.
+// Streams implements Kafka partitions as pure state machines.
 //
-// A partition is a log of record batches. Its commands come from a Raft group's log and are applied
-// in its order, on every replica alike; it is then that a batch is given its offsets, so no replica
-// ever has to take any back, and what is applied is what consumers may see: the high watermark is
-// the end of the log.
+// Offsets are assigned when a committed Raft entry is applied, so replicas never truncate and the
+// high watermark is the log end.
 //
-// A batch is kept as it was received. Its base offset and its leader epoch lie outside its checksum;
-// whoever sends or stores it writes these sixteen bytes and then the received ones from byte 16 on
-// (`StoredBatch`). So a payload is copied once, from the socket, and shared by the journal, the
-// peers' frames, the partition and every fetch.
+// Batches are kept as received. The base offset and leader epoch are outside the checksum, so
+// `StoredBatch` replaces the first 16 bytes on output. A payload is copied once, from the socket,
+// and shared by the journal, peer frames, the partition and fetches.
 //
-//   Partition/   the state machine: offsets, producers, transactions, epochs; read, trimmed, saved
-//   Retention/   which records have expired
-//   Shares/      the progress of share groups: locks, delivery counts and dead letters
-//
-// What is not here: compaction; compressed batches are looked into by whoever can decompress them.
-//
-// The semantics are Kafka's (its protocol guide and the KIPs named at the places).
+// Callers perform I/O and decompression. The semantics follow Kafka's protocol guide and the cited
+// KIPs.
 
-/// What a consumer wants to see.
+/// Kafka's `isolation.level`.
 public enum Isolation: Sendable {
     /// Everything up to the high watermark.
     case readUncommitted

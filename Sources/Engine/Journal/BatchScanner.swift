@@ -1,28 +1,28 @@
 internal import MartletBytes
 internal import MartletEnvironment
 
-/// The last batch of the log, as far as it was read.
+/// The last valid batch that recovery has read so far.
 struct LastBatch {
-    /// Zero before the first.
+    /// The batch number, or zero before the first batch is read.
     var number: UInt64 = 0
 
-    /// Of its header; nothing is known of the batch before the oldest file's first.
+    /// The header checksum, which the next batch must repeat; unused while `number` is zero.
     var checksum: UInt32 = 0
 
-    /// The oldest file that must be there.
+    /// The number of the oldest file that must exist, according to this batch.
     var oldestFile: UInt64 = 0
 
-    /// Where those batches begin that none behind them says were durable, oldest first.
+    /// The locations of the batches that no later batch records as durable, oldest first.
     var unproven: [(number: UInt64, file: Int, position: Int)] = []
 
-    /// The batch says which before it were durable.
+    /// Adds a batch to `unproven` and removes those that its header records as durable.
     mutating func note(_ header: BatchHeader, file: Int, position: Int) {
         unproven.removeAll { $0.number <= header.synced }
         unproven.append((header.number, file, position))
     }
 }
 
-/// Looks for batches in a file, of which it holds one window or one batch in memory.
+/// Finds batches in a journal file, holding one window or one batch in memory at a time.
 final class BatchScanner {
     typealias Read = (_ position: Int, _ count: Int) throws(StorageError) -> [UInt8]
 
@@ -45,18 +45,19 @@ final class BatchScanner {
     struct Found {
         var header: BatchHeader
 
-        /// Of the header.
+        /// The checksum of the header.
         var checksum: UInt32
 
         var body: ByteSlice
     }
 
-    /// The whole batch at `position` that follows `last`; nil if there is none.
+    /// Returns the batch at byte `position`, or nil if it is invalid or does not follow `last`.
     func batch(at position: Int, after last: LastBatch) throws(StorageError) -> Found? {
         guard let (header, checksum) = try header(at: position) else { return nil }
         let start = position + BatchHeader.byteCount
         guard header.length <= size - start else { return nil }
-        // The oldest file begins where the files before it left off.
+        // The first batch has no predecessor to check, because earlier files may have been
+        // released.
         if last.number > 0 {
             guard header.number == last.number + 1, header.previous == last.checksum else {
                 return nil
@@ -73,12 +74,10 @@ final class BatchScanner {
         return checksum.value == found.header.bodyChecksum
     }
 
-    /// The number of a batch from `position` on that says more than `last` was durable.
+    /// Returns the number of a batch at or after `position` that proves a durable batch was lost.
     ///
-    /// Its header says so, of the time when it was written, whether or not its body is whole.
-    ///
-    /// What a torn tail leaves behind it says no such thing: when it was written, the first batch of
-    /// the tail was not durable, and that is the one behind `last`, or an earlier one.
+    /// A valid header is sufficient proof, even if its body is corrupt. A batch in a torn tail
+    /// never qualifies, because the first batch of that tail was not durable when it was written.
     func batch(
         thatProvesMoreThan last: LastBatch,
         from position: Int
@@ -93,7 +92,7 @@ final class BatchScanner {
         return nil
     }
 
-    /// The first whole batch from `position` on that is newer than `last`, whatever it follows.
+    /// Returns the first valid batch at or after `position` with a higher number than `last`.
     func batch(
         newerThan last: LastBatch,
         from position: Int
@@ -110,7 +109,7 @@ final class BatchScanner {
         return nil
     }
 
-    /// Where headers of batches stand from `position` on, whether or not their bodies are whole.
+    /// Returns the offsets of all valid batch headers from `position` on, ignoring their bodies.
     func headers(from position: Int) throws(StorageError) -> [Int] {
         var found: [Int] = []
         let first = BatchHeader.aligned(position)
@@ -124,7 +123,7 @@ final class BatchScanner {
     private func proves(_ header: BatchHeader, moreThan last: LastBatch) -> Bool {
         guard header.number > last.number else { return false }
         if header.synced > last.number { return true }
-        // What it followed was durable, and was not what was read.
+        // Its predecessor was durable but differs from the batch that recovery read.
         return header.synced == last.number && header.number == last.number + 1 && last.number > 0
             && header.previous != last.checksum
     }
@@ -132,6 +131,7 @@ final class BatchScanner {
     private func header(
         at position: Int
     ) throws(StorageError) -> (header: BatchHeader, checksum: UInt32)? {
+        precondition(position == BatchHeader.aligned(position), "a batch must be aligned")
         guard let head = try bytes(at: position, count: BatchHeader.byteCount) else { return nil }
         return BatchHeader.read(head, of: file, from: seed)
     }

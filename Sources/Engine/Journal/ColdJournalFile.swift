@@ -1,28 +1,28 @@
 internal import MartletEnvironment
 
-/// Batches that stand one behind the other, numbered without gaps.
+/// The byte range of a file that holds adjacent, consecutively numbered batches.
 struct BatchStretch: Sendable {
     var start: Int
 
-    /// Where the next would begin.
+    /// The aligned byte offset after the last batch.
     var end: Int
     var firstBatch: UInt64
 }
 
-/// A journal file that is written to no more, and where in it batches stand.
+/// A journal file that is no longer written to, with the byte ranges of its valid batches.
 ///
-/// Only the journal knows that: from outside, what a crash tore off and left behind looks like rot.
+/// The scrubber needs these ranges because the remains of a torn write look like corruption.
 public struct ColdJournalFile: Sendable {
     let path: String
     let header: FileHeader
 
-    /// When it was last looked at; a file that was cut off has less than its header says.
+    /// The last known size in bytes, which is below `header.size` if the file was truncated.
     let size: Int
     let stretches: [BatchStretch]
 }
 
 extension Journal {
-    /// All files but the newest; what was damaged when they were opened is left out of them.
+    /// All files except the newest, excluding the ranges that recovery found damaged.
     public var coldFiles: [ColdJournalFile] {
         files.dropLast().map { file in
             ColdJournalFile(

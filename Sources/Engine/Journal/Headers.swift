@@ -1,16 +1,16 @@
 internal import MartletBytes
 
-/// The head of a journal file.
+/// The first 64 bytes of a journal file.
 struct FileHeader {
     var number: UInt64
 
     /// See `JournalSettings.salt`.
     var salt: UInt64
 
-    /// The file's size when it was made; less means that it was cut off.
+    /// The size in bytes at creation; a smaller file has been truncated.
     var size: Int
 
-    /// Of the records in it; 2 has cuts and standings besides those of 1, 3 has links.
+    /// The record format: version 2 added cuts and standings, and version 3 added links.
     var format: UInt32
 
     static let byteCount = 64
@@ -24,10 +24,10 @@ struct FileHeader {
         self.format = format
     }
 
-    /// What the checksums of the file's batches begin from.
+    /// The initial value of every batch checksum in this file.
     ///
-    /// Batches of the file's earlier life, and
-    /// what a client may put into a value, began from something else.
+    /// It prevents stale batches in a recycled file, and client data that imitates a batch, from
+    /// passing validation.
     var seed: CRC32C {
         var writer = ByteWriter(capacity: 16)
         writer.integer(salt)
@@ -50,19 +50,21 @@ struct FileHeader {
         return writer.slice
     }
 
-    /// What the first bytes of a file are.
     enum Reading {
         case header(FileHeader)
 
         /// Written by a newer version.
         case newer(UInt32)
 
-        /// Damaged: a file gets its name only after its header is durable.
+        /// The header is corrupt; it cannot be torn, because it is synced before the file is
+        /// renamed.
         case none
     }
 
-    /// The checksum comes first, so that a damaged file is not taken for a newer one; a newer
-    /// version keeps these 44 bytes as they are.
+    /// Decodes a header, verifying the checksum first so that corruption is not read as a new
+    /// format.
+    ///
+    /// Future formats must keep the layout of the first 44 bytes.
     static func read(_ bytes: ByteSlice) -> Reading {
         var reader = ByteReader(bytes)
         do throws(DecodeError) {
@@ -84,24 +86,24 @@ struct FileHeader {
     }
 }
 
-/// The head of a batch.
+/// The 56 bytes that precede the records of a batch.
 struct BatchHeader {
-    /// Of the file.
+    /// The number of the file that contains the batch.
     var file: UInt64
 
-    /// Of the batch; without gaps, over all files.
+    /// The batch number, consecutive across files except for `Limits.batchNumbersSkipped`.
     var number: UInt64
 
     /// The last batch that was durable when this one was written.
     var synced: UInt64
 
-    /// The oldest file that was needed when this one was written: it and all behind it must be there.
+    /// The oldest file needed when this batch was written; it and all later files must exist.
     var oldestFile: UInt64
 
-    /// The header checksum of the batch before.
+    /// The header checksum of the preceding batch.
     var previous: UInt32
 
-    /// Of the body.
+    /// The length of the body in bytes, after any encryption.
     var length: Int
     var bodyChecksum: UInt32
 
@@ -150,7 +152,7 @@ struct BatchHeader {
         self.bodyChecksum = bodyChecksum
     }
 
-    /// Nil if the bytes are no header of a batch of this file, in this life of it.
+    /// Decodes a header; returns nil if it is invalid or was written before the file was recycled.
     static func read(
         _ bytes: ByteSlice,
         of file: UInt64,

@@ -1,28 +1,27 @@
 internal import MartletEnvironment
 internal import MartletModel
 
-// Damage: where the log breaks off though more was durable, and where it goes on.
+// Recovery from corruption: finds where durable batches are missing and where the log resumes.
 //
-// What stands behind damage is left aside, group by group, until a cut: it may follow entries that
-// are lost, or have replaced some that are not. The next batch goes to a new file, so nothing that
-// stands there is written over.
+// An affected group's entries after the damage are ignored until its next cut, because they may
+// follow lost entries. New batches go to a new file, so the damaged file is not overwritten.
 //
-// (Alagappan et al., Protocol-Aware Recovery for Consensus-Based Storage, FAST '18, §3.3: a crash is
-// told from corruption by what was persisted behind.)
+// Later batches distinguish corruption from a torn write (Alagappan et al., Protocol-Aware Recovery
+// for Consensus-Based Storage, FAST '18, §3.3).
 
-/// The log as far as it was read.
+/// The result of reading all journal files.
 struct ReadLog {
     var last = LastBatch()
 
-    /// The file in which it ended; none behind it has a batch of it.
+    /// The index in `Journal.files` of the file that holds the last valid batch.
     var lastPlace = 0
 
-    /// Whether it is damaged at its end, so that nothing says where it ended.
+    /// Whether the tail is damaged, so that the true end of the log is unknown.
     var hasLostEnd = false
 }
 
 extension Journal {
-    /// Reads all batches, over damage, too, if there are peers.
+    /// Reads all batches into `groups`, continuing past damage if `settings.isRepairable`.
     func readAll(into groups: inout RecoveredGroups) throws(StorageError) -> ReadLog {
         var log = ReadLog()
         var start: (place: Int, batch: UInt64)?
@@ -45,7 +44,7 @@ extension Journal {
         log.lastPlace = end?.place ?? 0
         try checkFiles(log.last, start, &groups)
         let newest = end.map { files[$0.place].header.number } ?? 0
-        // A newer file may have been begun, and nothing written to it yet.
+        // The log may end before the newest file, which can still be empty.
         let isCutOff = files.dropFirst(end?.place ?? 0).contains { $0.size < $0.header.size }
         if isCutOff || unreadable.contains(where: { Self.number(of: $0) > newest }) {
             groups.suspend()
@@ -54,14 +53,13 @@ extension Journal {
         return log
     }
 
-    /// Notes damage that peers can repair; without peers it is an error.
+    /// Records `damage` if peers can repair it, and throws it otherwise.
     func tell(_ damage: StorageError) throws(StorageError) {
         guard settings.isRepairable else { throw damage }
         damages.append(damage)
     }
 
-    /// An end of the log that a crash cannot have made: one behind which a batch says that more was
-    /// durable.
+    /// Returns an error if a batch after `end` proves that durable batches are missing.
     private func damage(
         after end: (place: Int, position: Int)?,
         _ last: LastBatch
@@ -72,7 +70,7 @@ extension Journal {
             guard let later = try scanner.batch(thatProvesMoreThan: last, from: start) else {
                 continue
             }
-            // The log breaks off where it was read to, or at the start of the file behind.
+            // The damage is either where reading stopped or at the start of a later file.
             let isInNext = end.map { $0.place < place && isBlank(at: $0) } ?? false
             let (damaged, position) = isInNext ? (place, start) : end ?? (place, start)
             return damage(
@@ -84,7 +82,8 @@ extension Journal {
         return nil
     }
 
-    /// The file in which the log goes on behind damage; nil if it does not.
+    /// Seeks to the first valid batch after the damage and returns its file's index, or nil if
+    /// none.
     private func resume(
         behind end: (place: Int, position: Int)?,
         _ log: inout ReadLog
@@ -106,9 +105,9 @@ extension Journal {
         return nil
     }
 
-    /// What is missing at the log's beginning, or between: a file, or a file's first batch.
+    /// Reports a required file that is missing or has lost its first batch.
     ///
-    /// With nothing before it, the batch of any later file would be taken for the first.
+    /// Without this check, a batch in a later file would be mistaken for the start of the log.
     private func checkFiles(
         _ last: LastBatch,
         _ start: (place: Int, batch: UInt64)?,
@@ -153,7 +152,7 @@ extension Journal {
         )
     }
 
-    /// Files without a header that nothing needs any more.
+    /// Deletes the files with a corrupt header whose number is below `oldest`.
     private func deleteUnreadable(before oldest: UInt64) throws(StorageError) {
         for name in unreadable where Self.number(of: name) < oldest {
             try mortal { (disk) throws(DiskError) in try disk.delete(path(name)) }
@@ -161,7 +160,7 @@ extension Journal {
         unreadable.removeAll { Self.number(of: $0) < oldest }
     }
 
-    /// Whether nothing was ever written where the log was read to, as far as a glance tells.
+    /// Whether `end` looks unwritten: it is at the end of the file, or its next 8 bytes are zero.
     private func isBlank(at end: (place: Int, position: Int)) -> Bool {
         let file = files[end.place]
         guard end.position < file.size else { return true }
@@ -171,6 +170,7 @@ extension Journal {
 
     /// The number in a file's name; zero if there is none.
     static func number(of name: String) -> UInt64 {
-        UInt64(name.drop { $0 != "-" }.dropFirst(), radix: 16) ?? 0
+        // A stray file must not make the next number overflow.
+        UInt64(clamping: Int64(name.drop { $0 != "-" }.dropFirst(), radix: 16) ?? 0)
     }
 }

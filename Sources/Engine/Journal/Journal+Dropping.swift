@@ -1,12 +1,11 @@
 public import MartletEnvironment
 public import MartletModel
 
-/// A group that the journal is to forget.
+/// A group to remove from the journal.
 public struct DroppedGroup: Sendable, Equatable {
     public var group: GroupID
 
-    /// The change of its replicas in which the group left this node; after a later one it may be here
-    /// again.
+    /// The replica-set change that removed the group from this node; a later one may add it back.
     public var change: UInt64
 
     public init(_ group: GroupID, in change: UInt64 = .max) {
@@ -16,15 +15,16 @@ public struct DroppedGroup: Sendable, Equatable {
 }
 
 extension Journal {
-    /// The groups are no more, or no longer here: their entries keep no file, and new files do not repeat
-    /// their state.
+    /// Removes groups that were deleted or moved, so that their entries no longer pin files.
     ///
-    /// Files go in the order of their age, so a group's first entries may go before its last. A
-    /// mark behind all indexes that replaces its log says first that what is found of it then means
-    /// nothing: whoever opens the journal finds `isDropped`, and drops the group again. Returns whether
-    /// the disk knows it now; if it is full it does not, and the groups are to be dropped again later.
-    /// One sync is for all of them: a topic may have thousands of partitions.
+    /// Files are released oldest first, so part of a group's log can outlive the rest. A tombstone
+    /// mark is therefore written first, with one sync for all groups. After a restart the caller
+    /// sees `RecoveredGroup.isDropped` and must drop the group again.
+    ///
+    /// Returns true once the drop is durable, or false if the disk is full and the caller must
+    /// retry.
     public func drop(_ groups: [DroppedGroup]) throws(StorageError) -> Bool {
+        try checkAlive()
         var batch = JournalBatch()
         for dropping in groups {
             let group = dropping.group
@@ -51,7 +51,7 @@ extension Journal {
         return true
     }
 
-    /// Dropped groups of which nothing is left need no mark any longer.
+    /// Discards the tombstones of those `groups` that no longer have entries in any file.
     func forgetDropped(among groups: Set<GroupID>) {
         for group in groups.sorted() where !holdsEntries(of: group) {
             dropped.remove(group)
@@ -60,7 +60,7 @@ extension Journal {
         }
     }
 
-    /// A dropped group of which something is written is here again: nothing from before is its own.
+    /// Writes a reset mark for each dropped group that `batch` recreates, voiding its old records.
     func beginAnew(groupsIn batch: JournalBatch) throws(StorageError) {
         let written = batch.states.map(\.group) + batch.marks.map(\.group)
         for group in Set(written).intersection(dropped).sorted() {
@@ -80,38 +80,38 @@ extension Journal {
 }
 
 extension JournalMark {
-    /// Behind every index that a log can reach.
+    /// The index of a tombstone mark, which is above every valid log index.
     static let indexOfDropped = LogIndex(.max - 1)
 
-    /// The change of replicas stands where a snapshot's mark has its term.
+    /// Creates a tombstone mark, which stores the replica-set change in its term field.
     init(ofDropped group: GroupID, in change: UInt64) {
         self.init(group: group, index: Self.indexOfDropped, term: Term(change), replacesLog: true)
     }
 
-    /// A mark before every index, which follows that of a drop.
+    /// Creates the mark at index zero that cancels a tombstone.
     init(ofReturned group: GroupID) {
         self.init(group: group, index: .zero, term: .zero, replacesLog: true)
     }
 }
 
 extension RecoveredGroup {
-    /// Whether the group was dropped: its snapshots mean nothing, and may be gone.
+    /// Whether the group was dropped, in which case its snapshots are obsolete and may be missing.
     public var isDropped: Bool { mark?.index == JournalMark.indexOfDropped }
 
-    /// In which change of its replicas; nil if it was not dropped.
+    /// The replica-set change that dropped the group, or nil if it was not dropped.
     public var changeOfDrop: UInt64? { isDropped ? mark?.term.number : nil }
 }
 
 extension SnapshotStore {
-    /// The groups that have files here, whether whole or not.
+    /// Returns the groups that have a directory in this store, in ascending order.
     public func groups() throws(StorageError) -> [GroupID] {
         let names = try attempt { (disk) throws(DiskError) in try disk.list(directory) }
         return names.compactMap { UInt64($0).map { GroupID($0) } }.sorted()
     }
 
-    /// Deletes the files of a group that is no more.
+    /// Deletes the snapshot files of a dropped group.
     ///
-    /// Whatever a crash leaves of them is dropped anew by the next start.
+    /// The deletion is not synced; the next start removes any files that survive a crash.
     public func drop(_ group: GroupID) throws(StorageError) {
         let folder = folder(of: group)
         slottedFiles[group] = nil

@@ -2,26 +2,27 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
 
-/// One file of the journal.
+/// An open journal file, whose handle the journal owns.
 struct JournalFile {
     var id: FileID
     var name: String
     var header: FileHeader
     var size: Int
 
-    /// What the checksums of its batches begin from.
+    /// The cached value of `header.seed`.
     var seed: CRC32C
 
-    /// Where the next batch goes.
+    /// The byte offset of the next batch; at or beyond `size` if the file accepts no more.
     var position: Int
 
-    /// The highest index of each group's entries in it.
+    /// Each group's highest live entry index in this file, which pins the file until it is
+    /// released.
     var lastIndexes: [GroupID: LogIndex] = [:]
 
     /// The highest index of each group that recovery read in it, including overwritten entries.
     var scannedIndexes: [GroupID: LogIndex] = [:]
 
-    /// Where in it batches stand that were written or read whole; between them is damage that was told.
+    /// The ranges of valid batches in file order; gaps between them are damage already reported.
     private(set) var stretches: [BatchStretch] = []
 
     init(id: FileID, name: String, header: FileHeader, size: Int) {
@@ -37,14 +38,20 @@ struct JournalFile {
         lastIndexes[group] = max(lastIndexes[group] ?? .zero, index)
     }
 
-    /// What it has of the group from `index` on has been replaced, or cut off.
+    /// Stops counting the group's entries from `index` on, which were overwritten or truncated.
     mutating func void(_ group: GroupID, from index: LogIndex) {
         guard let last = lastIndexes[group], last >= index else { return }
         lastIndexes[group] = LogIndex(max(index.number, 1) - 1)
     }
 
-    /// A batch stands at `position`, and the next goes behind it.
+    /// Records a batch of `byteCount` bytes, including its header, and advances `position` past it.
     mutating func note(batch number: UInt64, byteCount: Int) {
+        precondition(position == BatchHeader.aligned(position), "a batch must be aligned")
+        precondition(
+            position >= (stretches.last?.end ?? FileHeader.byteCount),
+            "a batch must not overlap the header or an earlier batch"
+        )
+        precondition(position + byteCount <= size, "a batch must end within its file")
         let end = BatchHeader.aligned(position + byteCount)
         if let last = stretches.indices.last, stretches[last].end == position {
             stretches[last].end = end
@@ -55,13 +62,13 @@ struct JournalFile {
     }
 }
 
-/// A file on its way to be the journal's next.
+/// The next journal file while it is being preallocated under a temporary name.
 struct Preparation {
     var id: FileID
     var name: String
     var header: FileHeader
 
-    /// How far it is filled with zeros.
+    /// The number of bytes allocated so far, in `0...header.size`.
     var filled: Int
 }
 
@@ -72,8 +79,9 @@ extension Journal {
 
     func path(_ name: String) -> String { "\(directory)/\(name)" }
 
-    /// The next file, of at least `size` bytes, now.
+    /// Returns the next file with at least `size` bytes, finishing its preparation if necessary.
     func makeNextFile(size: Int) throws(StorageError) -> JournalFile {
+        precondition(next == nil || preparation == nil, "only one file is prepared at a time")
         if let file = next, file.size < size { try unmake(file) }
         if let unfinished = preparation, unfinished.header.size < size { try discard(unfinished) }
         if next == nil, preparation == nil {
@@ -82,20 +90,23 @@ extension Journal {
         while true {
             if let file = next {
                 next = nil
+                precondition(file.size >= size, "the next file must have the requested size")
+                precondition(file.position == FileHeader.byteCount, "the next file must be empty")
                 return file
             }
-            // Zeros would hold up whoever waits for a hundred times as long as a write takes.
+            // A write is waiting, and zero-filling would take about a hundred times as long as that
+            // write.
             try advancePreparation(withZeros: false)
         }
     }
 
-    /// Fills a part of the next file, or gives it its name.
+    /// Allocates another part of the next file, and publishes it as `next` once it is complete.
     ///
-    /// Without zeros the rest only gets its space: they do no more than make the first writes to it cheaper.
-    ///
-    /// It gets its name when its header is durable. So a file under its name always has one, and one
-    /// without is damaged, however new it is.
+    /// Without zeros, the remaining space is only reserved; zero-filling just makes the first
+    /// writes cheaper. The file is renamed after its header is durable, so an invalid header under
+    /// a final name always means corruption.
     func advancePreparation(withZeros hasZeros: Bool) throws(StorageError) {
+        precondition(next == nil, "the next file is already prepared")
         var file: Preparation
         if let preparation {
             file = preparation
@@ -109,7 +120,7 @@ extension Journal {
                 try disk.reserve(file.id, to: file.filled)
             } else if file.filled < file.header.size {
                 file.filled = min(file.filled + Limits.bytesFilledAtOnce, file.header.size)
-                // The disk writes them meanwhile; who waits for each part would hold up the next batch.
+                // Not synced here, because waiting for each part would delay the next batch.
                 try disk.zeroFill(file.id, to: file.filled)
             }
             preparation = file
@@ -119,7 +130,7 @@ extension Journal {
         }
     }
 
-    /// A spare of the right size, or an empty file.
+    /// Starts the next file by recycling a spare of `size` bytes or creating an empty file.
     private func begin(size: Int) throws(DiskError) -> Preparation {
         let header = FileHeader(
             number: nextFileNumber,
@@ -130,12 +141,12 @@ extension Journal {
         while size == settings.fileBytes, let spare = spares.last {
             try disk.rename(path(spare), to: path(name))
             spares.removeLast()
-            // Its old bytes are written over: where they are cached, no page is had anew for a short batch.
+            // Overwriting in place reuses cached pages, so a short batch needs no new page.
             let id = try disk.open(path(name), .reopen)
             if try disk.size(of: id) == header.size {
                 return Preparation(id: id, name: name, header: header, filled: header.size)
             }
-            // Of a journal with other settings.
+            // The spare was created with a different `fileBytes` setting.
             disk.close(id)
             try disk.delete(path(name))
         }
@@ -144,6 +155,12 @@ extension Journal {
     }
 
     private func finish(_ file: Preparation) throws(DiskError) -> JournalFile {
+        precondition(file.filled == file.header.size, "a new file must be fully allocated")
+        precondition(file.header.number == nextFileNumber, "file numbers must not be skipped")
+        precondition(
+            nextFileNumber > (files.last?.header.number ?? 0),
+            "file numbers must increase"
+        )
         try disk.write(file.id, at: 0, [file.header.encoded])
         try disk.sync(file.id)
         let name = Self.filePrefix + FileNumber.text(file.header.number)
@@ -153,7 +170,7 @@ extension Journal {
         return JournalFile(id: file.id, name: name, header: file.header, size: file.header.size)
     }
 
-    /// If the disk is full, what was begun goes, so that its space is free.
+    /// Runs a preparation step; a full disk discards the partial file, and other errors are fatal.
     private func attempt<Value>(
         _ body: (Storage) throws(DiskError) -> Value
     ) throws(StorageError) -> Value {
@@ -173,8 +190,9 @@ extension Journal {
         try mortal { (disk) throws(DiskError) in try disk.delete(path(file.name)) }
     }
 
-    /// Takes back a file that was made ready but is too small; its number is used again.
+    /// Deletes a prepared file that is too small, and frees its number for reuse.
     func unmake(_ file: JournalFile) throws(StorageError) {
+        precondition(file.stretches.isEmpty, "a file with batches must not be discarded")
         disk.close(file.id)
         try mortal { (disk) throws(DiskError) in
             try disk.delete(path(file.name))
@@ -184,9 +202,14 @@ extension Journal {
         nextFileNumber = file.header.number
     }
 
-    /// Keeps the file for later, or deletes it if enough are kept: of a small journal on a small disk
-    /// few, as snapshots need space, too.
+    /// Closes a released file and keeps it as a spare, or deletes it if there are enough spares.
+    ///
+    /// A small journal keeps fewer spares, to leave disk space for snapshots.
     func retire(_ file: JournalFile) throws(StorageError) {
+        precondition(
+            file.header.number < (files.first?.header.number ?? 0),
+            "files must be retired oldest first, and the newest must remain"
+        )
         disk.close(file.id)
         try mortal { (disk) throws(DiskError) in
             let wanted = min(settings.sparesMax, max(Limits.sparesMin, files.count))

@@ -76,21 +76,19 @@ extension Journal {
         return recovered
     }
 
-    /// The next batch goes to a new file.
+    /// Forces the next batch into a new file.
     ///
-    /// Behind the damage may stand what says that it is newer; and the file that was damaged may go with
-    /// that batch, which must then say whom that has damaged. A file of an older format holds nothing that
-    /// its version does not read.
+    /// A damaged file may contain later batches, and can be released only once a new file lists the
+    /// damaged groups. A file in an older format must not receive newer record types.
     private func leaveLastFile() {
         guard let place = files.indices.last else { return }
         files[place].position = max(files[place].position, files[place].size)
     }
 
-    /// A program that died, and not the machine, leaves in the disk's cache what was never synced.
+    /// Makes everything that recovery read durable before the caller relies on it.
     ///
-    /// What is found there must not be believed, nor built on, before it is durable. If it died of a
-    /// failed sync, the cache may take for clean what is not on the disk (ext4, XFS): so whatever
-    /// nothing proves is written again, as it was read.
+    /// A process crash can leave unsynced data in the page cache. After a failed sync, ext4 and XFS
+    /// may even mark such pages clean, so every batch not proven durable is rewritten first.
     private func makeDurable(_ log: ReadLog) throws(StorageError) {
         if !log.hasLostEnd { try eraseTornTail(from: log.lastPlace) }
         try mortal { (disk) throws(DiskError) in
@@ -110,11 +108,10 @@ extension Journal {
         }
     }
 
-    /// What a crash left behind the log's end can follow no batch any more.
+    /// Zeroes the batch headers that a crash left after the end of the log.
     ///
-    /// A batch of the tail may be whole, and only the one before it lost. If that one were written once
-    /// more, byte for byte, as a seal is, the tail would follow it again; and what has gone to
-    /// the next file meanwhile would not.
+    /// A torn tail can hold a valid batch after a lost one. If the lost batch were rewritten
+    /// identically, as a seal can be, the stale batch would rejoin the chain and hide newer files.
     private func eraseTornTail(from place: Int) throws(StorageError) {
         let nothing = ByteSlice([UInt8](repeating: 0, count: BatchHeader.byteCount))
         for file in files.dropFirst(place) {
@@ -126,7 +123,7 @@ extension Journal {
         }
     }
 
-    /// The files by number; what a crash left unfinished goes.
+    /// Opens the journal files in ascending order, collects spares and deletes unfinished files.
     private func openFiles() throws(StorageError) -> [JournalFile] {
         var found: [JournalFile] = []
         let names = try mortal { (disk) throws(DiskError) in try disk.list(directory) }
@@ -142,7 +139,7 @@ extension Journal {
         return found.sorted { $0.header.number < $1.header.number }
     }
 
-    /// Nil if its header is damaged, which was told then: without it nothing of the file is known.
+    /// Opens a journal file; reports damage and returns nil if its header is corrupt.
     private func openFile(_ name: String) throws(StorageError) -> JournalFile? {
         let (id, size, head) = try mortal {
             (disk) throws(DiskError) -> (FileID, Int, ByteSlice) in
@@ -178,7 +175,7 @@ extension Journal {
         }
     }
 
-    /// Notes damage that peers can repair; without peers it is an error.
+    /// Reports damage like `tell(_:)`, closing the file if that throws.
     private func tell(_ damage: StorageError, closing id: FileID) throws(StorageError) {
         do throws(StorageError) { try tell(damage) } catch {
             disk.close(id)
@@ -186,7 +183,7 @@ extension Journal {
         }
     }
 
-    /// Reads a file's batches until one is not whole or does not follow; the number of the first.
+    /// Reads a file up to its first invalid batch; returns the first batch number read, if any.
     func read(
         _ place: Int,
         _ last: inout LastBatch,
@@ -222,7 +219,7 @@ extension Journal {
         return first
     }
 
-    /// Of a damaged group it is not known what replaces what.
+    /// Records that a file holds `entry`; a damaged group's entry never releases earlier ones.
     private func note(_ entry: JournalEntry, in place: Int, isWhole: Bool) {
         if files[place].scannedIndexes[entry.group].map({ $0 < entry.index }) ?? true {
             files[place].scannedIndexes[entry.group] = entry.index

@@ -2,11 +2,11 @@ internal import MartletBytes
 public import MartletEnvironment
 public import MartletModel
 
-// Journal: the log of all groups of a shard, and the snapshots that let it be forgotten.
+// The write-ahead log shared by all groups of a shard, and the snapshots that let it be truncated.
 //
-// The journal is a row of files. A file is zero-filled before it is used, so that a sync has only
-// data to write; when all its entries are covered by snapshots it is used again under a new number.
-// It begins with a header; then batches follow, each at the next multiple of 64 bytes:
+// The journal is a sequence of files. A file is normally zero-filled before use, so that a sync
+// writes no metadata, and is recycled under a new number once snapshots cover its entries. It holds
+// a header followed by batches, each aligned to 64 bytes:
 //
 //     file    MRTLJRNL · format: UInt32 · 0: UInt32 · number, salt, size: UInt64
 //             · CRC-32C: UInt32                                                               64 bytes
@@ -14,28 +14,30 @@ public import MartletModel
 //             · previous, length of the body, CRC of the body, 0: UInt32                      56 bytes
 //             body: records (see RecordCodec)
 //
-// A batch is written with one call; it counts whole or not at all. Batches are numbered without gaps
-// over all files; each repeats the checksum of the one before, and says which was the last that was
-// durable when it was written (`synced`). So recovery can tell two things apart:
+// A batch is atomic and is written with one call. Batches are numbered consecutively across files.
+// Each repeats its predecessor's checksum and records the last batch that was durable when it was
+// written (`synced`). Recovery can therefore distinguish two kinds of invalid batch (Alagappan et
+// al., Protocol-Aware Recovery for Consensus-Based Storage, FAST '18):
 //
-// - a batch that is not whole, and that nothing says was durable: it was being written when the power
-//   went. This torn tail was never acknowledged, and is dropped, with whatever stands behind it;
-// - a batch that is not whole, although one behind it says that it was durable: acknowledged entries
-//   are lost, and nothing is guessed: `StorageError.damaged`. (Alagappan et al., Protocol-Aware
-//   Recovery for Consensus-Based Storage, FAST '18, tell the two apart in this way.)
+// - If no later batch records it as durable, it is treated as a torn, unacknowledged write and is
+//   discarded with everything after it.
+// - Otherwise acknowledged entries are lost, and recovery reports `StorageError.damaged`.
 //
-// A journal whose group has peers is opened all the same (`Journal+Damage`): its logs end before the
-// damage, and its groups are `isDamaged` until a batch says that they are whole again.
+// A replicated journal opens despite damage (`Journal+Damage`). Affected logs end before the
+// damage, and their groups are `isDamaged` until a batch records their repair.
 //
-// Of the very last batches nothing on disk says that they were durable, until `seal` does.
+// Nothing on disk records the newest batches as durable until `seal` is called.
 //
-// A failed sync is the end: pages may be marked clean although they never reached the disk, so a
-// second sync says nothing (Rebello et al., Can Applications Recover from fsync Failures?, ATC '20).
+// A failed sync is fatal. The kernel may mark unwritten pages clean, so a retry proves nothing
+// (Rebello et al., Can Applications Recover from fsync Failures?, ATC '20).
 //
-// Every new file begins with a batch that repeats each group's state and mark, so that older files
-// hold nothing but entries.
+// Each file starts with a batch that repeats every group's state and mark, so older files are
+// needed only for their entries.
 
-/// The log of all groups of one shard; for one thread.
+/// The write-ahead log of all groups of one shard, owned by a single thread.
+///
+/// An operation that throws `StorageError.full` can be retried. After `StorageError.failed`,
+/// `append` and `sync` keep throwing that error and the journal must be reopened.
 public final class Journal<Storage: Disk> {
     let disk: Storage
     let directory: String
@@ -43,55 +45,54 @@ public final class Journal<Storage: Disk> {
     var files: [JournalFile] = []
     var spares: [String] = []
 
-    /// Made ready to be rolled to.
+    /// The prepared, empty file for the next roll; nil while `preparation` is set.
     var next: JournalFile?
 
-    /// Is being made ready, to be `next`.
+    /// The partly allocated file that will become `next`.
     var preparation: Preparation?
 
-    /// Whether there was no space to prepare a file: until it is needed none is tried again.
+    /// Whether preparation hit a full disk, which suspends it until the next roll.
     private var isSpaceShort = false
     var nextFileNumber: UInt64 = 1
     var nextBatchNumber: UInt64 = 1
 
-    /// The number of the last batch that is durable, and the checksum of the last that is written.
+    /// The number of the last durable batch, always below `nextBatchNumber`.
     var syncedBatchNumber: UInt64 = 0
     var previousChecksum: UInt32 = 0
 
-    /// What each group's state and mark are now, for the head of the next file.
+    /// Each group's latest state, which the first batch of a new file repeats along with its mark.
     var lastStates: [GroupID: JournalState] = [:]
     var lastMarks: [GroupID: JournalMark] = [:]
-    /// Up to where each group's entries are covered, as far as that is durable.
+    /// For each group, the last index that a durable snapshot covers.
     ///
-    /// Empty after a start: the snapshot that a mark speaks of may turn out to be damaged, so whoever
-    /// has read it says again what may go.
+    /// This is empty after a restart. A marked snapshot may be corrupt, so the caller must read it
+    /// and call `release` again.
     var released: [GroupID: LogIndex] = [:]
-    /// Groups that are no more, of which files still hold entries.
+    /// The dropped groups that still have entries in some file.
     var dropped: Set<GroupID> = []
 
-    /// The oldest file that holds something needed, if it is known to be behind the first.
+    /// The number of the oldest file to keep, or zero before any file has been released.
     private var oldestNeeded: UInt64 = 0
 
-    /// Bytes of batches written since it was opened.
+    /// The bytes of batch headers and bodies written since the journal was opened.
     public private(set) var writtenByteCount: UInt64 = 0
 
-    /// Those of which entries were read while it was not known what replaces what.
+    /// The groups recovered while damaged, whose indexes may not increase from file to file.
     var disorderedGroups: Set<GroupID> = []
 
-    /// Groups that are to be repaired from their peers, for the head of the next file.
+    /// The groups awaiting repair from peers, which the first batch of a new file lists.
     var damagedGroups: Set<GroupID> = []
 
-    /// What was found damaged when it was opened, repaired since or not; the node told, and went on
-    /// without what is lost (`JournalSettings.isRepairable`).
+    /// The damage that recovery tolerated (`JournalSettings.isRepairable`), even if since repaired.
     public internal(set) var damages: [StorageError] = []
 
-    /// The last batch that held something of each group, or a broken link; for the links to come.
+    /// The target of each group's next link: its latest batch number, or `Limits.brokenLink`.
     var lastBatches: [GroupID: UInt64] = [:]
 
-    /// Whether a group that is not among `lastBatches` may have had something in lost batches.
+    /// Whether lost batches may have held records of groups that are missing from `lastBatches`.
     var mayLackGroups = false
 
-    /// Files whose header is damaged.
+    /// The names of the files whose header is corrupt.
     var unreadable: [String] = []
 
     private var death: StorageError?
@@ -107,14 +108,14 @@ public final class Journal<Storage: Disk> {
 
     public var fileCount: Int { files.count }
 
-    /// The number of the last batch that is durable; what was recovered, at first.
+    /// The number of the last durable batch, including recovered batches.
     public var durableBatchNumber: UInt64 { syncedBatchNumber }
 
     public var byteCount: Int { files.reduce(0) { $0 + $1.size } }
 
-    /// The groups whose entries keep the older half of the files; empty if there is only one.
+    /// The groups that pin the older half of the files, in ascending order; empty with one file.
     ///
-    /// Not the oldest alone: while snapshots free one file, several may be written.
+    /// Freeing only the oldest file would not keep up, because several can fill during a snapshot.
     public var oldestPinning: [GroupID] {
         var pinning: Set<GroupID> = []
         for file in files.prefix(files.count / 2) {
@@ -123,9 +124,9 @@ public final class Journal<Storage: Disk> {
         return pinning.sorted()
     }
 
-    /// Writes a batch behind the last; durable only after `sync`.
+    /// Appends a batch atomically; it is durable only after `sync`.
     ///
-    /// If the disk is full nothing of it counts, and it may be tried again.
+    /// If this throws `StorageError.full`, the batch has no effect and can be retried.
     public func append(_ batch: JournalBatch) throws(StorageError) {
         try checkAlive()
         if !dropped.isEmpty { try beginAnew(groupsIn: batch) }
@@ -133,7 +134,7 @@ public final class Journal<Storage: Disk> {
         note(batch)
     }
 
-    /// Finds a place for the batch, behind a file's head, and writes it.
+    /// Writes a batch, first rolling to a new file if it does not fit.
     func write(whole encoded: EncodedBatch) throws(StorageError) {
         let length = settings.storedByteCount(of: encoded)
         if let file = files.last, file.position + headLength(of: file) + length > file.size {
@@ -144,10 +145,9 @@ public final class Journal<Storage: Disk> {
         try write(encoded)
     }
 
-    /// Makes all that was appended durable.
+    /// Makes all appended batches durable.
     ///
-    /// If it fails the journal is dead: what the file holds is unknown, and a second sync that
-    /// succeeds would say nothing of it.
+    /// Any failure is fatal, because the file's contents are then unknown even if a retry succeeds.
     public func sync() throws(StorageError) {
         try checkAlive()
         guard let file = files.last, syncedBatchNumber + 1 < nextBatchNumber else { return }
@@ -155,10 +155,11 @@ public final class Journal<Storage: Disk> {
         syncedBatchNumber = nextBatchNumber - 1
     }
 
-    /// Says on disk that all batches so far are durable, by one behind them that holds only links.
+    /// Appends a batch of links that records all earlier batches as durable.
     ///
-    /// Every batch says so of those before it; after a while without any, this makes damage to the
-    /// last ones known as damage, and which groups it did not touch. It needs no sync: lost, it takes nothing with it.
+    /// Call this when the journal is idle, so that recovery can detect corruption of the last
+    /// batches and identify the unaffected groups. It does nothing if a batch is unsynced. The seal
+    /// itself needs no sync, because it holds no data.
     public func seal() throws(StorageError) {
         try checkAlive()
         guard !isSealed, nextBatchNumber > 1, syncedBatchNumber + 1 == nextBatchNumber else {
@@ -169,18 +170,20 @@ public final class Journal<Storage: Disk> {
         isSealed = true
     }
 
-    /// Everything of the group up to `index` is in a durable snapshot, and the mark that says so has
-    /// been synced: files that hold nothing else are used again.
+    /// Releases a group's entries through `index`, and recycles the files that are no longer
+    /// pinned.
+    ///
+    /// The caller must first make both the snapshot and its mark durable.
     public func release(_ group: GroupID, upTo index: LogIndex) throws(StorageError) {
         try checkAlive()
         released[group] = max(released[group] ?? .zero, index)
         try dropFiles()
     }
 
-    /// Lets the oldest files go that nothing holds back.
+    /// Retires the oldest files up to the first pinned one, always keeping the newest.
     ///
-    /// First it is made durable which file is needed from now on: a file that is missing for another
-    /// reason is then known as lost.
+    /// The new oldest file number is synced first, so recovery can tell released files from lost
+    /// ones.
     func dropFiles() throws(StorageError) {
         let count = files.dropLast().prefix { !isPinned($0) }.count
         guard count > 0 else { return }
@@ -188,7 +191,7 @@ public final class Journal<Storage: Disk> {
             oldestNeeded = files[count].header.number
             try write(whole: RecordCodec.encode(JournalBatch()))
         } catch .full {
-            // It stays as it is until the next release; there may be space by then.
+            // The next release retries.
             return
         }
         try sync()
@@ -205,7 +208,7 @@ public final class Journal<Storage: Disk> {
         file.lastIndexes.contains { $0.value > released[$0.key] ?? .zero }
     }
 
-    /// Works on the file that will be rolled to, a megabyte at a time; for whenever nobody waits.
+    /// Preallocates another part of the next file; call this when no write is waiting.
     public func prepareNextFile() throws(StorageError) {
         try checkAlive()
         guard next == nil, !isSpaceShort, let file = files.last, file.position > file.size / 4
@@ -218,20 +221,28 @@ public final class Journal<Storage: Disk> {
         }
     }
 
-    /// Whether zeros would cost more than they save: they double what is written, and make a sync cheaper
-    /// by as much whatever its length.
+    /// Whether the file's average batch is too large for zero-filling to pay off.
+    ///
+    /// Zero-filling doubles the bytes written and saves only a fixed cost per sync.
     private func hasLongBatches(_ file: JournalFile) -> Bool {
         guard let first = file.stretches.first?.firstBatch else { return false }
         return file.position / Limits.longBatchBytes >= nextBatchNumber - first
     }
 
     private func write(_ unlinked: EncodedBatch) throws(StorageError) {
+        precondition(!files.isEmpty, "an open journal must have a file")
+        precondition(syncedBatchNumber < nextBatchNumber, "an unwritten batch cannot be durable")
         let linked = RecordCodec.link(unlinked) {
             lastBatches[$0] ?? (mayLackGroups ? Limits.brokenLink : 0)
         }
         let place = files.count - 1
         let file = files[place]
         let encoded = settings.sealed(linked, number: nextBatchNumber, in: file.header)
+        precondition(oldestNeeded <= file.header.number, "the current file cannot be released")
+        precondition(
+            file.position + BatchHeader.byteCount + encoded.byteCount <= file.size,
+            "a batch must fit in the preallocated file"
+        )
         let header = BatchHeader(
             file: file.header.number,
             number: nextBatchNumber,
@@ -258,20 +269,18 @@ public final class Journal<Storage: Disk> {
         isSealed = false
     }
 
-    /// A file's first batch repeats every group's state and mark.
+    /// Writes every group's state and mark if the current file is empty.
     ///
-    /// Also after a crash that left a
-    /// file behind with nothing in it, or older files could not go.
+    /// This also covers an empty file left by a crash, so that older files can be released.
     private func writeHeadIfNew() throws(StorageError) {
         guard let file = files.last, file.position == FileHeader.byteCount else { return }
         let carried = carriedBatch
         if carried.byteCount > 0 { try write(carried) }
     }
 
-    /// Goes on in a new file.
+    /// Switches to a new file with room for a batch of `length` bytes.
     ///
-    /// The one before is durable by then: later syncs are of the new one, and
-    /// no batch may be durable before those it follows.
+    /// The current file is synced first, because later syncs cover only the new file.
     private func roll(toHold length: Int) throws(StorageError) {
         if !files.isEmpty { try sync() }
         let needed =
@@ -281,8 +290,7 @@ public final class Journal<Storage: Disk> {
         isSpaceShort = false
     }
 
-    /// As large as it should be, or, where there is no space for that, as small as it may be: the
-    /// last megabytes of a disk are used, too.
+    /// Creates a file of the preferred size, or of the minimum size if the disk is nearly full.
     private func makeFile(toHold needed: Int) throws(StorageError) -> JournalFile {
         let wanted = max(nextFileBytes, needed)
         let least = max(min(Limits.firstFileBytes, settings.fileBytes), needed)
@@ -299,7 +307,7 @@ public final class Journal<Storage: Disk> {
         false
     }
 
-    /// Files grow from a small first one, so that a small disk is not filled by an empty file.
+    /// The preferred size of the next file, which doubles up to `fileBytes` to spare small disks.
     var nextFileBytes: Int {
         min(settings.fileBytes, max(Limits.firstFileBytes, 2 * (files.last?.size ?? 0)))
     }
@@ -332,7 +340,7 @@ public final class Journal<Storage: Disk> {
             }
         }
         guard var first = batch.entries.first?.index else { return }
-        // Entries of one group usually stand together: only the ends of each row are looked up.
+        // A group's entries are usually adjacent, so record each ascending run once.
         for position in batch.entries.indices {
             let group = batch.entries[position].group
             let next = position + 1
@@ -346,35 +354,36 @@ public final class Journal<Storage: Disk> {
         }
     }
 
-    /// The file of a row of entries is needed for them, and none for what they replace.
+    /// Pins `files[place]` for the entries in `row`, and unpins the entries that they overwrite.
     func note(_ group: GroupID, _ row: ClosedRange<LogIndex>, in place: Int) {
         let last = files[place].lastIndexes[group]
         files[place].lastIndexes[group] = row.upperBound
         if let last, row.lowerBound > last { return }
         for earlier in files.indices.prefix(place).reversed() {
             guard let known = files[earlier].lastIndexes[group] else { continue }
-            // Indexes rise from file to file, so those before have none that this row replaces.
+            // Indexes increase from file to file, so earlier files hold no overwritten entries.
             guard known >= row.lowerBound || disorderedGroups.contains(group) else { return }
             files[earlier].void(group, from: row.lowerBound)
         }
     }
 
-    /// What was covered beyond the cut is not there any more.
+    /// Marks the group as damaged and discards its entries and mark beyond the cut.
     private func note(_ cut: JournalCut) {
         damagedGroups.insert(cut.group)
         for place in files.indices { files[place].void(cut.group, from: cut.index.next) }
-        // As a start will read it: behind a cut at zero even the mark of a return would be news, and replace the log.
+        // Mirror recovery: after a cut at zero, even a repeated reset mark would look new and
+        // replace the log.
         guard let mark = lastMarks[cut.group], cut.index < mark.index || cut.index == .zero else {
             return
         }
         lastMarks[cut.group] = cut.mark
     }
 
-    private func checkAlive() throws(StorageError) {
+    func checkAlive() throws(StorageError) {
         if let death { throw death }
     }
 
-    /// A failure after which nothing of the journal can be trusted.
+    /// Puts the journal into its permanent failed state and returns the error to throw.
     func die(_ error: DiskError) -> StorageError {
         let failure = StorageError.failed(error)
         death = failure

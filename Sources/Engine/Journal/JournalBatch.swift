@@ -9,7 +9,7 @@ public struct JournalEntry: Sendable, Equatable {
     public var kind: UInt8
     public var payload: ByteSlice
 
-    /// The payload's CRC-32C, if its bytes need not be looked at for it.
+    /// The payload's CRC-32C if the caller already knows it, which avoids computing it again.
     public var payloadChecksum: UInt32?
 
     public init(
@@ -29,11 +29,11 @@ public struct JournalEntry: Sendable, Equatable {
     }
 }
 
-/// What a group must remember besides its entries.
+/// A group's Raft hard state (thesis §3.8).
 public struct JournalState: Sendable, Equatable {
     public var term: Term
 
-    /// Zero for nobody.
+    /// The replica that received the vote in `term`, or zero if none did.
     public var votedFor: UInt64
 
     public var commitIndex: LogIndex
@@ -55,14 +55,14 @@ public struct JournalGroupState: Sendable, Equatable {
     }
 }
 
-/// A durable snapshot stands for all entries of a group up to `index`.
+/// A record that a durable snapshot covers a group's entries through `index`.
 public struct JournalMark: Sendable, Equatable {
     public var group: GroupID
     public var index: LogIndex
     public var term: Term
 
-    /// Whether the snapshot came in place of a log that differed: then no entry written before it
-    /// follows it, though its index may seem to.
+    /// Whether the snapshot replaces a conflicting log, voiding all entries written before the
+    /// mark.
     public var replacesLog: Bool
 
     public init(group: GroupID, index: LogIndex, term: Term, replacesLog: Bool = false) {
@@ -73,10 +73,10 @@ public struct JournalMark: Sendable, Equatable {
     }
 }
 
-/// A group's log ends here, whatever stands before in the journal.
+/// A record that truncates a group's log after `index`, because later entries are lost or suspect.
 ///
-/// What followed is lost, or not to be trusted. The group is damaged until a `JournalStanding` says
-/// that it is whole. At index 0 nothing is left of it, nor of its snapshots.
+/// The group is damaged until a `JournalStanding` records its repair. A cut at index zero discards
+/// the whole log and its snapshots.
 public struct JournalCut: Sendable, Equatable {
     public var group: GroupID
     public var index: LogIndex
@@ -88,13 +88,13 @@ public struct JournalCut: Sendable, Equatable {
         self.term = term
     }
 
-    /// What covers the log up to the cut, if a snapshot does; nil at index 0.
+    /// The snapshot mark at the position of the cut, or nil at index zero.
     var mark: JournalMark? {
         index > .zero ? JournalMark(group: group, index: index, term: term) : nil
     }
 }
 
-/// Whether a group may vouch for what it once had, or is to be repaired from its peers first.
+/// A record of whether a group is intact or must be repaired from its peers.
 public struct JournalStanding: Sendable, Equatable {
     public var group: GroupID
     public var isWhole: Bool
@@ -105,9 +105,9 @@ public struct JournalStanding: Sendable, Equatable {
     }
 }
 
-/// Where the journal held something of a group before.
+/// A back pointer to the previous batch that mentions a group.
 ///
-/// So a group whose links lead over damage has lost nothing by it.
+/// If the link skips a damaged range, the group lost nothing in that range.
 struct JournalLink: Sendable, Equatable {
     var group: GroupID
 
@@ -115,11 +115,11 @@ struct JournalLink: Sendable, Equatable {
     var previous: UInt64
 }
 
-/// What is written and synced together, and counts whole or not at all.
+/// A set of records that the journal writes atomically.
 ///
-/// In the order links, states, marks, cuts, standings, entries. An entry replaces its group's entries from
-/// its index on. A mark drops a group's entries if they differ from it at its index or end before
-/// it, or if it says that it replaces them.
+/// Records apply in this order: links, states, marks, cuts, standings, entries. An entry overwrites
+/// its group's log from its index on. A mark discards a log that conflicts with it or ends before
+/// it, and discards any log if `replacesLog` is set.
 public struct JournalBatch: Sendable, Equatable {
     public var states: [JournalGroupState] = []
     public var marks: [JournalMark] = []
@@ -127,7 +127,7 @@ public struct JournalBatch: Sendable, Equatable {
     public var standings: [JournalStanding] = []
     public var entries: [JournalEntry] = []
 
-    /// Made by the journal when it writes the batch.
+    /// The links of a decoded batch; the journal generates them when it writes.
     var links: [JournalLink] = []
 
     public init() {}
@@ -136,7 +136,7 @@ public struct JournalBatch: Sendable, Equatable {
         states.isEmpty && marks.isEmpty && entries.isEmpty && cuts.isEmpty && standings.isEmpty
     }
 
-    /// Of which groups it holds something, each once.
+    /// The distinct groups that have records in this batch, in ascending order.
     var groups: [GroupID] {
         var found: [GroupID] = []
         func note(_ group: GroupID) { if found.last != group { found.append(group) } }
@@ -154,15 +154,15 @@ public struct JournalBatch: Sendable, Equatable {
 
     /// Adds the mark of a snapshot that came from the leader and replaced the group's log.
     ///
-    /// Entries that the batch has of the log before it are taken out: a mark comes before the entries
-    /// of its batch, so they would be read as following the snapshot, which they need not do.
+    /// The group's entries already in this batch are removed. Marks apply before entries, so
+    /// recovery would otherwise treat them as following the snapshot.
     public mutating func install(_ mark: JournalMark) {
         entries.removeAll { $0.group == mark.group }
         marks.append(mark)
     }
 }
 
-/// A group as the journal remembers it.
+/// A group's state as recovered from the journal.
 public struct RecoveredGroup: Sendable, Equatable {
     public var group: GroupID
     public var state: JournalState?
@@ -171,8 +171,7 @@ public struct RecoveredGroup: Sendable, Equatable {
     /// The part of the log that was read, without gaps; it can begin before or after the mark.
     public var entries: [JournalEntry]
 
-    /// Whether more was durable than is here: what is here is right, but may lack entries, a term and
-    /// a vote that others count on.
+    /// Whether durable entries, a term or a vote may have been lost; the recovered data is valid.
     public internal(set) var isDamaged = false
 
     public init(
@@ -187,7 +186,7 @@ public struct RecoveredGroup: Sendable, Equatable {
         self.entries = entries
     }
 
-    /// A group of which nothing is left, though something may have been there.
+    /// Creates a damaged group for which no records survive.
     public init(lost group: GroupID) {
         self.init(group: group)
         isDamaged = true

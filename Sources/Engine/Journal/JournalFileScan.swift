@@ -1,10 +1,10 @@
 internal import MartletBytes
 internal import MartletEnvironment
 
-/// One cold journal file that is read again, batch by batch.
+/// The scrubber's cursor in one cold journal file.
 struct JournalFileScan {
     enum Step {
-        /// So many bytes were as they should be.
+        /// This many bytes were verified.
         case read(Int)
 
         case ended
@@ -16,7 +16,7 @@ struct JournalFileScan {
     private var isHeaderRead = false
     private var position = 0
 
-    /// The number and the checksum of the batch before, in this stretch.
+    /// The number and header checksum of the previous batch; nil at the start of a stretch.
     private var last: (number: UInt64, checksum: UInt32)?
 
     init(_ file: ColdJournalFile) {
@@ -27,7 +27,8 @@ struct JournalFileScan {
 
     var path: String { file.path }
 
-    /// The header first, then with each call batches of about `limit` bytes: at least one.
+    /// Verifies the header on the first call, then about `limit` bytes (at least one batch) per
+    /// call.
     mutating func advance<Storage: Disk>(
         on disk: Storage,
         upTo limit: Int
@@ -55,10 +56,10 @@ struct JournalFileScan {
     }
 
     private enum Verdict {
-        /// One batch at least, and `position` is behind the last.
+        /// At least one batch was verified, and `position` has advanced past it.
         case whole
 
-        /// The first batch takes so many bytes.
+        /// The first batch needs a read of this many bytes.
         case longer(Int)
 
         case damaged(String)
@@ -96,8 +97,9 @@ struct JournalFileScan {
         return position > start ? .whole : .longer(BatchHeader.byteCount)
     }
 
-    /// Whether the file still has its name: one that was let go of takes another before anything else
-    /// is written to it, and numbers are not given twice.
+    /// Whether the file has not been released.
+    ///
+    /// A released file is renamed before it is overwritten, and its number is never reused.
     func isStillThere<Storage: Disk>(on disk: Storage) throws(DiskError) -> Bool {
         do throws(DiskError) {
             disk.close(try disk.open(path, .read))

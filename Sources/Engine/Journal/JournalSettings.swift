@@ -1,28 +1,27 @@
 public struct JournalSettings: Sendable {
-    /// Bytes of a file; a batch that is larger gets a file of its own size.
+    /// The target file size in bytes; a larger batch gets a file that fits it.
     public var fileBytes = Limits.fileBytes
 
-    /// Files kept to be used again.
+    /// The maximum number of released files kept for recycling.
     public var sparesMax = Limits.sparesMax
 
     /// Bytes of a file that recovery reads at once; a larger batch is read whole.
     public var scanWindowBytes = Limits.scanWindowBytes
 
-    /// Snapshots up to this length share files, several of a group's in one.
+    /// The size in bytes up to which a group's snapshots share a file.
     public var slotBytesMax = Limits.slotBytesMax
 
     /// Nil for an unencrypted journal; a journal is either encrypted for its whole life or never.
     public var cipher: (any BatchCipher)?
 
-    /// Begins the checksums of new files.
+    /// A value mixed into the checksums of new files.
     ///
-    /// A random number, so that no client can put into a value
-    /// what looks like a batch of ours.
+    /// It must be random in production, so that a client cannot forge a batch inside a value.
     public var salt: UInt64 = 0
 
-    /// Whether others hold what this journal holds.
+    /// Whether peers replicate this journal's groups.
     ///
-    /// If so, damage is told, and what is lost can be had from them; if not, it is an error.
+    /// If true, recovery records damage in `Journal.damages` and continues; otherwise it throws.
     public var isRepairable = false
 
     public init() {}

@@ -1,4 +1,3 @@
-/// The journal's limits.
 public enum Limits {
     /// Large enough that a roll is rare, small enough that a released file frees space soon.
     public static let fileBytes = 64 << 20
@@ -6,64 +5,62 @@ public enum Limits {
     /// The very first file is small, so that a new node is ready at once.
     static let firstFileBytes = 1 << 20
 
-    /// Files kept to be used again: what is let go at once where records come as fast as the disk takes
-    /// them, since a new file costs as much as what is then written to it.
+    /// Enough spares for the files released at once under full load; creating a file costs as much
+    /// as filling it.
     public static let sparesMax = 6
 
-    /// So many of them even if fewer files are in use: one being filled and one ahead of it.
+    /// The spares allowed even when fewer files are in use: one to fill and one to prepare.
     static let sparesMin = 2
 
-    /// Bytes of a snapshot's chunk, as a reader must hold one in memory.
+    /// The largest snapshot chunk, bounded because a reader holds it in memory.
     public static let chunkBytesMax = 64 << 20
 
-    /// Bytes of what a snapshot says of itself before its chunks.
+    /// The largest metadata field in a snapshot header.
     public static let metadataBytesMax = 1 << 20
 
-    /// A snapshot is synced every so many bytes, so that it does not pile up in front of the
-    /// journal's next sync.
+    /// Bounds a snapshot's unsynced data, which would delay the journal's next sync.
     static let snapshotBytesBetweenSyncs = 8 << 20
 
-    /// A snapshot that is longer has a file of its own; others share one of up to so many bytes.
+    /// The largest snapshot that shares a file of `slottedFileBytes` with others.
     static let slotBytesMax = 32 << 10
     static let slottedFileBytes = 128 << 10
 
-    /// A block of the file system: what is torn in one hurts no other.
+    /// One file system block, so that a torn write cannot affect another slot.
     static let slotBytesMin = 4 << 10
 
-    /// How many groups' last snapshots a start syncs at once, as each takes an open file.
+    /// Bounds the snapshot files that are open together for syncing at startup.
     static let snapshotFilesSyncedAtOnce = 256
 
-    /// Numbers that no batch gets, once the end of the log is damaged: what stood there, and cannot be
-    /// read, had lower ones.
+    /// The gap left in batch numbers after a damaged tail, so that lost numbers are not reused.
     static let batchNumbersSkipped: UInt64 = 1 << 32
 
-    /// Payloads up to here are copied behind the head of their entry, which costs less than two more
-    /// slices to write: half as much at 256 bytes, a quarter less at 2 KiB, nothing less at 16.
+    /// The largest payload that is copied next to its entry header instead of written as a slice.
+    ///
+    /// Copying halves the cost at 256 bytes, saves a quarter at 2 KiB and saves nothing at 16 KiB.
     static let copiedPayloadBytesMax = 4096
 
-    /// A link that leads to no batch: of the group something is lost.
+    /// The link value for a group whose previous batch may have been lost.
     static let brokenLink = UInt64.max
 
-    /// How many groups a seal says of where they were touched last, 17 bytes each; of more than these
-    /// only the head of a file says so.
+    /// The most groups for which a seal carries links, at 17 bytes each; with more it carries none.
     static let censusGroupsMax = 1_000
 
-    /// How much of the next file is filled at a time, while batches may wait: a quarter of a millisecond.
+    /// The zero-fill step, which delays a waiting batch by about 0.25 ms.
     static let bytesFilledAtOnce = 1 << 20
 
-    /// Where batches are so long on average, the next file is not filled with zeros.
+    /// The average batch size from which the next file is not zero-filled.
     static let longBatchBytes = 64 << 10
 
-    /// Recovery reads so much of a journal file at once, or one batch if that is larger.
+    /// The size of recovery's reads; a larger batch is read whole.
     static let scanWindowBytes = 256 << 10
 
     /// Recovery rewrites batches that may not be durable in pieces of this size.
     static let rewriteBytes = 4 << 20
 
-    /// The scrubber reads so much of a journal file at once, or one batch if that is larger.
+    /// The size of the scrubber's reads; a larger batch is read whole.
     static let scrubWindowBytes = 256 << 10
 
-    /// Files that the scrubber reads to their end in one step: a small one costs what it takes to open
-    /// it, and a node may have tens of thousands.
+    /// The most files that one scrub step finishes, since opening dominates the cost of small
+    /// files.
     static let scrubFilesPerStepMax = 16
 }

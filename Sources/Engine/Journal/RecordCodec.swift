@@ -1,25 +1,25 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A batch's body: slices to be written one behind the other.
+/// A batch body as a list of slices for one vectored write.
 struct EncodedBatch {
     struct Slice {
         var bytes: ByteSlice
 
-        /// If it is known already.
+        /// The CRC-32C of `bytes`, if already known.
         var checksum: UInt32?
     }
 
-    /// The records, but for the links, which depend on where the batch is written.
+    /// The encoded records, without links until `RecordCodec.link` prepends them.
     var slices: [Slice]
 
-    /// Of which groups it holds something, each once.
+    /// The distinct groups that get a link.
     var groups: [GroupID]
 
-    /// Of all, the links included.
+    /// The body length in bytes, counting the links even before they are added.
     var byteCount: Int
 
-    /// Of all slices, one behind the other.
+    /// Returns the CRC-32C of the concatenated slices, starting from `seed`.
     func checksum(from seed: CRC32C) -> UInt32 {
         var checksum = seed
         for slice in slices { checksum.add(slice.bytes, checksum: slice.checksum) }
@@ -46,7 +46,7 @@ enum RecordCodec {
     private static let link: UInt8 = 7
     static let linkBytes = 17
 
-    /// What stands before an entry's payload.
+    /// The size of an entry record without its payload.
     private static let entryHeadBytes = 30
 
     static func encode(_ batch: JournalBatch) -> EncodedBatch {
@@ -67,8 +67,8 @@ enum RecordCodec {
             writer.integer(standing.group.number)
             writer.byte(standing.isWhole ? 1 : 0)
         }
-        // Heads and short payloads stand in one array; each longer payload is a slice between two
-        // parts of it.
+        // Headers and short payloads share one buffer; long payloads are spliced in without
+        // copying.
         var cuts: [(end: Int, payload: EncodedBatch.Slice)] = []
         for entry in batch.entries {
             encode(entry, into: &writer)
@@ -97,8 +97,7 @@ enum RecordCodec {
         return encoded(slices, of: batch.groups)
     }
 
-    /// A batch without records that says, for each of the groups, which was the last to hold something
-    /// of it.
+    /// Returns a batch that holds only a link for each of `groups`.
     static func census(of groups: [GroupID]) -> EncodedBatch { encoded([], of: groups) }
 
     private static func encoded(
@@ -109,7 +108,7 @@ enum RecordCodec {
         return EncodedBatch(slices: slices, groups: groups, byteCount: byteCount)
     }
 
-    /// The batch with its links; `previous` says where each group was touched last.
+    /// Prepends the links; `previous` returns the number of a group's latest batch.
     static func link(
         _ batch: EncodedBatch,
         to previous: (GroupID) -> UInt64
@@ -163,7 +162,7 @@ enum RecordCodec {
         }
     }
 
-    /// The payloads are slices of `body`.
+    /// Decodes a plaintext batch body; the payloads share the storage of `body`.
     static func decode(_ body: ByteSlice) throws(DecodeError) -> JournalBatch {
         var batch = JournalBatch()
         var reader = ByteReader(body)

@@ -2,28 +2,28 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
 
-/// Entries are missing where batches are whole: the journal was not written by us.
+/// A batch has a valid checksum but cannot be decrypted, decoded or appended without a gap.
 struct RecoveryGap: Error {
     var description: String
 }
 
-/// All groups as the batches read so far leave them.
+/// The state of all groups after the batches replayed so far.
 struct RecoveredGroups {
     private var groups: [GroupID: ScannedGroup] = [:]
 
-    /// The last batch that held something of each group; a broken link where that is not known.
+    /// The number of each group's latest batch, or `Limits.brokenLink` if it is unknown.
     private(set) var lastBatches: [GroupID: UInt64] = [:]
 
-    /// Groups of which nothing was read since the damage, and whether they were damaged before: the
-    /// next link says whether it has touched them.
+    /// The groups not seen since the damage, each with its earlier `isDamaged` value.
+    ///
+    /// A group's next link shows whether the damage affected it.
     private var interrupted: [GroupID: Bool] = [:]
 
-    /// Whether something is lost of groups that were not heard of yet.
+    /// Whether lost batches may have held records of groups not seen yet.
     private(set) var mayLackGroups = false
 
-    /// Batches are lost between those read so far and those to come.
-    ///
-    /// They may have held entries, terms and votes of any group.
+    /// Suspends every group after a gap, which may have held entries, terms and votes of any of
+    /// them.
     mutating func suspend() {
         mayLackGroups = true
         for id in groups.keys.sorted() {
@@ -33,11 +33,12 @@ struct RecoveredGroups {
         }
     }
 
-    /// The group goes on over damage if its link leads to what was read of it last.
+    /// Resumes a suspended group if its link points to the last batch that was read for it.
     private mutating func resume(_ link: JournalLink, isChecked: Bool) {
         let wasDamaged = interrupted.removeValue(forKey: link.group)
         guard link.previous == lastBatches[link.group] ?? 0 || !isChecked else {
-            // What is lost held all that there was of the group; the next link leads to this batch.
+            // All earlier records of the group are lost. Mark it now, because its next link will be
+            // valid.
             if mayLackGroups, groups[link.group] == nil {
                 groups[link.group] = Self.new(link.group, true)
             }
@@ -51,7 +52,7 @@ struct RecoveredGroups {
         }
     }
 
-    /// Nobody knows which batch held something of these last.
+    /// Marks the latest batch of every suspended group as unknown.
     mutating func breakLinks() {
         for id in groups.keys.sorted() where groups[id]?.isSuspended ?? false {
             lastBatches[id] = Limits.brokenLink
@@ -60,7 +61,8 @@ struct RecoveredGroups {
 
     func isWhole(_ group: GroupID) -> Bool { !(groups[group]?.isDamaged ?? true) }
 
-    /// What came before the first batch is lost, though it was needed.
+    /// Marks every group without a cut as damaged, because a required part of the journal is
+    /// missing.
     mutating func loseStart() {
         for id in groups.keys.sorted() where !(groups[id]?.isCut ?? true) {
             groups[id]?.isDamaged = true
@@ -73,7 +75,7 @@ struct RecoveredGroups {
         checksLinks: Bool = true
     ) throws(RecoveryGap) {
         for link in batch.links { resume(link, isChecked: checksLinks) }
-        // Without links, in a file of an older format, nothing says what damage has spared.
+        // Older formats have no links, so they cannot prove that a group was unaffected.
         for group in batch.groups where batch.links.isEmpty { interrupted[group] = nil }
         for group in batch.links.isEmpty ? batch.groups : batch.links.map(\.group) {
             lastBatches[group] = number
@@ -104,8 +106,10 @@ struct RecoveredGroups {
         return group
     }
 
-    /// Sorted by group, each checked to begin where its mark ends, or before; one that does not has
-    /// lost its beginning.
+    /// Returns the groups in ascending order, checking for a gap between each mark and its log.
+    ///
+    /// A gap throws `StorageError.damaged`, unless `toleratesDamage` is set or the group is already
+    /// damaged. In that case the log is discarded.
     func checked(
         in directory: String,
         toleratesDamage: Bool
@@ -135,16 +139,17 @@ struct RecoveredGroups {
     }
 }
 
-/// A log before a cut that leads elsewhere: files with what lay between are gone, as a snapshot covers
-/// it, or lost.
+/// A log set aside because it lacks the entry that a later cut refers to.
+///
+/// The entries in between were either released after a snapshot or lost.
 struct DetachedLog {
-    /// Where the cut was; a mark must reach as far.
+    /// The index of the cut, which a later mark must cover.
     var end: LogIndex
     var log: LogOutline
     var commitIndex: LogIndex
 }
 
-/// One group as the batches read so far leave it.
+/// The state of one group after the batches replayed so far.
 struct ScannedGroup {
     let group: GroupID
     var state: JournalState?
@@ -158,7 +163,7 @@ struct ScannedGroup {
     /// may follow entries that are lost.
     var isSuspended = false
 
-    /// Whether a cut says what the damage left.
+    /// Whether a cut record has been replayed for this group.
     var isCut = false
 
     /// The log before a cut that does not follow it; `log` begins after the cut.
@@ -175,14 +180,14 @@ struct ScannedGroup {
 
     fileprivate mutating func apply(_ mark: JournalMark) {
         if isDropped, mark.index < JournalMark.indexOfDropped {
-            // It is here again, and nothing from before is its own.
+            // The group was recreated, so its earlier records are void.
             log = LogOutline()
             state = nil
             detached = nil
             self.mark = mark
             return
         }
-        // Each file repeats the marks of its time: only a newer one says something.
+        // Every file repeats the current marks, so ignore any that is not newer.
         if let old = self.mark, old.index >= mark.index { return }
         self.mark = mark
         if let detached, mark.replacesLog || mark.index.next >= startOfLog(behind: detached) {
@@ -191,24 +196,25 @@ struct ScannedGroup {
         if mark.replacesLog { log = LogOutline() }
         guard let first = log.firstIndex else { return }
         let isAgreed = log.term(at: mark.index) == mark.term
-        // Behind a snapshot that was installed over it, a log that differs means nothing. A mark
-        // before the first entry is an older one, and a newer one has let the entries between go.
+        // An installed snapshot voids a conflicting log. A mark before the first entry is merely
+        // old: a later mark released the entries in between.
         if !isAgreed, mark.index >= first { log = LogOutline() }
     }
 
-    /// Behind damage it speaks of a log that is not read: entries before the damage may have been
-    /// replaced by such as are lost, so no more of them are known to be committed than before.
+    /// Applies a state record, without advancing the commit index of a suspended group.
+    ///
+    /// Lost entries may have overwritten the recovered ones, so the new index may not refer to
+    /// them.
     fileprivate mutating func apply(_ state: JournalState) {
         let committed = self.state?.commitIndex ?? .zero
         self.state = state
         if isSuspended { self.state?.commitIndex = min(committed, state.commitIndex) }
     }
 
-    /// Behind damage the last term and vote may be lost, so a cut counts there only if they are said
-    /// anew with it.
+    /// Applies a cut; a suspended group resumes only if the same batch restates its term and vote.
     ///
-    /// A cut need not lead to what was read before it: the file with its entry goes as soon as a later
-    /// snapshot covers it. The mark of that snapshot stands behind the cut.
+    /// The entry at the cut may be missing because a later snapshot released its file. The log is
+    /// then detached until that snapshot's mark is replayed.
     fileprivate mutating func apply(_ cut: JournalCut, hasState: Bool) {
         isCut = true
         isDamaged = true
@@ -236,12 +242,12 @@ struct ScannedGroup {
         }
     }
 
-    /// The first entry, or where it would be.
+    /// Returns the index of the first entry, or the index after the cut if the log is empty.
     private func startOfLog(behind before: DetachedLog) -> LogIndex {
         log.firstIndex ?? before.end.next
     }
 
-    /// No mark covers what lies between the log and what it was cut from: that is lost.
+    /// Falls back to the detached log and marks the group as damaged if no mark covers the gap.
     fileprivate mutating func joinLog() {
         guard let detached else { return }
         self.detached = nil

@@ -2,20 +2,20 @@ internal import MartletBytes
 public import MartletEnvironment
 public import MartletModel
 
-// Bits rot while nobody looks. What a running node has on disk it reads only when it starts, and by
-// then a second disk may have lost the same. So cold data, journal files that are written to no more and
-// snapshots, are read again and again, a little at a time, and held against their checksums.
+// A node otherwise reads its files only at startup, when a second replica may have lost the same
+// data. The scrubber therefore verifies the checksums of cold journal files and snapshots
+// continuously, in small steps.
 //
-// It reads beside the threads that own these files. The journal says at the start of each pass what
-// stands where; a file that it lets go of meanwhile is not damaged but gone, and so is a snapshot that
-// another has replaced. What the kernel has in its cache it may take from there.
+// It runs concurrently with the journal, which supplies the valid ranges at the start of each pass.
+// A file that is released or replaced during the pass is not reported. Reads may be served from the
+// page cache.
 
-/// Something on the disk is not what was written.
+/// Corruption found by scrubbing.
 public enum ScrubFinding: Sendable, Equatable {
     case journal(StorageError)
     case snapshot(GroupID, StorageError)
 
-    /// Records of a partition; whoever has its segments looks at those.
+    /// Damage to a partition's records, reported by the owner of its segments.
     case segment(GroupID, StorageError)
 
     public var damage: StorageError {
@@ -29,27 +29,27 @@ public enum ScrubFinding: Sendable, Equatable {
 public struct ScrubReport: Sendable, Equatable {
     public var byteCount = 0
 
-    /// Files that were read to their end.
+    /// The number of files finished in this step.
     public var fileCount = 0
     public var finding: ScrubFinding?
 
-    /// Whether it has been through everything; nothing is read until `begin`.
+    /// Whether the pass is complete; nothing more is read until `Scrubber.begin`.
     public var isPassDone = false
 
     public init() {}
 
-    /// Whether a step of about so many bytes goes on to another file.
+    /// Whether a step with a budget of `byteCount` bytes may continue with another file.
     public func hasRoom(within byteCount: Int) -> Bool {
         finding == nil && self.byteCount < byteCount && fileCount < Limits.scrubFilesPerStepMax
     }
 }
 
-/// Reads cold journal files and snapshots again, step by step; for one thread.
+/// Verifies cold journal files and snapshots incrementally, on a single thread.
 public final class Scrubber<Storage: Disk> {
     private let disk: Storage
     private let snapshots: SnapshotStore<Storage>
 
-    /// What is still to be read in this pass; the last comes first.
+    /// The stack of files that remain in this pass.
     private var targets: [Target] = []
 
     private enum Target {
@@ -57,22 +57,24 @@ public final class Scrubber<Storage: Disk> {
         case snapshot(GroupID, SnapshotScan)
     }
 
-    /// Of the files that `begin` names and of these snapshots, on the thread of those.
+    /// Creates a scrubber, which must run on the thread that owns `snapshots`.
     public init(_ snapshots: SnapshotStore<Storage>) {
         disk = snapshots.disk
         self.snapshots = snapshots
     }
 
-    /// Begins a pass through these files of the journal, and all snapshots.
+    /// Starts a pass over `files` and all snapshots.
     ///
-    /// A disk whose snapshots cannot be listed is tried again with the next pass.
+    /// If the snapshots cannot be listed, this pass skips them.
     public func begin(_ files: [ColdJournalFile]) {
         let found = (try? snapshots.paths()) ?? []
         targets = found.map { .snapshot($0.group, SnapshotScan(path: $0.path)) }
         targets += files.map { .journal(JournalFileScan($0)) }
     }
 
-    /// Reads about so many bytes: at least one batch or chunk, and at most one beyond; fewer of small files.
+    /// Verifies about `byteCount` bytes, exceeding that by at most one batch or chunk.
+    ///
+    /// The step ends early at a finding or after `Limits.scrubFilesPerStepMax` files.
     public func advance(byteCount: Int) -> ScrubReport {
         var report = ScrubReport()
         while report.hasRoom(within: byteCount), let target = targets.popLast() {
@@ -87,14 +89,14 @@ public final class Scrubber<Storage: Disk> {
                 targets.append(.snapshot(group, scan))
                 continue
             }
-            // Thousands may have gone since the pass began, and are not to hold up the others.
+            // Deleted files do not count against the limit, because there may be thousands.
             if report.byteCount > readBefore { report.fileCount += 1 }
         }
         report.isPassDone = targets.isEmpty
         return report
     }
 
-    /// Whether the file is to be gone on with.
+    /// Verifies part of a file and returns whether its scan should continue.
     private func scrub(
         _ scan: inout JournalFileScan,
         _ report: inout ScrubReport,
@@ -131,19 +133,19 @@ public final class Scrubber<Storage: Disk> {
             }
             return true
         } catch  where scan.isReplaced(in: snapshots, of: group) {
-            // Another has its name: it is read in the next pass.
+            // The next pass verifies the replacement.
             return false
         } catch .failed(let error) {
             report.finding = finding(error, at: scan.path).map { .snapshot(group, $0) }
         } catch {
             report.finding = .snapshot(group, error)
         }
-        // The next snapshot begins a new file, and this one goes.
+        // Make the next snapshot start a new file, which replaces the damaged one.
         snapshots.slottedFiles[group] = nil
         return false
     }
 
-    /// A file that is gone is none; one that cannot be read is damaged.
+    /// Converts a read error to damage; returns nil if the file was deleted.
     private func finding(_ error: DiskError, at path: String) -> StorageError? {
         if case .notFound = error { return nil }
         return .damaged(path: path, offset: 0, reason: "read failed: \(error)")

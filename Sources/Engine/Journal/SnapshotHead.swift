@@ -8,18 +8,18 @@ struct SnapshotHead {
     var term: Term
     var metadata: ByteSlice
 
-    /// Snapshots of format 1 are alone in their files.
+    /// The current version; in format 1 a file holds only one snapshot.
     static let format: UInt32 = 2
     private static let magic = [UInt8]("MRTLSNAP".utf8)
 
-    /// Up to and with the metadata's length.
+    /// The size of the fields that precede the metadata, including its length.
     static let fixedByteCount = 8 + 4 + 24 + 4
 
     static func byteCount(metadata: Int) -> Int { fixedByteCount + metadata + 4 }
 
     var byteCount: Int { Self.byteCount(metadata: metadata.count) }
 
-    /// The length that a file's first bytes state, which may be damaged; never more than allowed.
+    /// Returns the unverified metadata length, clamped to `0...Limits.metadataBytesMax`.
     static func metadataByteCount(_ bytes: ByteSlice) -> Int {
         guard bytes.count >= fixedByteCount else { return 0 }
         var reader = ByteReader(bytes[fixedByteCount - 4..<fixedByteCount])
@@ -46,8 +46,10 @@ struct SnapshotHead {
         case none
     }
 
-    /// The checksum comes before the format, so that a damaged file is not taken for a newer one; a
-    /// newer version keeps the head as it is.
+    /// Decodes a header, verifying the checksum first so that corruption is not read as a new
+    /// format.
+    ///
+    /// Future formats must keep the header layout.
     static func read(_ bytes: ByteSlice) -> Reading {
         var reader = ByteReader(bytes)
         do throws(DecodeError) {
@@ -71,10 +73,10 @@ struct SnapshotHead {
 struct SnapshotFoot {
     var chunkCount: UInt64
 
-    /// Over the chunks' checksums.
+    /// The CRC-32C of the chunks' checksums.
     var checksum: UInt32
 
-    /// Stands where a chunk's length would.
+    /// The sentinel that takes the place of a chunk length.
     static let sign = UInt32.max
 
     static let byteCount = 20
@@ -88,7 +90,7 @@ struct SnapshotFoot {
         return writer.slice
     }
 
-    /// Whether the bytes are a foot as it was written.
+    /// Whether `bytes` is exactly one footer with a valid checksum.
     static func isWhole(_ bytes: ByteSlice) -> Bool {
         guard bytes.count == byteCount else { return false }
         var reader = ByteReader(bytes)

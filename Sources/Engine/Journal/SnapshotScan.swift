@@ -2,12 +2,12 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
 
-/// A file of snapshots that is read again: chunk by chunk, or at once if it is small.
+/// The scrubber's cursor in a snapshot file, read chunk by chunk or, if slotted, all at once.
 struct SnapshotScan {
     let path: String
     private var descriptor: SnapshotDescriptor?
 
-    /// How many snapshots had been made durable in this group when this one was begun.
+    /// The group's `SnapshotStore.publications` count when the scan started.
     private var publications: UInt64?
     private var isRead = false
     private var position = 0
@@ -16,7 +16,7 @@ struct SnapshotScan {
 
     init(path: String) { self.path = path }
 
-    /// The bytes of the next chunk, or of the head; nil at the end.
+    /// Verifies the next part of the file and returns its size in bytes, or nil at the end.
     mutating func advance<Storage: Disk>(
         in store: SnapshotStore<Storage>,
         of group: GroupID
@@ -46,14 +46,14 @@ struct SnapshotScan {
         return 8 + bytes.count
     }
 
-    /// Whether what has its name may be another snapshot than the one that was begun.
+    /// Whether a snapshot published since the scan started may have replaced the file.
     func isReplaced<Storage: Disk>(in store: SnapshotStore<Storage>, of group: GroupID) -> Bool {
         store.publications[group] != publications
     }
 }
 
 extension SnapshotStore {
-    /// Of all files that have their own name.
+    /// Returns the published snapshot files of all groups, excluding temporary and set-aside files.
     func paths() throws(StorageError) -> [(group: GroupID, path: String)] {
         var found: [(group: GroupID, path: String)] = []
         for name in try attempt({ (disk) throws(DiskError) in try disk.list(directory) }) {
@@ -67,7 +67,7 @@ extension SnapshotStore {
         return found
     }
 
-    /// The foot must be that of the chunks before it, and end the snapshot.
+    /// Throws `StorageError.damaged` unless `foot` is stored at `position` and ends the snapshot.
     func check(
         _ foot: SnapshotFoot,
         of descriptor: SnapshotDescriptor,

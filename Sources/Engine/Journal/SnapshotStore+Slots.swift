@@ -2,24 +2,22 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
 
-// Small snapshots share files. Thousands of partitions write theirs again and again, and a new file for
-// each costs the file system more than the records that it stands for. So a file takes several of its
-// group's, one behind the other, each in a slot that begins a block: whatever a crash does to the last of
-// them, those before it are whole.
+// A group's small snapshots share a file, because creating one per snapshot is too expensive with
+// thousands of partitions. Each snapshot has a block-aligned slot, so a torn write cannot damage
+// earlier ones.
 //
-// The newest whole one counts. Something behind it is either what a crash has torn, and was never
-// durable, or a snapshot that has rotted. The file cannot tell; the journal can, as its mark names the
-// last snapshot that was durable.
+// The newest valid snapshot is current. Data after it is either a torn write or a corrupt snapshot.
+// Only the journal's mark, which names the last durable snapshot, can distinguish them.
 
-/// A file that takes more snapshots of its group.
+/// A file that holds successive snapshots of one group in fixed-size slots.
 struct SlottedFile {
     let path: String
     let slotBytes: Int
 
-    /// Where the next snapshot goes.
+    /// The byte offset of the next free slot, a positive multiple of `slotBytes`.
     let end: Int
 
-    /// Nil if the snapshot's file takes no others.
+    /// Describes the file after `snapshot` was published; nil if the file has no slots.
     init?(behind snapshot: UnfinishedSnapshot) {
         guard let slotBytes = snapshot.slotBytes else { return nil }
         path = snapshot.target
@@ -31,21 +29,21 @@ struct SlottedFile {
         byteCount <= slotBytes && end < Limits.slottedFileBytes
     }
 
-    /// The name, without its suffix, of a file whose first snapshot is this one.
+    /// Returns the name, without a suffix, of a file whose first snapshot is `head`.
     ///
-    /// Names sort by age. Of files that begin with the same snapshot, that with the larger slots comes
-    /// later, and one without slots last.
+    /// Names sort by index and term, then by slot size, with an unslotted file last.
     static func name(beginningWith head: SnapshotHead, slotBytes: Int?) -> String {
         guard let slotBytes else { return head.name }
         let kibibytes = slotBytes >> 10
         return "\(head.name)-\(kibibytes < 10 ? "0" : "")\(kibibytes)"
     }
 
-    /// Nil if the file of this name takes one snapshot only.
+    /// Returns the slot size encoded in a file name, or nil for an unslotted file.
     static func slotBytes(of name: String) -> Int? {
         let parts = name.split(separator: "/").last?.prefix { $0 != "." }.split(separator: "-")
         guard let parts, parts.count == 3 else { return nil }
-        return Int(parts[2]).map { $0 << 10 }
+        let bytes = Int(UInt32(parts[2]) ?? 0) << 10
+        return bytes >= Limits.slotBytesMin ? bytes : nil
     }
 }
 
@@ -55,7 +53,7 @@ extension SnapshotStore {
         slottedFiles[group]?.hasSlot(for: byteCount) ?? false
     }
 
-    /// Where a snapshot of this length goes: behind the group's last one, or to a new file.
+    /// Opens the group's next free slot, or a new file if `byteCount` bytes do not fit there.
     func slot(
         for byteCount: Int,
         of head: SnapshotHead
@@ -67,6 +65,10 @@ extension SnapshotStore {
                 slotBytes: try slotBytes(for: byteCount, of: head)
             )
         }
+        precondition(
+            file.end > 0 && file.end.isMultiple(of: file.slotBytes),
+            "an appended snapshot must start at a slot boundary after the first"
+        )
         let id = try attempt { (disk) throws(DiskError) in try disk.open(file.path, .reopen) }
         return UnfinishedSnapshot(
             group: head.group,
@@ -79,7 +81,7 @@ extension SnapshotStore {
         )
     }
 
-    /// Nil if the snapshot gets a file of its own.
+    /// Returns the slot size for a new file, or nil if the snapshot needs an unslotted file.
     private func slotBytes(
         for byteCount: Int,
         of head: SnapshotHead
@@ -87,13 +89,15 @@ extension SnapshotStore {
         guard byteCount <= settings.slotBytesMax else { return nil }
         var slotBytes = Limits.slotBytesMin
         while slotBytes < byteCount { slotBytes *= 2 }
-        // A compaction saves the same state again: that file's name must not come before this one's.
+        // Compaction saves the same index again, and the new name must not sort before the old one.
         guard let last = try names(in: folder(of: head.group)).last, last.hasPrefix(head.name)
         else { return slotBytes }
         return SlottedFile.slotBytes(of: last).map { max($0, slotBytes) }
     }
 
-    /// The newest whole snapshot of a file, and whether nothing stands behind it.
+    /// Returns a file's newest valid snapshot, and whether no data follows it.
+    ///
+    /// Throws `StorageError.damaged` if the file has no valid snapshot.
     func newest(in path: String) throws(StorageError) -> (SnapshotDescriptor, isLast: Bool) {
         guard let slotBytes = SlottedFile.slotBytes(of: path) else {
             return (try describe(path), true)
@@ -110,12 +114,12 @@ extension SnapshotStore {
         throw .damaged(path: path, offset: 0, reason: "the file has no complete snapshot")
     }
 
-    /// Reads all of a file's snapshots; how many bytes it has.
+    /// Verifies every slot of a file and returns the number of bytes covered.
     ///
-    /// Also those that nobody needs any more: a file that loses something is not to be added to.
+    /// Obsolete slots are included, because a file with any corruption must not be appended to.
     func verifySlots(of path: String, _ group: GroupID) throws(StorageError) -> Int {
         let (newest, isLast) = try newest(in: path)
-        // One that the power has brought back may be torn as well.
+        // A deleted file that reappeared after a power failure may also have a torn tail.
         let isOld = try names(in: folder(of: group)).last.map { !path.hasSuffix($0) } ?? true
         guard isLast || isOld || torn.contains(group) else {
             throw .damaged(path: path, offset: newest.end, reason: "the newest snapshot is invalid")
@@ -131,7 +135,7 @@ extension SnapshotStore {
         return newest.end
     }
 
-    /// The snapshot in a slot, if all of it is as it was written, and whether the rest is empty.
+    /// Returns a slot's snapshot and whether the rest of the slot is zero; nil if it is invalid.
     private func snapshot(
         in slotBytes: Int,
         at start: Int,
@@ -166,12 +170,12 @@ extension SnapshotStore {
 }
 
 extension SnapshotHead {
-    /// As files are called that begin with it.
+    /// The name prefix of the files that start with this snapshot.
     var name: String {
         "\(FileNumber.text(index.number))-\(FileNumber.text(term.number))"
     }
 
-    /// Where the snapshot ends whose head begins these bytes; nil if it is not whole.
+    /// Returns the length of the snapshot at the start of `bytes`, or nil if it is invalid.
     fileprivate func end(in bytes: ByteSlice) -> Int? {
         var reader = ByteReader(bytes)
         var chunkCount: UInt64 = 0

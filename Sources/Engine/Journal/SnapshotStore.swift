@@ -10,29 +10,32 @@ public import MartletModel
 //     foot     0xffffffff: UInt32 · chunks: UInt64 · CRC-32C of the chunks' CRCs: UInt32
 //              · CRC-32C of the foot before: UInt32
 //
-// It is written under a temporary name and renamed when it is whole and synced, so that a file under
-// its own name is whole, unless its disk has failed since; each chunk is checked whenever it is read.
-// Small ones are added to the file of the one before: see SnapshotStore+Slots.
+// A file is written under a temporary name, synced and then renamed, so a published file is
+// complete unless it was corrupted later. Chunks are verified when they are read. Small snapshots
+// are appended to an existing file: see SnapshotStore+Slots.
 
-/// The snapshots of all groups of a shard; for one thread.
+/// The snapshots of all groups of a shard, owned by a single thread.
+///
+/// Invalid files throw `StorageError.damaged` or `.newerFormat`; I/O errors throw `.full` or
+/// `.failed`.
 public final class SnapshotStore<Storage: Disk> {
     public let disk: Storage
     public let directory: String
     let settings: JournalSettings
 
-    /// How many snapshots of each group were made durable here: one may replace another of that name.
+    /// The number of publish attempts per group, from which a scan detects a replaced file.
     private(set) var publications: [GroupID: UInt64] = [:]
 
-    /// Files that this process has begun, and where their next snapshots go.
+    /// The file that takes each group's next small snapshot; only files created by this process.
     var slottedFiles: [GroupID: SlottedFile] = [:]
 
-    /// Groups whose last file ends as a crash leaves it: what stands behind its newest whole snapshot was
-    /// perhaps never durable.
+    /// The groups whose newest file has invalid data, possibly a torn write, after its last
+    /// snapshot.
     ///
-    /// So nothing may be deleted yet for that one's sake.
+    /// Nothing may be deleted on the basis of that snapshot yet.
     public internal(set) var torn: Set<GroupID> = []
 
-    /// Removes what was not finished when the power went.
+    /// Opens the store, deleting unfinished snapshots and syncing the others.
     public init(
         on disk: Storage,
         in directory: String,
@@ -57,8 +60,8 @@ public final class SnapshotStore<Storage: Disk> {
             for name in names where name.hasSuffix(Self.temporarySuffix) {
                 try attempt { (disk) throws(DiskError) in try disk.delete("\(folder)/\(name)") }
             }
-            // A program that died left its last rename in the cache, or the last snapshot that it added to
-            // a file: the journal must not forget entries for one that the power may yet take away.
+            // After a process crash, the last rename or slot may exist only in the page cache. It
+            // must be durable before the journal releases the entries that it covers.
             if !names.isEmpty { folders.append(folder) }
             if let last = names.last(where: { $0.hasSuffix(Self.suffix) }),
                 SlottedFile.slotBytes(of: last) != nil
@@ -66,7 +69,7 @@ public final class SnapshotStore<Storage: Disk> {
                 slotted.append("\(folder)/\(last)")
             }
         }
-        // One sync for many: thousands of partitions would wait for the disk one after the other.
+        // Sync the folders together, because there may be thousands.
         try attempt { (disk) throws(DiskError) in try disk.sync([], folders) }
         try sync(slotted)
     }
@@ -88,7 +91,8 @@ public final class SnapshotStore<Storage: Disk> {
     static var temporarySuffix: String { ".tmp" }
     static var damagedSuffix: String { ".damaged" }
 
-    /// Begins a snapshot; `metadata` comes back with its descriptor.
+    /// Starts a snapshot; `metadata` must fit `Limits.metadataBytesMax` and appears in its
+    /// descriptor.
     public func begin(
         group: GroupID,
         index: LogIndex,
@@ -101,7 +105,7 @@ public final class SnapshotStore<Storage: Disk> {
         )
     }
 
-    /// Begins to take a snapshot's file from a peer, byte for byte.
+    /// Starts receiving an encoded snapshot from a peer into a temporary file.
     public func receive(
         group: GroupID,
         index: LogIndex,
@@ -114,8 +118,8 @@ public final class SnapshotStore<Storage: Disk> {
 
     /// The newest snapshot of a group; nil if there is none.
     ///
-    /// One whose head or foot is damaged is an error, and no older one takes its place: the journal
-    /// may begin behind it. Whoever can tell finds the older ones with `snapshots(of:)`.
+    /// A corrupt header or footer throws `StorageError.damaged`. There is no fallback, because the
+    /// journal may no longer reach back to an older snapshot; `snapshots(of:)` lists those.
     public func latest(of group: GroupID) throws(StorageError) -> SnapshotDescriptor? {
         let folder = folder(of: group)
         guard let name = try names(in: folder).last else { return nil }
@@ -130,7 +134,7 @@ public final class SnapshotStore<Storage: Disk> {
         return latest
     }
 
-    /// The newest snapshot of each of a group's files, the newest first, each as it was found.
+    /// Returns the newest snapshot or the damage in each of a group's files, newest file first.
     public func snapshots(
         of group: GroupID
     ) throws(StorageError) -> [Result<SnapshotDescriptor, StorageError>] {
@@ -149,13 +153,13 @@ public final class SnapshotStore<Storage: Disk> {
         return found
     }
 
-    /// Sorted, the oldest first.
+    /// Returns the names of the published snapshot files in `folder`, oldest first.
     func names(in folder: String) throws(StorageError) -> [String] {
         try attempt { (disk) throws(DiskError) in try disk.list(folder) }
             .filter { $0.hasSuffix(Self.suffix) }
     }
 
-    /// Up to `count` bytes of the snapshot as it lies there, to be sent to a peer.
+    /// Returns up to `count` raw, unverified bytes of a snapshot, for sending to a peer.
     public func read(
         _ descriptor: SnapshotDescriptor,
         at offset: Int,
@@ -176,7 +180,7 @@ public final class SnapshotStore<Storage: Disk> {
         return ByteSlice(bytes)
     }
 
-    /// Each chunk in order, checked.
+    /// Verifies each chunk and passes it to `body` in order, then verifies the footer.
     public func contents(
         of descriptor: SnapshotDescriptor,
         _ body: (ByteSlice) -> Void
@@ -198,7 +202,8 @@ public final class SnapshotStore<Storage: Disk> {
         try check(foot, of: descriptor, file, at: position)
     }
 
-    /// The first chunk, checked, if it begins with `kind`; else nil, and little was read.
+    /// Returns the verified first chunk if its first byte is `kind`; otherwise reads only that
+    /// byte.
     public func firstChunk(
         of descriptor: SnapshotDescriptor,
         beginningWith kind: UInt8
@@ -214,7 +219,7 @@ public final class SnapshotStore<Storage: Disk> {
         return first == [kind] ? try chunk(of: descriptor, file, at: start)?.0 : nil
     }
 
-    /// Nil at the foot.
+    /// Returns the verified chunk at `position` and its checksum, or nil at the footer.
     func chunk(
         of descriptor: SnapshotDescriptor,
         _ file: FileID,
@@ -250,7 +255,7 @@ public final class SnapshotStore<Storage: Disk> {
         return (bytes, checksum)
     }
 
-    /// Takes its name from a damaged file, so that no newer snapshot is ranked behind it.
+    /// Renames a damaged file so that it cannot outrank a snapshot that is saved later.
     public func setAside(_ path: String, of group: GroupID) throws(StorageError) {
         let folder = folder(of: group)
         slottedFiles[group] = nil
@@ -261,9 +266,9 @@ public final class SnapshotStore<Storage: Disk> {
         }
     }
 
-    /// Older snapshots of the same group go, and damaged ones, as they are replaced now.
+    /// Deletes the group's older and set-aside files.
     ///
-    /// For one that was added to a file there is nothing to do: they went when that was begun.
+    /// This does nothing for a later slot, because they were deleted when its file was started.
     public func removeOlder(than descriptor: SnapshotDescriptor) throws(StorageError) {
         guard descriptor.start == 0 else { return }
         let folder = folder(of: descriptor.group)
@@ -276,11 +281,10 @@ public final class SnapshotStore<Storage: Disk> {
         }
     }
 
-    /// Where the group's snapshots are; made with the first of them.
+    /// Returns the group's snapshot directory, which is created with its first snapshot.
     public func folder(of group: GroupID) -> String { "\(directory)/\(group)/snapshots" }
 
-    /// What the head says of the file's only snapshot; its foot is checked too, as far as that goes
-    /// without reading all between.
+    /// Describes an unslotted file, verifying its header and footer but not its chunks.
     func describe(_ path: String) throws(StorageError) -> SnapshotDescriptor {
         let (head, foot, size) = try ends(of: path)
         switch SnapshotHead.read(head) {
@@ -327,14 +331,15 @@ public final class SnapshotStore<Storage: Disk> {
         }
     }
 
-    /// With one sync for all.
+    /// Creates the groups' snapshot directories with one shared sync.
     func makeFolders(of groups: [GroupID]) throws(StorageError) {
         try attempt { (disk) throws(DiskError) in
             try disk.makeDirectories(groups.map { folder(of: $0) })
         }
     }
 
-    /// In a folder that is there; `slotBytes` is the place of each snapshot, if it is to take others.
+    /// Creates a temporary file in the group's existing folder; it is unslotted if `slotBytes` is
+    /// nil.
     func temporaryFile(
         of head: SnapshotHead,
         kind: String,
@@ -346,7 +351,7 @@ public final class SnapshotStore<Storage: Disk> {
             do throws(DiskError) {
                 try disk.delete(path)
             } catch .notFound {
-                // The usual case: nobody tried before.
+                // No earlier attempt left a file.
             }
             return try disk.open(path, .create)
         }
@@ -360,7 +365,7 @@ public final class SnapshotStore<Storage: Disk> {
         )
     }
 
-    /// Adds bytes, and syncs now and then.
+    /// Appends `slices`, syncing after every `Limits.snapshotBytesBetweenSyncs` bytes.
     func write(_ slices: [ByteSlice], to file: inout UnfinishedSnapshot) throws(StorageError) {
         let (id, position) = (file.id, file.position)
         try attempt { (disk) throws(DiskError) in try disk.write(id, at: position, slices) }
@@ -372,7 +377,7 @@ public final class SnapshotStore<Storage: Disk> {
         file.unsyncedBytes = 0
     }
 
-    /// All synced, and then each under its own name; if it fails, they are to be discarded.
+    /// Syncs, renames and closes the snapshots' files; after an error the caller must discard them.
     func publish(_ snapshots: [UnfinishedSnapshot]) throws(StorageError) {
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
@@ -393,11 +398,11 @@ public final class SnapshotStore<Storage: Disk> {
         slottedFiles[snapshot.group] = nil
         defer { disk.close(snapshot.id) }
         do throws(DiskError) {
-            // After a failed sync the cache may have what the disk has not: nobody must find it there.
+            // After a failed sync, readers must not find data that exists only in the page cache.
             try snapshot.isFirst
                 ? disk.delete(snapshot.path) : disk.truncate(snapshot.id, to: snapshot.start)
         } catch {
-            // A file of its own is removed when the store is opened next.
+            // A temporary file is deleted when the store is next opened.
             if !snapshot.isFirst { torn.insert(snapshot.group) }
         }
     }
@@ -415,14 +420,14 @@ public final class SnapshotStore<Storage: Disk> {
     }
 }
 
-/// A snapshot that is whole.
+/// The identity and location of a complete snapshot.
 public struct SnapshotDescriptor: Sendable, Equatable {
     public var group: GroupID
     public var index: LogIndex
     public var term: Term
     public var metadata: ByteSlice
 
-    /// Its file, where it begins there, and how long it is.
+    /// The file that holds the snapshot, in the byte range `start..<end`.
     public internal(set) var path: String
     var start: Int
     public var byteCount: Int
@@ -432,25 +437,25 @@ public struct SnapshotDescriptor: Sendable, Equatable {
     var end: Int { start + byteCount }
 }
 
-/// A snapshot before it is whole and durable.
+/// The open file of a snapshot that has not been published yet.
 struct UnfinishedSnapshot {
     let group: GroupID
     let id: FileID
     let path: String
 
-    /// The name that its file gets, or has.
+    /// The file's path after publication.
     let target: String
 
-    /// Of a file that may hold several.
+    /// The slot size, or nil for an unslotted file.
     let slotBytes: Int?
 
-    /// Where it begins in the file.
+    /// The byte offset of the snapshot in its file.
     var start = 0
 
-    /// Where its next bytes go, and how many of those before are not synced.
+    /// The byte offset of the next write, at least `start`.
     var position = 0
     var unsyncedBytes = 0
 
-    /// Whether its file is new, and has no name of its own yet.
+    /// Whether the snapshot starts a new file, which has a temporary name until it is published.
     var isFirst: Bool { start == 0 }
 }

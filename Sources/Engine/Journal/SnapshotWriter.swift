@@ -4,18 +4,18 @@ internal import MartletModel
 
 /// Writes a snapshot chunk by chunk.
 ///
-/// One that is small is not written before it is finished.
+/// A snapshot that fits a slot is buffered until `finish`. After an error, call `abandon`.
 public final class SnapshotWriter<Storage: Disk> {
     private let store: SnapshotStore<Storage>
     private let head: SnapshotHead
     private var chunkCount: UInt64 = 0
     private var checksums = CRC32C()
 
-    /// What is to be written next.
+    /// The encoded bytes that have not been written yet.
     private var gathered: [ByteSlice] = []
     private var gatheredBytes = 0
 
-    /// What has been written; nil if nothing was.
+    /// The output file, or nil while everything is still buffered.
     private var file: UnfinishedSnapshot?
 
     init(_ store: SnapshotStore<Storage>, _ head: SnapshotHead) {
@@ -54,11 +54,11 @@ public final class SnapshotWriter<Storage: Disk> {
         gatheredBytes = 0
     }
 
-    /// Whole and durable when it returns.
+    /// Writes the footer and publishes the snapshot, which is durable on return.
     @discardableResult
     public func finish() throws(StorageError) -> SnapshotDescriptor { try Self.finish([self])[0] }
 
-    /// The same for many, of one store, whose syncs they share.
+    /// Finishes several snapshots with shared syncs; all writers must belong to one store.
     public static func finish(
         _ writers: [SnapshotWriter]
     ) throws(StorageError) -> [SnapshotDescriptor] {
@@ -79,7 +79,8 @@ public final class SnapshotWriter<Storage: Disk> {
             writer.file = try store.slot(for: writer.gatheredBytes, of: writer.head)
         }
         for writer in writers { try writer.writeGathered() }
-        // No key paths: those into a generic class are made anew at run time, for each element.
+        // Avoid key paths: those into a generic class are instantiated at run time for each
+        // element.
         try store.publish(writers.compactMap { $0.file })
         return writers.compactMap { $0.descriptor }
     }
@@ -105,7 +106,7 @@ public final class SnapshotWriter<Storage: Disk> {
     }
 }
 
-/// Takes a snapshot's file from a peer.
+/// Receives an encoded snapshot from a peer; the caller ends it with `publish` or `abandon`.
 public final class SnapshotReceiver<Storage: Disk> {
     private let store: SnapshotStore<Storage>
     private var file: UnfinishedSnapshot
@@ -121,12 +122,11 @@ public final class SnapshotReceiver<Storage: Disk> {
         self.expected = expected
     }
 
-    /// The file's next bytes.
     public func append(_ bytes: ByteSlice) throws(StorageError) {
         try store.write([bytes], to: &file)
     }
 
-    /// The file as it has come, all of it; who reads its contents checks every byte.
+    /// Verifies the received header, footer and identity; reading the contents verifies the chunks.
     public func whole() throws(StorageError) -> SnapshotDescriptor {
         let received = try store.describe(file.path)
         guard received.group == expected.group, received.index == expected.index,
@@ -141,7 +141,7 @@ public final class SnapshotReceiver<Storage: Disk> {
         return received
     }
 
-    /// Makes the snapshot durable under its name, once its contents were found good.
+    /// Makes the snapshot durable under its final name; the caller must have verified its contents.
     @discardableResult
     public func publish() throws(StorageError) -> SnapshotDescriptor {
         try store.publish([file])

@@ -1,7 +1,5 @@
-/// The limits of segments, each with its reason.
 public enum Limits {
-    /// Bytes after which a segment is sealed: a segment is what retention deletes, and what a start
-    /// reads through if it was the last.
+    /// The size at which a segment is sealed; retention frees disk space in whole segments.
     public static let segmentBytes = 64 << 20
 
     /// A topic's roll policy seals a file only once it has this size or spans this time, because each
@@ -17,42 +15,39 @@ public enum Limits {
     /// Extents after which a retention scan stops at the next block; the result stays in memory.
     static let extentsPerScanMax = 256
 
-    /// Segments of a partition; 6 TiB at the usual size.
+    /// The most segments in a partition, about 6 TiB at the default size.
     static let segmentsMax = 100_000
 
-    /// Bytes after which a block of the index ends: what is read to find one batch in it.
+    /// The size at which an index block ends; a lookup reads one block.
     ///
-    /// Part of the format, as a segment's checksum is one of its blocks' checksums.
+    /// This is part of the file format, because a segment's checksum is computed from its blocks'.
     static let blockBytes = 64 << 10
 
-    /// Batches written by one call: their stamps and payloads are two slices each.
+    /// The most batches in one vectored write, at two slices each (stamp and payload).
     static let batchesPerWrite = 512
 
-    /// Bytes of batches that are written and synced at once: the journal's syncs wait behind each such
-    /// piece, and larger ones reach the disk no sooner.
+    /// The bytes written between syncs; more would delay the journal without improving throughput.
     static let bytesFlushedAtOnce = 1 << 20
 
-    /// Bytes of segments that a compaction reads at once: some tenths of a second, in which a
-    /// shard's other partitions wait for their snapshots.
+    /// The bytes read per compaction step, which delays the shard's snapshots by tenths of a
+    /// second.
     public static let bytesCompactedAtOnce = 32 << 20
 
-    /// Bytes read at once where a segment is read through.
+    /// The read size for scanning a whole segment.
     static let bytesScannedAtOnce = 1 << 20
 
-    /// Bytes read at once where they are only checked.
+    /// The read size for verifying checksums without keeping the data.
     static let bytesCheckedAtOnce = 64 << 10
 
-    /// Records are copied to the socket if they are fewer bytes than this, not left in their file: that
-    /// costs less.
+    /// The smallest range sent directly from its file; copying is cheaper below this size.
     static let bytesLeftMin = 16 << 10
 
-    /// Segments that are kept open between two flushes: with more partitions, each flush opens its file anew.
+    /// The most segment files kept open between flushes; others are reopened for each flush.
     static let filesOpenMax = 4_096
 
-    /// Indexes of sealed segments kept in memory for readers, some 36 KiB each.
+    /// The most indexes of sealed segments cached for readers, at about 36 KiB each.
     static let indexesCachedMax = 256
 
-    /// Bytes that a partition may have behind its segments before they are written there: until then
-    /// they are in the snapshot, so that a partition with little in it needs no segment.
+    /// The most unflushed bytes stored in the snapshot, so that a small partition needs no segment.
     static let restBytesMax = 4 << 10
 }

@@ -1,7 +1,7 @@
 internal import MartletEnvironment
 public import MartletModel
 
-/// What a partition's segments are called, below the data directory.
+/// The paths of a partition's segment files, relative to the data directory.
 public struct SegmentFiles: Sendable, Equatable {
     public let folder: String
 
@@ -9,7 +9,6 @@ public struct SegmentFiles: Sendable, Equatable {
     static let indexSuffix = ".index"
     static let temporarySuffix = ".tmp"
 
-    /// Below `directory`, in a folder of the group's.
     public init(in directory: String, of group: GroupID) {
         folder = "\(directory)/\(group)/segments"
     }
@@ -22,13 +21,13 @@ public struct SegmentFiles: Sendable, Equatable {
         "\(folder)/\(Self.name(of: state))\(Self.indexSuffix)"
     }
 
-    /// Its base offset, and the edition if it is not the first.
+    /// Returns the file name without a suffix: the base offset, then the edition unless it is zero.
     static func name(of state: SegmentState) -> String {
         let base = FileNumber.text(UInt64(state.baseOffset.number))
         return state.edition == 0 ? base : "\(base)-\(state.edition)"
     }
 
-    /// The edition of a file of that name; nil if it is no segment's.
+    /// Returns the edition in a file name, or nil if the name does not belong to a segment.
     static func edition(of name: String) -> UInt32? {
         let parts = name.prefix { $0 != "." }.split(
             separator: "-",

@@ -2,19 +2,19 @@ internal import MartletBytes
 internal import MartletModel
 internal import MartletStreams
 
-/// Where in a segment its batches lie, block by block: offsets, times and checksums.
+/// A sparse index of a segment, with offsets, timestamps and a checksum per block.
 ///
-/// A block is some whole batches, one behind the other.
+/// A block is a run of whole batches. Blocks are contiguous and start after the segment header.
 struct SegmentIndex: Sendable, Equatable {
     struct Block: Sendable, Equatable {
         var firstOffset: Offset
         var position: Int
         var byteCount: Int
 
-        /// Milliseconds since 1970, of its latest record.
+        /// The largest timestamp in the block's batch headers, in milliseconds since 1970.
         var maxTimestamp: Int64
 
-        /// Of its bytes, what the batches' own checksums leave out among them.
+        /// The checksum of all bytes of the block, including fields that batch checksums omit.
         var checksum: CRC32C
 
         var end: Int { position + byteCount }
@@ -22,15 +22,20 @@ struct SegmentIndex: Sendable, Equatable {
 
     private(set) var blocks: [Block] = []
 
-    /// Adds the batch behind the last one.
+    /// Indexes a batch at byte `position`, which must be the end of the previous batch.
     ///
-    /// One that comes from a partition was checked when it came; what is read from a disk was not.
+    /// Set `isChecked` only if the batch's own checksum was verified, so that it can be reused.
+    /// That holds for batches from a partition but not for those read from disk.
     mutating func add(
         _ batch: StoredBatch,
         _ stamp: ByteSlice,
         at position: Int,
         isChecked: Bool
     ) {
+        precondition(
+            position == (blocks.last?.end ?? SegmentHeader.byteCount),
+            "indexed batches must be contiguous"
+        )
         if blocks.last.map({ $0.byteCount >= Limits.blockBytes }) ?? true {
             blocks.append(
                 Block(
@@ -53,14 +58,15 @@ struct SegmentIndex: Sendable, Equatable {
         blocks[last].maxTimestamp = max(blocks[last].maxTimestamp, batch.maxTimestamp)
     }
 
-    /// One checksum for all of the segment's.
+    /// The segment's checksum: the CRC-32C of its blocks' checksums.
     var checksum: UInt32 {
         var writer = ByteWriter(capacity: blocks.count * 4)
         for block in blocks { writer.integer(block.checksum.value) }
         return CRC32C.of(writer.bytes)
     }
 
-    /// The block in which `offset` lies, if any.
+    /// Returns the number of the last block that starts at or before `offset`, or zero if none
+    /// does.
     func block(of offset: Offset) -> Int {
         var low = 0
         var high = blocks.count
@@ -72,7 +78,7 @@ struct SegmentIndex: Sendable, Equatable {
     }
 }
 
-/// A sealed segment's index as a file: what can be made anew from the segment.
+/// The index file of a sealed segment, which can be rebuilt from the segment.
 ///
 ///     MRTLSIDX · format, blocks: UInt32 · blocks: firstOffset, position, byteCount, maxTimestamp:
 ///     Int64, checksum: UInt32 · CRC-32C of all before: UInt32
@@ -97,7 +103,7 @@ extension SegmentIndex {
         return writer.slice
     }
 
-    /// Nil if it is not whole, or not that of a segment like `state`: then it is made anew.
+    /// Decodes an index; returns nil if it is corrupt or does not match `state`.
     init?(_ bytes: ByteSlice, of state: SegmentState) {
         guard bytes.count >= 20, bytes[0..<8] == Self.magic else { return nil }
         var reader = ByteReader(bytes)

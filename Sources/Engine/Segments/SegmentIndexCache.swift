@@ -1,15 +1,15 @@
 internal import Synchronization
 
-/// The indexes of sealed segments that were read last, for all who read on their own threads.
+/// A thread-safe LRU cache of the indexes of sealed segments.
 ///
-/// A consumer that catches up asks for the next piece of the same segment a thousand times.
+/// A consumer that is catching up reads the same segment many times.
 public final class SegmentIndexCache: Sendable {
     private struct Entry {
         var path: String
         var index: SegmentIndex
     }
 
-    /// The one used last is at the end.
+    /// The cached indexes, least recently used first.
     private let entries = Mutex<[Entry]>([])
 
     public init() {}
@@ -18,7 +18,7 @@ public final class SegmentIndexCache: Sendable {
         entries.withLock { entries in
             guard let place = entries.lastIndex(where: { $0.path == path }) else { return nil }
             let entry = entries.remove(at: place)
-            // A partition that is had anew may use a name again.
+            // A recreated partition can reuse a file name.
             guard entry.index.checksum == state.checksum else { return nil }
             entries.append(entry)
             return entry.index

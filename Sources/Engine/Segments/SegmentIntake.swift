@@ -3,26 +3,27 @@ public import MartletEnvironment
 public import MartletModel
 internal import MartletStreams
 
-/// Takes a partition's segments from a peer, byte for byte, and only those that this disk lacks.
+/// Receives the segments of a partition that this replica lacks from a peer.
 ///
-/// All replicas end their segments at the same offsets, mostly: of those that are there already
-/// nothing is sent, and the one that was written to last goes on where it ends. The others come as new
-/// editions, beside what the last snapshot speaks of: until the next is durable nothing has changed.
+/// Replicas usually roll at the same offsets, so identical segments are skipped and the active one
+/// is extended. Others are written as new editions, which keeps the current snapshot valid until
+/// the next one is durable.
 public final class SegmentIntake<Storage: Disk> {
     private let segments: Segments<Storage>
     private let wanted: SegmentManifest
     private let held: SegmentManifest
 
-    /// What is whole here, under the names that it has here.
+    /// The prefix of `wanted` that is complete on this disk, with local edition numbers.
     private var taken: [SegmentState] = []
 
-    /// The segment that comes next or is coming, and its file once it has one.
+    /// The segment being received, or nil when all are complete.
     private var state: SegmentState?
     private var position = 0
     private var file: FileID?
     private var nextEdition: UInt32
 
-    /// `wanted` is the peer's manifest, `held` this disk's own, whose files are believed to be sound.
+    /// Starts a transfer of the peer's manifest `wanted`, trusting the local files listed in
+    /// `held`.
     public init(
         on disk: Storage,
         in directory: String,
@@ -43,12 +44,14 @@ public final class SegmentIntake<Storage: Disk> {
         try passHeld()
     }
 
-    /// Which of the wanted segments is to go on, and from which of its bytes; nil if all are whole.
+    /// The segment number in `wanted` and the byte offset to request next; nil when complete.
     public var missing: (segment: Int, position: Int)? {
         state.map { _ in (taken.count, position) }
     }
 
-    /// The next bytes of the segment that is missing.
+    /// Writes `bytes` at `missing`, and syncs and verifies the segment once it is complete.
+    ///
+    /// Excess or corrupt data throws `StorageError.damaged`.
     public func append(_ bytes: ByteSlice) throws(StorageError) {
         guard let state, bytes.count <= state.byteCount - position else {
             throw .damaged(
@@ -66,7 +69,7 @@ public final class SegmentIntake<Storage: Disk> {
         if self.position == state.byteCount { try finish(state, file) }
     }
 
-    /// What a snapshot may say of the segments, all of which are whole and durable.
+    /// Syncs the directory and returns the manifest for the next snapshot; `missing` must be nil.
     public func finished() throws(StorageError) -> SegmentManifest {
         precondition(state == nil, "segments are missing")
         try segments.mortal { (disk) throws(DiskError) in
@@ -79,7 +82,7 @@ public final class SegmentIntake<Storage: Disk> {
         return manifest
     }
 
-    /// Nothing more comes; what was written counts for nothing.
+    /// Closes the open file; received data has no effect until a snapshot lists it.
     public func abandon() {
         if let file { segments.disk.close(file) }
         file = nil
@@ -88,7 +91,7 @@ public final class SegmentIntake<Storage: Disk> {
     private func finish(_ state: SegmentState, _ file: FileID) throws(StorageError) {
         try segments.mortal { (disk) throws(DiskError) in try disk.sync(file) }
         abandon()
-        // The head is under a checksum of its own.
+        // The scan does not cover the header, which has its own checksum.
         _ = try segments.check(state)
         let index = try segments.reader.scan(state)
         let isActive = wanted.isLastActive && taken.count + 1 == wanted.segments.count
@@ -97,7 +100,7 @@ public final class SegmentIntake<Storage: Disk> {
         try passHeld()
     }
 
-    /// On to the next segment of which something is missing.
+    /// Advances to the next segment that is not complete on this disk.
     private func passHeld() throws(StorageError) {
         state = nil
         position = 0
@@ -114,7 +117,7 @@ public final class SegmentIntake<Storage: Disk> {
                     taken.append(next)
                     continue
                 }
-                // What is compacted there, and not here, does not go on where ours ends.
+                // A segment that the peer has compacted is not an extension of the local one.
                 if !isOwnSealed, own.byteCount < next.byteCount,
                     own.baseOffset >= wanted.compaction.end
                 {

@@ -2,59 +2,62 @@ public import MartletBytes
 public import MartletModel
 public import MartletStreams
 
-/// One segment as far as it is known to be on disk.
+/// The manifest's description of one segment.
 public struct SegmentState: Sendable, Equatable {
-    /// That of its first batch, and of its files' names.
+    /// The base offset of the first batch, which also names the segment's files.
     public internal(set) var baseOffset: Offset
 
-    /// Tells files with the same first offset apart: a segment that is written anew, or comes from a
-    /// peer, has one that none had before.
+    /// Distinguishes files with one base offset; compaction and transfer choose an unused value.
     public internal(set) var edition: UInt32 = 0
 
-    /// Behind its last batch.
+    /// The offset after the last batch.
     public internal(set) var endOffset: Offset
 
-    /// Of the file, with its head.
+    /// The valid length of the file in bytes, including its header.
     public internal(set) var byteCount: Int
 
-    /// Milliseconds since 1970, of its latest record.
+    /// The largest timestamp in the segment's batch headers, in milliseconds since 1970.
     public internal(set) var maxTimestamp: Int64
 
-    /// The same of its first batch: a segment is sealed by the age of records, so that all replicas
-    /// end theirs at the same offsets.
+    /// The `maxTimestamp` of the first batch.
+    ///
+    /// Segments roll by record time, so that all replicas roll at the same offsets.
     public internal(set) var firstTimestamp: Int64
 
-    /// CRC-32C of its blocks' checksums.
+    /// The CRC-32C of the checksums of the segment's index blocks.
     public internal(set) var checksum: UInt32
 }
 
-/// Which segments a partition has, and how long they are: what a snapshot says of them.
+/// The list of a partition's segments and their lengths, stored in its snapshot and used by
+/// readers.
 ///
-/// Whatever else is in the folder was written after that snapshot, and is in the journal still, or
-/// was to be deleted when it was taken. As a value it is what readers go by.
+/// Any other data in the folder is either newer than the snapshot and still in the journal, or
+/// awaiting deletion.
 public struct SegmentManifest: Sendable, Equatable {
-    /// The oldest first.
+    /// The segments in offset order, without overlaps.
     public internal(set) var segments: [SegmentState] = []
 
-    /// Where batches lie in the last segment, if it takes more; a sealed one has a file for that.
+    /// The index of the last segment while it is active; a sealed segment has an index file.
     var activeIndex: SegmentIndex?
 
-    /// How far they are compacted.
+    /// The compaction progress that the segments reflect.
     public internal(set) var compaction = Compaction()
 
     public init() {}
 
-    /// Whether the last one takes more batches.
+    /// Whether the last segment is unsealed and accepts more batches.
     public var isLastActive: Bool { activeIndex != nil }
 
     public var isEmpty: Bool { segments.isEmpty }
 
-    /// The first offset behind all of them; nil if there is none.
+    /// The offset after the last segment, or nil if there are no segments.
     public var endOffset: Offset? { segments.last?.endOffset }
 
     public var byteCount: Int { segments.reduce(0) { $0 + $1.byteCount } }
 
-    /// Whether no file is to go that `other`, an earlier one, has named: they go from the oldest on.
+    /// Whether this manifest still lists every file of the earlier manifest `other`.
+    ///
+    /// Files are removed oldest first, so comparing the first segment is sufficient.
     public func names(allOf other: SegmentManifest) -> Bool {
         guard let first = other.segments.first else { return true }
         return segments.first?.baseOffset == first.baseOffset

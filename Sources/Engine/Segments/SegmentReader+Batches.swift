@@ -3,18 +3,18 @@ public import MartletEnvironment
 public import MartletModel
 public import MartletStreams
 
-/// Whole batches in a segment's file, to be sent as they lie there.
+/// A byte range of whole batches in a segment file, which can be sent to a consumer unchanged.
 public struct SegmentRange: Sendable, Equatable {
-    /// Relative to the data directory.
+    /// The file's path, relative to the data directory.
     public let path: String
     public let position: Int
     public let byteCount: Int
 
-    /// From the first batch's first offset; nothing that the range holds is behind its end.
+    /// The record offsets covered, starting at the base offset of the first batch.
     public let offsets: Range<Offset>
 }
 
-/// Between two batches: where in the file, and the offset that comes next.
+/// A batch boundary: its byte position in the file and the next record offset.
 private typealias Boundary = (position: Int, offset: Offset)
 
 extension SegmentRange {
@@ -29,11 +29,11 @@ extension SegmentRange {
 }
 
 extension SegmentReader {
-    /// Where batches lie from the one that holds `offset` on, or the first one behind it.
+    /// Locates batches, starting with the one that contains or follows `offset`.
     ///
-    /// Whole batches that end before `end`: at least one, and no more than fit into `bytesMax`; a
-    /// range ends with its segment, and may end early. Nil if no such batch is in the segments. Of what
-    /// is in the range only a block that it has in part has been checked.
+    /// The range holds whole batches from one segment that end before `end`. It has at least one
+    /// batch, otherwise fits `bytesMax`, and may be shorter than that allows. The result is nil if
+    /// no batch qualifies. Only partly included blocks have been verified.
     public func range(
         from offset: Offset,
         bytesMax: Int,
@@ -48,7 +48,7 @@ extension SegmentReader {
                     $0 - start.position <= bytesMax
                 }
             }
-            // Whoever reads on from his last range begins with a block: the index knows enough.
+            // A sequential reader resumes at a block boundary, which needs only the index.
             var start = (position: block.position, offset: block.firstOffset)
             if offset <= start.offset, let last = wholeBlocks(behind: start) {
                 return SegmentRange(in: path, from: start, to: last)
@@ -67,9 +67,9 @@ extension SegmentReader {
         return nil
     }
 
-    /// Such a range, checked and left in its file for the system to send; nil if it cannot be.
+    /// Verifies a range and returns it for zero-copy sending, or nil if it must be copied instead.
     ///
-    /// A piece is read at a time, into memory that stays in the processor's cache.
+    /// Verification reads pieces small enough to stay in the CPU cache.
     public func left(_ range: SegmentRange) throws(StorageError) -> FileBytes? {
         guard (Limits.bytesLeftMin...FileBytes.leftMax).contains(range.byteCount) else {
             return nil
@@ -81,7 +81,7 @@ extension SegmentReader {
         return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
     }
 
-    /// Those that it has whole.
+    /// Returns the blocks entirely inside `range`, which the lookup may not have verified.
     private func uncheckedBlocks(
         of range: SegmentRange
     ) throws(StorageError) -> ArraySlice<SegmentIndex.Block> {
@@ -106,9 +106,9 @@ extension SegmentReader {
         guard checksum == block.checksum else { throw block.damage(in: path) }
     }
 
-    /// The bytes of such a range: stamped batches, each checked.
+    /// Reads and verifies the stamped batches in `range`.
     ///
-    /// Only a block's checksum covers their offsets and epochs.
+    /// Block checksums are verified too, because batch checksums omit offsets and leader epochs.
     public func bytes(in range: SegmentRange) throws(StorageError) -> ByteSlice {
         let file = try open(range.path)
         defer { disk.close(file) }
@@ -144,7 +144,7 @@ extension SegmentReader {
         Self.batches(in: try bytes(in: range))
     }
 
-    /// Behind the last of the blocks from `first` on that are wanted whole; nil if `first` is not.
+    /// Returns the end of the blocks from `first` on that fit entirely, or nil if none does.
     private static func wholeBlocks(
         from first: Int,
         of index: SegmentIndex,
@@ -162,7 +162,7 @@ extension SegmentReader {
         return last
     }
 
-    /// Behind the last of the batches that are wanted; nil if the first is not.
+    /// Returns the end of the batches within the limits, or nil if the first one reaches `end`.
     private static func part(
         of batches: ArraySlice<StoredBatch>,
         _ start: Int,
@@ -181,9 +181,9 @@ extension SegmentReader {
 }
 
 extension SegmentReader {
-    /// Up to `count` bytes of a segment's file itself, to be sent to a peer.
+    /// Returns up to `count` raw, unverified bytes of a segment file, for sending to a peer.
     ///
-    /// `number` counts from the oldest.
+    /// The caller must ensure that `number` is a valid index into the manifest's segments.
     public func file(
         of number: Int,
         at position: Int,
@@ -195,7 +195,7 @@ extension SegmentReader {
         defer { disk.close(file) }
         let wanted = min(count, state.byteCount - position)
         let bytes = try read(file, at: position, count: wanted)
-        // Else the peer would be sent nothing, and ask for the same again.
+        // Otherwise the peer would receive nothing and request the same position forever.
         guard bytes.count == wanted else {
             throw .damaged(
                 path: path,

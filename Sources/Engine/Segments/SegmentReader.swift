@@ -3,11 +3,11 @@ public import MartletEnvironment
 public import MartletModel
 internal import MartletStreams
 
-/// Reads batches where a manifest says that they lie; for one thread.
+/// Reads batches from the segments that a manifest lists, on a single thread.
 ///
-/// The manifest is a durable one, so what it names is there until another is durable that does not
-/// name it any longer. A file that is gone all the same is told as damage: whoever reads beside the
-/// thread that writes looks whether there is a newer manifest before it believes that.
+/// The files of a durable manifest exist until a newer durable manifest omits them. A missing file
+/// throws `StorageError.damaged`, so a caller that runs concurrently with the writer must check for
+/// a newer manifest before treating that as corruption.
 public final class SegmentReader<Storage: Disk> {
     let disk: Storage
     let files: SegmentFiles
@@ -17,7 +17,6 @@ public final class SegmentReader<Storage: Disk> {
     /// The index of the sealed segment that was read last.
     private var lastIndex: (state: SegmentState, index: SegmentIndex)?
 
-    /// Of the group's segments below `directory`.
     public convenience init(
         on disk: Storage,
         in directory: String,
@@ -41,7 +40,7 @@ public final class SegmentReader<Storage: Disk> {
         self.cache = cache
     }
 
-    /// The segment that holds `offset`, or the first one behind it.
+    /// Returns the first segment that ends after `offset` and its index, or nil if there is none.
     func segment(
         holding offset: Offset
     ) throws(StorageError) -> (SegmentState, SegmentIndex)? {
@@ -56,8 +55,7 @@ public final class SegmentReader<Storage: Disk> {
         return (segments[low], try index(of: segments[low]))
     }
 
-    /// Of the last segment from the manifest, of a sealed one from its file, or from the segment's
-    /// bytes, if that file is missing or wrong.
+    /// Returns a segment's index, rebuilding it in memory if its index file is missing or invalid.
     func index(of state: SegmentState) throws(StorageError) -> SegmentIndex {
         if let active = manifest.activeIndex, manifest.segments.last == state { return active }
         if let lastIndex, lastIndex.state == state { return lastIndex.index }
@@ -84,7 +82,7 @@ public final class SegmentReader<Storage: Disk> {
         return bytes.flatMap { SegmentIndex(ByteSlice($0), of: state) }
     }
 
-    /// The index of a segment, made from its bytes, all of which are checked.
+    /// Rebuilds a segment's index from its batches; throws `.damaged` if they do not match `state`.
     func scan(_ state: SegmentState) throws(StorageError) -> SegmentIndex {
         let path = files.path(of: state)
         let file = try open(path)
@@ -119,7 +117,7 @@ public final class SegmentReader<Storage: Disk> {
         return index
     }
 
-    /// A block's batches; its checksum tells whether they are what was written.
+    /// Reads a block's batches; throws `.damaged` if its checksum does not match.
     func batches(
         of block: SegmentIndex.Block,
         in state: SegmentState
@@ -134,7 +132,7 @@ public final class SegmentReader<Storage: Disk> {
         return Self.batches(in: bytes)
     }
 
-    /// The whole batches that the bytes begin with.
+    /// Parses batches up to the first incomplete or malformed one.
     static func batches(in bytes: ByteSlice) -> [StoredBatch] {
         var batches: [StoredBatch] = []
         var position = 0
@@ -149,7 +147,7 @@ public final class SegmentReader<Storage: Disk> {
         return batches
     }
 
-    // Reading finds damage, and then the file is no worse than before: it is not the end.
+    // Unlike a failed write, a failed read changes nothing on disk and is not fatal.
 
     func open(_ path: String) throws(StorageError) -> FileID {
         do throws(DiskError) {

@@ -1,18 +1,18 @@
-/// When segments are written and sealed.
+/// The thresholds for flushing, sealing and compacting segments.
 public struct SegmentSettings: Sendable, Equatable {
     /// Kafka's `segment.bytes`; a larger batch has a segment of its own.
     public var segmentBytes = Limits.segmentBytes
 
-    /// Kafka's `segment.ms`, by the records' own time: a week.
+    /// Kafka's `segment.ms`, measured by record timestamps.
     public var segmentMilliseconds: Int64 = 7 * 86_400_000
 
-    /// What a partition may have behind its segments before it is written there.
+    /// The most unflushed bytes that stay in the snapshot instead of going to a segment.
     public var restBytesMax = Limits.restBytesMax
 
-    /// What is read of them at a time while they are compacted, as others wait for the disk.
+    /// The bytes read per compaction step, which bounds the delay for other disk work.
     public var bytesCompactedAtOnce = Limits.bytesCompactedAtOnce
 
-    /// Partitions whose last segment is kept open to be written to; of others it is opened anew.
+    /// The most partitions whose active segment stays open between flushes.
     public var filesOpenMax = Limits.filesOpenMax
 
     public init() {}

@@ -4,13 +4,12 @@ internal import MartletModel
 public import MartletStreams
 
 extension Segments {
-    /// Writes a piece of the segments anew in which records are to stay no more; what the next snapshot
-    /// is to say.
+    /// Runs one compaction step of about `byteCount` bytes and returns the next snapshot's
+    /// manifest.
     ///
-    /// `partition` is the copy that was just flushed, all of it. While the manifest's compaction is not
-    /// the partition's there is more to do: about `byteCount` are read at a time, as others wait for
-    /// the disk, too. The old files stay until `sweep`, so a crash leaves either all of them or all of the
-    /// new ones.
+    /// The given partition must have been flushed completely. Call this again until the manifest's
+    /// `compaction` equals the partition's. Old files remain until `sweep`, so after a crash either
+    /// all old or all new segments are in effect.
     public func compact(
         _ partition: Partition,
         byteCount: Int = Limits.bytesCompactedAtOnce
@@ -31,10 +30,10 @@ extension Segments {
         }
     }
 
-    /// Nil if nothing is to be done.
+    /// Resumes or starts a rewrite; returns nil if compaction is up to date.
     private func rewriteUnderWay(of partition: Partition) throws(StorageError) -> SegmentRewrite? {
         if let rewrite {
-            // Retention may have taken some of them.
+            // Retention may have removed some of the input segments.
             if sealed.starts(with: rewrite.old) { return rewrite }
             try abandon(rewrite)
         }
@@ -51,7 +50,7 @@ extension Segments {
         )
     }
 
-    /// Whether it is through.
+    /// Processes about `byteCount` bytes and returns whether the rewrite is complete.
     private func advance(
         _ rewrite: inout SegmentRewrite,
         byteCount: Int
@@ -83,12 +82,12 @@ extension Segments {
                 rewrite.learn(batches, from: compaction.end)
             }
         }
-        // Until it goes on, nothing of it is open.
+        // Keep no file open between steps.
         try restSegment(of: &rewrite)
         return false
     }
 
-    /// Segments end where others would, and where the compaction ends: what is behind it counts as new.
+    /// Writes retained batches, rolling at the usual limits and at the end of the compacted range.
     private func write(
         _ batches: [StoredBatch],
         anew rewrite: inout SegmentRewrite
@@ -143,12 +142,17 @@ extension Segments {
     }
 
     private func conclude(_ rewrite: SegmentRewrite) {
+        precondition(rewrite.isWriting && rewrite.open == nil, "the rewrite must be complete")
+        precondition(
+            rewrite.old.isEmpty || rewrite.old.first == sealed.first,
+            "a rewrite must replace the oldest segments"
+        )
         condemned += rewrite.old
         sealed.replaceSubrange(0..<rewrite.old.count, with: rewrite.new)
         compaction = rewrite.compactor.compaction
     }
 
-    /// What was written is in no manifest, and the disk may need the space.
+    /// Cancels a rewrite and deletes its output, which no manifest lists.
     private func abandon(_ rewrite: SegmentRewrite) throws(StorageError) {
         self.rewrite = nil
         if let file = rewrite.open?.file { disk.close(file) }
@@ -160,23 +164,23 @@ extension Segments {
     }
 }
 
-/// Segments that are being written anew.
+/// A compaction in progress.
 ///
-/// Every block passes twice, as the compactor wants it.
+/// It makes two passes: the first collects keys, and the second writes the retained records.
 struct SegmentRewrite {
-    /// What it replaces; still the partition's first segments, or all was in vain.
+    /// The input segments; the rewrite is abandoned if they stop being a prefix of `sealed`.
     private(set) var old: [SegmentState]
     private(set) var compactor: Compactor
     private(set) var isWriting = false
     private var number = 0
 
-    /// The next one of the segment.
+    /// The number of the next block to read in `segment`.
     var block = 0
 
-    /// Zero until the first is begun.
+    /// The edition of the output files, or zero until the first one is created.
     var edition: UInt32 = 0
 
-    /// Those that are whole, and the one that is written to.
+    /// The finished output segments, excluding `open`.
     var new: [SegmentState] = []
     var open: ActiveSegment?
 
@@ -187,7 +191,7 @@ struct SegmentRewrite {
 
     var end: Offset { compactor.compaction.end }
 
-    /// The one that is read; nil when all have passed.
+    /// The input segment being read, or nil at the end of a pass.
     var segment: SegmentState? { number < old.count ? old[number] : nil }
 
     mutating func passSegment() {
@@ -195,7 +199,7 @@ struct SegmentRewrite {
         block = 0
     }
 
-    /// Where there are too many keys, what is behind those that were learned stays for the next time.
+    /// Starts the second pass; if the key map filled up, later segments wait for the next rewrite.
     mutating func beginWriting() {
         isWriting = true
         old = Array(old.prefix { $0.baseOffset < end })
@@ -211,7 +215,7 @@ struct SegmentRewrite {
         }
     }
 
-    /// Whether none of a batch's records is compacted, or not all.
+    /// Whether the batch extends beyond the compacted range.
     func isBehind(_ batch: StoredBatch) -> Bool { batch.lastOffset >= end }
 
     func left(of batch: StoredBatch) -> StoredBatch? {
@@ -221,7 +225,7 @@ struct SegmentRewrite {
         case .nothing: return nil
         case .part(let records):
             let codec = batch.header?.attributes.codec ?? CompressionCodec.none
-            // Without memory to compress it stays whole: records too many harm nobody.
+            // If recompression fails, keep the whole batch: retaining extra records is safe.
             return codec.compressed(records.payload)
                 .flatMap { try? batch.keeping(records, payload: $0) } ?? batch
         }

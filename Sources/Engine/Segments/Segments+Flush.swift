@@ -3,19 +3,19 @@ internal import MartletModel
 public import MartletStreams
 
 extension Segments {
-    /// Writes what a partition has in memory and the segments have not, and makes it durable.
+    /// Writes and syncs the batches that exist only in memory, and returns the new manifest.
     ///
-    /// `partition` is a copy, of which the next snapshot is made: `PartitionChunks` from the
-    /// manifest's end on. Segments wholly before its local start are forgotten first. Very little is
-    /// left for the snapshot.
+    /// The next snapshot must be made from the same copy of `partition`, with `PartitionChunks`
+    /// from the manifest's end on. Segments before its local start offset are forgotten first. A
+    /// remainder of at most `restBytesMax` bytes is left for the snapshot.
     public func flush(_ partition: Partition) throws(StorageError) -> SegmentManifest {
         try write(partition)
         return try sync()
     }
 
-    /// A flush without its last sync, for whoever syncs many partitions' segments at once.
+    /// Flushes without the final sync, so that the caller can sync many partitions together.
     ///
-    /// If `isWhole`, nothing is left for the snapshot, however little there is.
+    /// If `isWhole` is set, even a small remainder is written.
     public func write(_ partition: Partition, whole isWhole: Bool = false) throws(StorageError) {
         try forget(before: partition.localStartOffset)
         var next = max(endOffset ?? .zero, partition.localStartOffset)
@@ -27,18 +27,18 @@ extension Segments {
             guard let last = batches.last else { break }
             try append(batches)
             next = last.lastOffset.next
-            // One sync for all would hold up the journal's, which shares the disk.
+            // One large sync would delay the journal, which shares the disk.
             if next < partition.highWatermark { _ = try sync() }
         }
     }
 
-    /// What `sync` would sync.
+    /// The file and directory that need a sync, each nil if it is already durable.
     public var unsynced: (file: FileID?, directory: String?) {
         guard let active else { return (nil, nil) }
         return (active.isSynced ? nil : active.file, active.isNameSynced ? nil : files.folder)
     }
 
-    /// That has been synced: all that was written is durable.
+    /// Records that the caller has synced everything in `unsynced`.
     public func noteSynced() {
         if !isWorthCaching, let active, let file = unsynced.file {
             disk.uncache(file, byteCount: active.state.byteCount)
@@ -47,7 +47,7 @@ extension Segments {
         active?.isNameSynced = true
     }
 
-    /// Some of them, none behind the last; what is not in memory has been written.
+    /// Returns the next batches to flush; `offset` must be within the partition's in-memory range.
     private static func batches(of partition: Partition, from offset: Offset) -> [StoredBatch] {
         let read = try? partition.read(
             from: offset,

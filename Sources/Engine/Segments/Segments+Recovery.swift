@@ -3,11 +3,11 @@ public import MartletEnvironment
 public import MartletModel
 
 extension Segments {
-    /// Opens what a snapshot says of the segments; without one, `SegmentManifest()`.
+    /// Recovers the segments in a snapshot's manifest; pass an empty manifest if there is no
+    /// snapshot.
     ///
-    /// What it does not know of is deleted, and the last segment is cut to the length that it knows.
-    /// Only lengths and heads are looked at: a start does not read what nobody has asked for, and what
-    /// has rotted is found by whoever reads it, and by `verify`.
+    /// Unlisted files are deleted, and the active segment is truncated to its recorded length. Only
+    /// lengths and headers are checked. Readers and `verify` detect corrupt batches later.
     public convenience init(
         on disk: Storage,
         in directory: String,
@@ -18,7 +18,7 @@ extension Segments {
         self.init(on: disk, in: directory, of: group, settings: settings, resuming: manifest)
         let lastSize = try check()
         try removeUnknown(to: manifest)
-        // Most partitions end as their snapshots say: thousands of them are not opened once more.
+        // Most partitions need no truncation, so avoid reopening thousands of files.
         guard let active, lastSize > active.state.byteCount else { return }
         let path = files.path(of: active.state)
         try mortal { (disk) throws(DiskError) in
@@ -28,7 +28,7 @@ extension Segments {
         }
     }
 
-    /// That all segments are there; the size of the last one's file, which may have more than is known.
+    /// Checks every segment's header and length, and returns the last file's actual size in bytes.
     @discardableResult
     public func check() throws(StorageError) -> Int {
         var lastSize = 0
@@ -36,7 +36,7 @@ extension Segments {
         return lastSize
     }
 
-    /// The size of its file.
+    /// Checks one segment's header and length, and returns the file's actual size in bytes.
     func check(_ state: SegmentState) throws(StorageError) -> Int {
         let path = files.path(of: state)
         let (size, head) = try reader.reading(path) { (file) throws(DiskError) in
@@ -68,7 +68,7 @@ extension Segments {
             known.insert(name + SegmentFiles.indexSuffix)
         }
         if manifest.isLastActive, let last = manifest.segments.last {
-            // It was sealed after the snapshot.
+            // An index file of the active segment was written after the snapshot and is stale.
             known.remove(SegmentFiles.name(of: last) + SegmentFiles.indexSuffix)
         }
         try mortal { (disk) throws(DiskError) in

@@ -2,9 +2,9 @@ public import MartletEnvironment
 public import MartletModel
 
 extension Segments {
-    /// Takes the segments that end at or before `offset` out of the manifest.
+    /// Removes the segments that end at or before `offset` from the manifest.
     ///
-    /// Their files stay until `sweep`, as the last snapshot still speaks of them.
+    /// Their files remain until `sweep`, because the latest snapshot still lists them.
     public func forget(before offset: Offset) throws(StorageError) {
         let gone = sealed.prefix { $0.endOffset <= offset }
         condemned += gone
@@ -15,10 +15,10 @@ extension Segments {
         active = nil
     }
 
-    /// Deletes what was forgotten and `manifest`, that of a snapshot that is durable, does not have.
+    /// Deletes the obsolete segments that `manifest` does not list.
     ///
-    /// Only when readers go by that manifest: they would take for damage that a file is gone.
-    /// If it fails, or the power goes, the next start deletes the rest.
+    /// The manifest must be durable and already in use by readers, which treat a missing file as
+    /// damage. After an error or a crash, the next start deletes the rest.
     public func sweep(behind manifest: SegmentManifest) throws(StorageError) {
         try checkAlive()
         guard !condemned.isEmpty else { return }
@@ -29,7 +29,7 @@ extension Segments {
         condemned.removeAll { !known.contains(SegmentFiles.name(of: $0)) }
     }
 
-    /// Deletes everything: the partition is no more.
+    /// Deletes all segment files of a dropped partition.
     public func removeAll() throws(StorageError) {
         try checkAlive()
         if let file = active?.file { disk.close(file) }
@@ -53,10 +53,10 @@ extension Segments {
         }
     }
 
-    /// Reads a segment through, and says if a byte of it is not what was written; an index that is
-    /// missing or wrong is written anew.
+    /// Verifies a whole segment and rewrites its index file if that is missing or invalid.
     ///
-    /// `number` counts from the oldest; how many bytes were read, nil behind the last.
+    /// Segments are numbered from zero, oldest first. The result is the number of bytes read, or
+    /// nil if `number` is past the last segment. Corruption throws `StorageError.damaged`.
     public func verify(_ number: Int) throws(StorageError) -> Int? {
         let segments = manifest.segments
         guard number < segments.count else { return nil }

@@ -3,62 +3,55 @@ public import MartletEnvironment
 public import MartletModel
 public import MartletStreams
 
-// Segments: the part of a partition that is not in memory.
+// Segments hold the part of a partition that is no longer in memory.
 //
-// What the journal holds of a partition and what memory holds of it are to be let go some day. So a
-// partition's batches are written once more, in large pieces and in the background, to files of its
-// own, one behind the other as readers are to see them: a range of such a file can be sent as it is.
+// Batches are copied in the background to per-partition files, so that memory and journal space can
+// be released. They are stored in wire format, so a file range can be sent unchanged.
 //
 //     segment  MRTLSEGM · format, 0: UInt32 · group: UInt64 · base offset: Int64 · CRC-32C: UInt32
 //              · zeros                                                                64 bytes
 //              then stamped record batches without anything between them
 //     index    see SegmentIndex; written when the segment is sealed
 //
-// Only the last segment is written to; when it is large or old enough it is sealed. How long each of
-// them is, and their checksums, is the manifest, which goes into the partition's snapshot: what a
-// snapshot does not know of does not count, and is in the journal still. So a torn tail needs no
-// guess. What a snapshot knows of and is not there is damage, and is told.
+// Only the last segment is written to, and it is sealed by size or age. The manifest in the
+// partition's snapshot records each segment's length and checksum. Data beyond the manifest,
+// including any torn tail, is discarded at startup and is still in the journal. Data that the
+// manifest lists but the disk lacks is reported as damage.
 //
-// The order of a flush: append, sync, the snapshot with the manifest and without these batches, and
-// when that is durable, the journal's mark and `sweep(behind:)`.
+// A flush appends, syncs, and saves a snapshot that has the manifest in place of the batches. Once
+// that is durable, the caller writes the journal's mark and calls `sweep(behind:)`.
 //
-// A failed sync is the end, as in the journal: what is on disk is unknown.
-//
-//   Segments+Flush       what a partition has more    SegmentReader    offsets and times to batches
-//   Segments+Recovery    from a manifest              SegmentIndex     blocks of a segment
-//   Segments+Retention   forgetting, verifying        SegmentIntake    segments from a peer
-//   Segments+Compaction  written anew, each as another edition, with the last record of each key
+// As in the journal, a failed sync is fatal because the contents of the disk are unknown.
 
-/// The segments of one partition's replica; for one thread.
+/// The segments of one partition replica, owned by a single thread.
 public final class Segments<Storage: Disk> {
     let disk: Storage
     let group: GroupID
     let files: SegmentFiles
     let settings: SegmentSettings
 
-    /// The oldest first.
+    /// The immutable segments in offset order, all of which precede `active`.
     var sealed: [SegmentState] = []
     var active: ActiveSegment?
 
-    /// Ones that no snapshot is to know of any more.
+    /// The segments removed from the manifest whose files await `sweep`.
     var condemned: [SegmentState] = []
 
-    /// How far they are compacted.
+    /// The compaction progress that the segments reflect.
     var compaction = Compaction()
 
-    /// The next compaction, as long as it takes.
+    /// The compaction in progress, if any.
     var rewrite: SegmentRewrite?
     private var death: StorageError?
 
-    /// Whether what is written is likely to be read; if not, it leaves the system's cache once durable.
+    /// Whether written data is likely to be read; if not, it is evicted from the page cache once
+    /// synced.
     public var isWorthCaching = true
 
     /// The topic's limits, which may seal a segment earlier than `settings` do.
     public var rollPolicy = RollPolicy()
 
-    /// Goes on with segments that this process has written or checked itself.
-    ///
-    /// They lie below `directory`, in a folder of the group's. The disk is not asked for anything.
+    /// Resumes segments that this process has already written or checked, without any I/O.
     public init(
         on disk: Storage,
         in directory: String,
@@ -82,10 +75,10 @@ public final class Segments<Storage: Disk> {
         active = ActiveSegment(resting: last, index)
     }
 
-    /// What is written, as readers see it.
+    /// A reader of the current manifest, which does not see later writes.
     public var reader: SegmentReader<Storage> { SegmentReader(on: disk, files, manifest) }
 
-    /// What is written, durable or not.
+    /// The manifest of everything written so far, including unsynced batches.
     public var manifest: SegmentManifest {
         var manifest = SegmentManifest()
         manifest.segments = sealed
@@ -97,13 +90,13 @@ public final class Segments<Storage: Disk> {
         return manifest
     }
 
-    /// The first offset behind what is written; nil if nothing is.
+    /// The offset after the last written batch, or nil if there are no segments.
     public var endOffset: Offset? { active?.state.endOffset ?? sealed.last?.endOffset }
 
-    /// Writes batches behind the last one; durable only after `sync`.
+    /// Appends batches, which are durable only after `sync`.
     ///
-    /// They must not begin before the end of what is written. If the disk is full, those before the
-    /// error's count, and `endOffset` says where to go on.
+    /// They must be in offset order and start at or after `endOffset`. After `StorageError.full`,
+    /// some may have been written, and the caller resumes from `endOffset`.
     public func append(_ batches: [StoredBatch]) throws(StorageError) {
         try checkAlive()
         var rest = batches[...]
@@ -118,7 +111,7 @@ public final class Segments<Storage: Disk> {
         }
     }
 
-    /// Makes all that was written durable; what the next snapshot is to say of it.
+    /// Makes all written batches durable and returns the manifest for the next snapshot.
     public func sync() throws(StorageError) -> SegmentManifest {
         try checkAlive()
         if let segment = active {
@@ -131,7 +124,7 @@ public final class Segments<Storage: Disk> {
         return manifest
     }
 
-    /// Lets go of the open file, for a partition to which nothing is written any more.
+    /// Syncs and closes the active file of an idle partition; the next append reopens it.
     public func rest() throws(StorageError) {
         guard let segment = active, let file = segment.file else { return }
         _ = try sync()
@@ -139,7 +132,7 @@ public final class Segments<Storage: Disk> {
         active?.file = nil
     }
 
-    /// Ends the last segment, so that retention can take it.
+    /// Syncs the active segment, writes its index file and makes it immutable.
     public func seal() throws(StorageError) {
         guard let segment = active else { return }
         _ = try sync()
@@ -149,7 +142,9 @@ public final class Segments<Storage: Disk> {
         active = nil
     }
 
-    /// By what every replica sees alike, so that whoever lags needs only the segments that it lacks.
+    /// Whether the segment must roll before `batch`.
+    ///
+    /// No clock is involved, so replicas roll alike and a lagging one can reuse its segments.
     func isFull(_ state: SegmentState, for batch: StoredBatch) -> Bool {
         let byteCount = state.byteCount + batch.byteCount
         // Producers choose the timestamps, so time alone must not use up `segmentsMax`.
@@ -165,7 +160,7 @@ public final class Segments<Storage: Disk> {
             || limit.isExceeded(from: state.firstTimestamp, to: batch.maxTimestamp)
     }
 
-    /// As many as the segment takes, at least one.
+    /// Returns the batches that fit into the segment with one write, always including the first.
     func run(
         of batches: ArraySlice<StoredBatch>,
         in state: SegmentState
@@ -198,13 +193,14 @@ public final class Segments<Storage: Disk> {
         return ActiveSegment(new: state, file: try makeFile(of: state))
     }
 
-    /// One that no file has, not even one that is to be deleted.
+    /// Returns an edition above that of every file in the folder, including obsolete ones.
     func nextEdition() throws(StorageError) -> UInt32 {
         let names = try mortal { (disk) throws(DiskError) in try disk.list(files.folder) }
         return (names.compactMap { SegmentFiles.edition(of: $0) }.max() ?? 0) + 1
     }
 
-    /// A new file with a head, whatever had its name.
+    /// Creates a segment file with its header, replacing any file of that name; the caller closes
+    /// it.
     func makeFile(of state: SegmentState) throws(StorageError) -> FileID {
         let path = files.path(of: state)
         let file = try mortal { (disk) throws(DiskError) in
@@ -212,7 +208,7 @@ public final class Segments<Storage: Disk> {
             do throws(DiskError) {
                 try disk.delete(path)
             } catch .notFound {
-                // The usual case: nobody tried before.
+                // No earlier attempt left a file.
             }
             return try disk.open(path, .create)
         }
@@ -245,7 +241,7 @@ public final class Segments<Storage: Disk> {
         do throws(StorageError) {
             try put(batches, into: &segment)
         } catch {
-            // A new segment without a batch is none; its file is deleted when it is begun again.
+            // Discard a new segment that is still empty. The next attempt replaces its file.
             if active == nil, let file = segment.file { disk.close(file) }
             throw error
         }
@@ -256,6 +252,7 @@ public final class Segments<Storage: Disk> {
         into segment: inout ActiveSegment
     ) throws(StorageError) {
         guard let file = segment.file else { return }
+        precondition(!batches.isEmpty, "a write must have at least one batch")
         let stamps = Self.stamps(of: batches)
         var slices: [ByteSlice] = []
         slices.reserveCapacity(2 * batches.count)
@@ -270,7 +267,7 @@ public final class Segments<Storage: Disk> {
         segment.isSynced = false
     }
 
-    /// Sixteen bytes for each of the batches, all in one piece of memory.
+    /// Returns each batch's 16-byte stamp, as slices of one buffer.
     private static func stamps(of batches: ArraySlice<StoredBatch>) -> [ByteSlice] {
         let length = RecordBatchHeader.stampByteCount
         var writer = ByteWriter(capacity: batches.count * length)
@@ -282,7 +279,7 @@ public final class Segments<Storage: Disk> {
         }
     }
 
-    /// Durable when it returns; without it, the segment is read through.
+    /// Writes a segment's index file atomically and durably.
     func write(_ index: SegmentIndex, of state: SegmentState) throws(StorageError) {
         let target = files.indexPath(of: state)
         let source = target + SegmentFiles.temporarySuffix
@@ -290,7 +287,7 @@ public final class Segments<Storage: Disk> {
             do throws(DiskError) {
                 try disk.delete(source)
             } catch .notFound {
-                // The usual case: nobody tried before.
+                // No earlier attempt left a file.
             }
             let file = try disk.open(source, .create)
             defer { disk.close(file) }
@@ -305,7 +302,7 @@ public final class Segments<Storage: Disk> {
         if let death { throw death }
     }
 
-    /// Whatever fails but for want of space is the end.
+    /// Runs a disk operation; any error except a full disk makes later writes fail too.
     func mortal<Value>(
         _ body: (Storage) throws(DiskError) -> Value
     ) throws(StorageError) -> Value {
@@ -325,12 +322,12 @@ struct ActiveSegment {
     var state: SegmentState
     var index = SegmentIndex()
 
-    /// Nil while it rests.
+    /// The open file, or nil while the partition is idle.
     var file: FileID?
 
     var isSynced: Bool
 
-    /// Whether its name will be there after the power went.
+    /// Whether the file's directory entry is durable.
     var isNameSynced: Bool
 
     init(new state: SegmentState, file: FileID) {
@@ -340,7 +337,7 @@ struct ActiveSegment {
         isNameSynced = false
     }
 
-    /// One that was found, and is durable.
+    /// Resumes a durable segment without opening its file.
     init(resting state: SegmentState, _ index: SegmentIndex) {
         self.state = state
         self.index = index
@@ -348,7 +345,7 @@ struct ActiveSegment {
         isNameSynced = true
     }
 
-    /// Its checksum is not up to date afterwards.
+    /// Records a written batch; the caller must update `state.checksum` afterwards.
     mutating func add(_ batch: StoredBatch, _ stamp: ByteSlice) {
         index.add(batch, stamp, at: state.byteCount, isChecked: true)
         state.byteCount += batch.byteCount

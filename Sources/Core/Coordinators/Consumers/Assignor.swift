@@ -1,23 +1,23 @@
 internal import MartletBytes
 
-/// Says which member is to have which partition; the same for the same members, whatever their order.
+/// A server-side partition assignor (KIP-848), deterministic for a given set of members.
 enum Assignor: String, CaseIterable, Sendable {
-    /// Evenly, and whoever has a partition keeps it if that can be.
+    /// Balances partitions evenly and keeps existing assignments where possible.
     case uniform
 
-    /// Of each topic neighbouring partitions, the same of topics alike.
+    /// Assigns contiguous ranges, so that co-partitioned topics are assigned alike.
     case range
 
     init?(_ name: ByteSlice) { self.init(rawValue: name.text) }
 
-    /// The one that most members ask for; `uniform` if none does.
+    /// Returns the assignor that most members request; `uniform` wins ties.
     static func preferred(by claimants: [ConsumerMember]) -> Assignor {
         let votes = claimants.compactMap { $0.assignor.flatMap { Assignor($0) } }
         let forRange = votes.count { $0 == .range }
         return forRange > votes.count - forRange ? .range : .uniform
     }
 
-    /// The targets of members that are sorted by ID, in their order, each sorted.
+    /// Returns each member's sorted target assignment; `claimants` must be sorted by ID.
     func targets(for claimants: [ConsumerMember], of topics: [CatalogTopic]) -> [[TopicPartition]] {
         switch self {
         case .uniform: UniformAssignment(claimants, topics).targets
@@ -49,17 +49,17 @@ enum Assignor: String, CaseIterable, Sendable {
     }
 }
 
-/// The `uniform` assignor at work.
+/// One run of the `uniform` assignor.
 ///
-/// What members had they keep, up to their share. What is left goes to who has least; where members
-/// want different topics, partitions then move as long as that makes them more even.
+/// Members keep their partitions up to their quota, and the rest go to the least loaded members. If
+/// subscriptions differ, partitions then move while that improves the balance.
 struct UniformAssignment {
     private(set) var targets: [[TopicPartition]]
     private let claimants: [ConsumerMember]
     private let takersByTopic: [ByteSlice: [Int]]
     private let idsWanted: [Set<ByteSlice>]
 
-    /// Whether all members want the same, and shares are so many each.
+    /// Whether all subscriptions are equal, so that one quota applies.
     private let isAlike: Bool
 
     init(_ claimants: [ConsumerMember], _ topics: [CatalogTopic]) {
@@ -87,7 +87,7 @@ struct UniformAssignment {
         targets = targets.map { $0.sorted() }
     }
 
-    /// Answers with what nobody kept, sorted.
+    /// Retains existing assignments and returns the unassigned partitions, sorted.
     private mutating func keep(_ all: [TopicPartition]) -> [TopicPartition] {
         guard !claimants.isEmpty else { return [] }
         var unclaimed = Set(all)
@@ -114,24 +114,24 @@ struct UniformAssignment {
         }
     }
 
-    /// Who has least of those who want the topic.
+    /// Returns the index of the topic's least loaded subscriber.
     private func least(of topic: ByteSlice) -> Int? {
         takersByTopic[topic]?.min { left, right in
             (targets[left].count, left) < (targets[right].count, right)
         }
     }
 
-    /// A partition moves from who has two more than another who wants it, until none does.
+    /// Moves partitions to subscribers that have at least two fewer than the current owner.
     private mutating func level() {
         guard !isAlike else { return }
         var movesLeft = targets.reduce(0) { $0 + $1.count }
         while movesLeft > 0, let moves = levelOnce(movesMax: movesLeft) { movesLeft -= moves }
     }
 
-    /// Goes through all partitions, those of the richest first; how many have moved, nil if none.
+    /// Runs one balancing pass, most loaded member first; returns the move count, or nil for none.
     ///
-    /// Who has least of a topic's takers is looked for only when that one has got something: with a
-    /// thousand members and ten thousand partitions it would else be the whole cost.
+    /// Each topic's least loaded subscriber is cached, because that search would dominate in large
+    /// groups.
     private mutating func levelOnce(movesMax: Int) -> Int? {
         var poorest: [ByteSlice: (taker: Int, count: Int)] = [:]
         var moves = 0

@@ -1,22 +1,20 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Members of the classic protocol in a group of the consumer protocol, while its clients are replaced by
-// newer ones, or by older ones again (KIP-848, "Online migration").
-//
-// Such a member joins, asks for its assignment and beats as it always did, but nobody leads: it is given
-// a target like everybody else. What others hear with a heartbeat, it is told by having to join again.
+// Serves classic members of a consumer-protocol group (KIP-848, "Online migration"). They still use
+// JoinGroup, SyncGroup and Heartbeat, but the server computes their targets. An assignment change
+// is delivered by making the member rejoin.
 extension ConsumerGroup {
-    /// The assignor that all members of the classic protocol know, the newcomer included.
+    /// Returns the newcomer's most preferred protocol that all other classic members support.
     func sharedProtocol(of newcomer: ByteSlice, _ protocols: [ByteSlice]) -> ByteSlice? {
         let others = ordered.filter { $0.id != newcomer }.compactMap(\.classic)
         return protocols.first { name in others.allSatisfy { $0.protocols.contains(name) } }
     }
 
-    /// What is wrong with who joins by an ID.
+    /// Validates the IDs in a JoinGroup request.
     ///
-    /// It may be new if the ID was just given to it. Who has partitions was a member, and is none any more:
-    /// others may have them, so it must hear that before it goes on.
+    /// An unknown ID may have just been issued. If it owns partitions, however, it was removed and
+    /// must be rejected, because they may have been reassigned.
     func fault(
         in member: ByteSlice,
         _ instance: ByteSlice?,
@@ -29,7 +27,7 @@ extension ConsumerGroup {
         return record.member(member) == nil && !subscription.owned.isEmpty ? .unknownMemberID : nil
     }
 
-    /// What is wrong with a request of a member of the classic protocol.
+    /// Validates a classic member's IDs and generation.
     func fault(in identity: MemberIdentity) -> CoordinatorError? {
         if let instance = identity.instance {
             guard let holder = instances[instance] else { return .unknownMemberID }
@@ -55,7 +53,7 @@ extension ConsumerGroup {
         if let error = fault(in: identity) { return error }
         extendSession(of: identity.member, settings, now: now)
         guard let member = record.member(identity.member), mustJoinAgain(member) else { return nil }
-        // Others wait for what it holds.
+        // Other members may be waiting for its partitions.
         if revocations[member.id] == nil { limitRevocation(of: member, now: now) }
         return .rebalanceInProgress
     }
@@ -68,7 +66,7 @@ extension ConsumerGroup {
             request.protocolType.map { $0 != Self.protocolType } ?? false
             || request.protocolName.map { !classic.protocols.contains($0) } ?? false
         guard !isOfOther else { return SyncAnswer(error: .inconsistentGroupProtocol) }
-        // Who has yet to let go something is first told what it keeps.
+        // A member with pending revocations may sync at its old epoch.
         guard member.epoch == record.epoch || !member.revoked.isEmpty else {
             return SyncAnswer(error: .rebalanceInProgress)
         }
@@ -87,13 +85,13 @@ extension ConsumerGroup {
 
     static var protocolType: ByteSlice { "consumer" }
 
-    /// A member joins, for the first time or again; what it does not say that it has, it has let go.
+    /// Joins or rejoins a classic member; partitions that it does not report count as released.
     mutating func join(
         _ request: ConsumerHeartbeatRequest,
         _ classic: ClassicTerms,
         _ step: inout ConsumerStep
     ) -> CoordinatorError? {
-        // A static member of the classic protocol does not say that it goes, it just comes back.
+        // A classic static member restarts without sending a leave request.
         if let former = request.instance.flatMap({ instances[$0] }), former != request.member {
             setAside(former, &step)
         }
@@ -103,16 +101,16 @@ extension ConsumerGroup {
         record.members[request.member]?.classic = classic
         step.changed.insert(request.member.compacted)
         extendSession(of: request.member, step.settings, now: step.now)
-        // What it must let go it may have let go already, as assignors do that begin anew each time.
+        // With an eager assignor, the member has already released its revoked partitions.
         reconcile(request.member, owned: request.owned, &step)
         return nil
     }
 }
 
 extension ConsumerGroupRecord {
-    /// A group of the classic protocol, as its members go on; nil if they are no consumers.
+    /// Converts a classic group, or returns nil if its metadata is not in the consumer format.
     ///
-    /// Its generation is the first epoch, so that they need not join anew before something changes.
+    /// The generation becomes the epoch, so members need not rejoin until something changes.
     init?(_ classic: ClassicGroup, _ catalog: TopicCatalog) {
         epoch = classic.generation.number
         assignmentEpoch = epoch
@@ -135,7 +133,7 @@ extension ConsumerGroupRecord {
             member.formerEpoch = epoch
             member.assigned = assignment.places.compactMap { catalog.place($0) }.sorted()
             member.target = member.assigned
-            // What its leader has taken from it and given to nobody yet it may still have.
+            // The member may still own partitions that were revoked but not reassigned.
             member.revoked = subscription.owned.filter { !given.contains($0) }
                 .compactMap { catalog.place($0) }.sorted()
             member.classic = ClassicTerms(
@@ -150,7 +148,7 @@ extension ConsumerGroupRecord {
 }
 
 extension TopicCatalog {
-    /// A partition that is named by its topic's name, named by the topic's ID.
+    /// Replaces a partition's topic name with the topic ID; nil if the topic is unknown.
     func place(_ place: TopicPartition) -> TopicPartition? {
         topic(place.topic).map { TopicPartition(topic: $0.id, partition: place.partition) }
     }

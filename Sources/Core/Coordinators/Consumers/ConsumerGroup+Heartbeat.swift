@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// What a step has changed so far.
+/// The changes that one request or timeout makes to a consumer group.
 struct ConsumerStep {
     let now: GroupTime
     let settings: GroupSettings
@@ -12,21 +12,22 @@ struct ConsumerStep {
     var isEmpty: Bool { changed.isEmpty && removed.isEmpty && !isEpochRaised }
 }
 
-/// Whom the next change of the log names.
+/// The member changes that are batched into the group's next proposal.
 struct GatheredSteps: Sendable {
-    /// Of the last step: who is answered waits for it.
+    /// The sequence number of the last step, which held responses wait for.
     private(set) var number: UInt64 = 0
     private(set) var changed: Set<ByteSlice> = []
     private(set) var removed: Set<ByteSlice> = []
 
     mutating func add(_ step: ConsumerStep, _ number: UInt64) {
+        precondition(number > self.number, "steps must be batched in order")
         self.number = number
         changed = changed.subtracting(step.removed).union(step.changed)
         removed = removed.subtracting(step.changed).union(step.removed)
     }
 }
 
-// A heartbeat: somebody joins, goes on, or leaves.
+// Handles ConsumerGroupHeartbeat (KIP-848).
 extension ConsumerGroup {
     mutating func hear(
         _ request: ConsumerHeartbeatRequest,
@@ -58,7 +59,7 @@ extension ConsumerGroup {
         return answer
     }
 
-    /// Whether the member's expression, a new one or the one that it has, can be held against all topics.
+    /// Whether the member's pattern can be matched against the catalog within the work limit.
     private mutating func canFollow(_ request: ConsumerHeartbeatRequest) -> Bool {
         patterns.beginTurn()
         let known = record.member(request.member)?.pattern
@@ -66,7 +67,7 @@ extension ConsumerGroup {
         return patterns.canFollow(request.catalog, pattern)
     }
 
-    /// What its expression stood for is forgotten, lest refusals fill the memory.
+    /// Builds an error response and evicts unused patterns, so rejected requests retain no memory.
     private mutating func refusal(
         of request: ConsumerHeartbeatRequest,
         _ error: CoordinatorError
@@ -75,7 +76,7 @@ extension ConsumerGroup {
         return ConsumerHeartbeatAnswer(error: error, member: request.member)
     }
 
-    /// Whether what all members want still fits an entry of the log.
+    /// Whether the group's subscriptions would still fit in one log entry.
     private func hasRoom(for request: ConsumerHeartbeatRequest) -> Bool {
         guard let subscription = request.subscription else { return true }
         let others = ordered.reduce(0) { bytes, member in
@@ -84,7 +85,7 @@ extension ConsumerGroup {
         return others + subscription.byteCount <= Limits.groupBytesMax
     }
 
-    /// Makes a member of who joins; says what is wrong with who claims to be one.
+    /// Adds a joining member, or validates an existing member's IDs and epoch.
     private mutating func admit(
         _ request: ConsumerHeartbeatRequest,
         _ step: inout ConsumerStep
@@ -106,14 +107,14 @@ extension ConsumerGroup {
         }
         guard let member = record.member(request.member) else { return .unknownMemberID }
         if request.epoch == member.epoch { return nil }
-        // It did not hear that it was brought further.
+        // The response that carried the new epoch may have been lost.
         let isBehind =
             request.epoch == member.formerEpoch
             && request.owned.map { Set(member.assigned).isSuperset(of: $0) } ?? false
         return isBehind ? nil : .fencedMemberEpoch
     }
 
-    /// A static member comes back under a new ID: it has what it had.
+    /// Transfers a departed static member's assignment to its new member ID.
     private mutating func replace(
         _ former: ByteSlice,
         _ request: ConsumerHeartbeatRequest,
@@ -144,7 +145,7 @@ extension ConsumerGroup {
         step.removed.remove(member.id)
     }
 
-    /// The member holds nothing any more, or is not believed to.
+    /// Removes a member and releases its partitions, without bumping the group epoch.
     mutating func remove(_ id: ByteSlice, _ step: inout ConsumerStep) {
         guard let member = record.members.removeValue(forKey: id) else { return }
         for partition in member.assigned + member.revoked where holders[partition] == id {
@@ -163,7 +164,7 @@ extension ConsumerGroup {
         record.epoch += record.epoch == .max ? 0 : 1
     }
 
-    /// What the member says anew.
+    /// Updates the member from the fields that the heartbeat sets.
     private mutating func adopt(_ request: ConsumerHeartbeatRequest, _ step: inout ConsumerStep) {
         guard var member = record.member(request.member) else { return }
         let former = member
@@ -220,7 +221,7 @@ extension ConsumerGroup {
         return answer
     }
 
-    /// A static member goes for a while: what it has is kept for it.
+    /// Marks a static member as temporarily absent and reserves its assignment.
     mutating func setAside(_ id: ByteSlice, _ step: inout ConsumerStep) {
         guard var member = record.member(id), member.epoch != ConsumerEpoch.awayForNow else {
             return
@@ -238,6 +239,5 @@ extension ConsumerGroup {
 }
 
 extension [ByteSlice] {
-    /// Of all names together.
     var byteCount: Int { reduce(0) { $0 + $1.count } }
 }

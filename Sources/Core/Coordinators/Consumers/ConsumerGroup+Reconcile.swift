@@ -1,13 +1,13 @@
 internal import MartletBytes
 internal import MartletModel
 
-// From targets to what members have.
+// Computes target assignments and reconciles members with them.
 extension ConsumerGroup {
-    /// Topics came, went or grew, or members did; then everybody gets a target.
+    /// Recomputes the target assignment if topics or members have changed.
     mutating func followCatalog(_ catalog: TopicCatalog, _ step: inout ConsumerStep) {
         let mayDiffer = catalogVersion != catalog.version || step.isEpochRaised
         guard mayDiffer || record.epoch > record.assignmentEpoch else { return }
-        // Until it is known what all of them want, everybody keeps what he has.
+        // Keep the current targets until every pattern has been resolved.
         guard patterns.follow(catalog, for: ordered.compactMap(\.pattern)) else { return }
         catalogVersion = catalog.version
         if mayDiffer, topics(in: catalog) != record.topics { raiseEpoch(&step) }
@@ -18,7 +18,7 @@ extension ConsumerGroup {
         assign(catalog, &step)
     }
 
-    /// What the members are subscribed to and what there is, by name.
+    /// Returns the existing topics that any member subscribes to, sorted by name.
     private func topics(in catalog: TopicCatalog) -> [CatalogTopic] {
         var names: Set<ByteSlice> = []
         for member in ordered { names.formUnion(member.subscription) }
@@ -28,7 +28,7 @@ extension ConsumerGroup {
         return names.sorted().compactMap { catalog.topic($0) }
     }
 
-    /// What a member names, and what its regular expression stands for.
+    /// Returns the topics that a member subscribes to by name or by pattern.
     private func topics(for member: ConsumerMember) -> [ByteSlice] {
         guard let pattern = member.pattern else { return member.subscription }
         let matched = patterns.topics(of: pattern)
@@ -37,6 +37,7 @@ extension ConsumerGroup {
     }
 
     private mutating func assign(_ catalog: TopicCatalog, _ step: inout ConsumerStep) {
+        precondition(record.epoch > record.assignmentEpoch, "the assignment is already current")
         var claimants = ordered
         patterns.forget(but: claimants.compactMap(\.pattern))
         for place in claimants.indices {
@@ -51,7 +52,7 @@ extension ConsumerGroup {
         }
     }
 
-    /// A step of a member towards its target.
+    /// Moves a member toward its target; `owned` is what it reports, or nil if unchanged.
     mutating func reconcile(
         _ id: ByteSlice,
         owned: [TopicPartition]?,
@@ -60,7 +61,7 @@ extension ConsumerGroup {
         guard var member = record.member(id) else { return }
         let former = member
         if !member.revoked.isEmpty {
-            // It goes on once it says that it holds none of them.
+            // The member must acknowledge the revocation before it advances.
             let holdsNone = owned.map { Set($0).isDisjoint(with: member.revoked) }
             guard holdsNone == true || isHasty(step) else { return }
             for partition in member.revoked where holders[partition] == id {
@@ -80,6 +81,7 @@ extension ConsumerGroup {
     }
 
     private mutating func advance(_ member: inout ConsumerMember, _ step: ConsumerStep) {
+        precondition(member.revoked.isEmpty, "advancing with unacknowledged revocations")
         let target = Set(member.target)
         let excess = member.assigned.filter { !target.contains($0) }
         guard excess.isEmpty else {
@@ -95,7 +97,7 @@ extension ConsumerGroup {
         member.epoch = record.assignmentEpoch
     }
 
-    /// Who is not heard is out, and who does not let go in time.
+    /// Removes members whose session or revocation deadline has passed.
     mutating func passTime(_ step: inout ConsumerStep) {
         wakeAt = nil
         for id in record.memberIDs {
@@ -111,7 +113,7 @@ extension ConsumerGroup {
         }
     }
 
-    /// What has gathered as a change of the log, unless one is under way.
+    /// Takes the batched change for proposal; nil if there is none or one is in flight.
     mutating func nextChange() -> ConsumerGroupChange? {
         guard underWay == nil, let next = gathered.take() else { return nil }
         underWay = next.number

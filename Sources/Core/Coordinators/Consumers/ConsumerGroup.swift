@@ -1,30 +1,29 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A group of the consumer protocol (KIP-848), as the leader's coordinator knows it.
+/// The leader's in-memory state of a consumer-protocol group (KIP-848).
 ///
-/// Every heartbeat says what a member wants and holds, and hears what it may consume. When what
-/// matters to an assignment changes, the group's epoch rises and each member gets a target. A member
-/// then goes its own way there: it first lets go what it is not to have, says so, and only
-/// then gets what is new to it and nobody holds any more. So no partition is ever with two members.
+/// A change to the assignment's inputs bumps the group epoch and gives each member a target. A
+/// member must acknowledge its revocations before it receives new partitions, and receives only
+/// unowned ones, so no partition has two owners.
 ///
-/// `record` is ahead of the log by what was proposed; who asks meanwhile is answered when the log has
-/// caught up with what the answer tells.
+/// `record` includes uncommitted changes. Responses that reveal them are held until they are
+/// applied.
 struct ConsumerGroup: Sendable {
     let id: ByteSlice
     var record: ConsumerGroupRecord
 
-    /// Who holds a partition, or has not said that it let it go.
+    /// The owner of each partition, including partitions whose revocation is unacknowledged.
     var holders: [TopicPartition: ByteSlice] = [:]
     var instances: [ByteSlice: ByteSlice] = [:]
     var sessions: [ByteSlice: GroupTime] = [:]
 
-    /// Until when members must have let go what they are not to have.
+    /// The deadline for acknowledging revocations, by member ID.
     var revocations: [ByteSlice: GroupTime] = [:]
 
-    /// The topics that the log has once it has what was proposed.
+    /// The topics in the replicated record once all proposals are applied.
     ///
-    /// Nil if the next change must say them, whatever they are: a group without members may be deleted.
+    /// Nil forces the next change to include them, because an empty group may have been deleted.
     private(set) var loggedTopics: [CatalogTopic]?
 
     /// The catalog that `record.topics` was last compared with.
@@ -33,23 +32,21 @@ struct ConsumerGroup: Sendable {
     /// When this leader last computed the target assignment.
     var assignedAt: GroupTime?
 
-    /// What the members' regular expressions stand for.
     var patterns = GroupPatterns()
 
-    /// The change that is on its way to the log, by its number.
+    /// The sequence number of the change in flight.
     ///
-    /// Each builds on the one before, so there is never more than one: whatever is lost, the log has nothing
-    /// that came after it.
+    /// Changes are deltas, so at most one is in flight: a lost change never has a successor in the
+    /// log.
     var underWay: UInt64?
 
-    /// What has changed since; the next change.
+    /// The changes that have not been proposed yet.
     var gathered: GatheredSteps?
 
-    /// What was proposed before this began is of unknown fate: the next change says everything, and
-    /// nobody hears anything before the log has that.
+    /// Whether the log may differ from `record`, so that the next change must be a full record.
     var isDoubtful = false
 
-    /// Answers that tell of what the log does not have yet, and of the last such change.
+    /// The responses that wait for a change to be applied, in sequence order.
     var held: [HeldAnswer] = []
     var wakeAt: GroupTime?
     var queuedAt: GroupTime?
@@ -63,7 +60,6 @@ struct ConsumerGroup: Sendable {
     enum HeldBack: Sendable, Equatable {
         case heartbeat(ConsumerHeartbeatAnswer)
 
-        /// To a member of the classic protocol.
         case classicHeartbeat(CoordinatorError?)
         case join(JoinAnswer)
         case sync(SyncAnswer)
@@ -89,7 +85,7 @@ struct ConsumerGroup: Sendable {
             }
         }
 
-        /// In its place, if what it tells will not come true.
+        /// Returns the error response to send if the awaited change fails.
         func refused(_ error: CoordinatorError) -> GroupAnswer {
             switch self {
             case .heartbeat(let answer):
@@ -146,7 +142,7 @@ struct ConsumerGroup: Sendable {
         wake(at: deadline)
     }
 
-    /// What is wrong with a commit or a fetch of offsets.
+    /// Validates the member ID and epoch of an offset commit or fetch.
     func fault(in member: ByteSlice, _ epoch: Int32) -> CoordinatorError? {
         guard let known = record.member(member) else { return .unknownMemberID }
         guard known.epoch != epoch else { return nil }

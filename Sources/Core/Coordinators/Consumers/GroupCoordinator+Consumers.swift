@@ -1,8 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Groups of the consumer protocol: heartbeats are brought to them, and answers held back until the log
-// has what they tell.
+// Routes consumer-protocol heartbeats and holds responses until their changes are applied.
 extension GroupCoordinator {
     mutating func hear(
         _ request: ConsumerHeartbeatRequest,
@@ -36,7 +35,7 @@ extension GroupCoordinator {
         if let pattern = request.pattern, !pattern.isEmpty, (try? TopicPattern(pattern)) == nil {
             return .invalidRegularExpression
         }
-        // After a migration that was given up the group is in the log alone.
+        // After an abandoned migration, the group exists only in the replicated state.
         if state.group(request.group)?.record?.members.isEmpty == false,
             consumerGroups[request.group] == nil
         {
@@ -53,7 +52,7 @@ extension GroupCoordinator {
         return hasRoom(for: request.group, in: state) ? nil : .policyViolation
     }
 
-    /// Has the group here, if the log knows members of it.
+    /// Loads the group from `state` if necessary, and returns whether it exists.
     @discardableResult
     mutating func openConsumers(
         _ id: ByteSlice,
@@ -68,7 +67,8 @@ extension GroupCoordinator {
         return true
     }
 
-    /// The log is to have the step; of a doubtful group it is to have everything, whatever the step.
+    /// Queues a step for proposal; a group in doubt proposes its full record even for an empty
+    /// step.
     mutating func propose(
         _ step: ConsumerStep,
         _ id: ByteSlice,
@@ -103,7 +103,9 @@ extension GroupCoordinator {
         )
     }
 
-    /// The log has the group's change, and so no doubt is left: the first one after a loss says everything.
+    /// Releases the responses that waited for `change` and proposes the next batch.
+    ///
+    /// This also resolves any doubt, because the first change after a failure is a full record.
     mutating func applied(_ change: UInt64, _ id: ByteSlice, _ turn: inout GroupTurn) {
         guard consumerGroups[id]?.underWay == change else { return }
         doubts[id] = nil
@@ -116,8 +118,9 @@ extension GroupCoordinator {
         settleConsumers(id)
     }
 
-    /// A change will never be applied, or nobody knows: the group begins anew with what the log has, and
-    /// what it then changes says everything, so that what is applied late leaves no trace.
+    /// Discards the in-memory group after a proposal failed or its outcome became unknown.
+    ///
+    /// The reloaded group proposes a full record, which overwrites a proposal that is applied late.
     mutating func lose(
         _ change: UInt64,
         _ id: ByteSlice,
@@ -201,7 +204,7 @@ extension GroupCoordinator {
 extension ConsumerHeartbeatRequest {
     var saysWhatItWants: Bool { subscription != nil || pattern != nil }
 
-    /// Whether it says what it must, and nothing goes beyond what a record may hold.
+    /// Whether all required fields are present and within `Limits`.
     fileprivate var isSound: Bool {
         let names =
             [group, member, clientID, clientHost]

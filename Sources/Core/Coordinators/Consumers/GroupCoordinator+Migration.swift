@@ -1,9 +1,8 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Groups with members of both protocols: one of the classic protocol becomes one of the consumer
-// protocol when the first such member joins, and then takes members of both. It stays so until it has
-// none.
+// Migrates classic groups online (KIP-848). A group is converted when its first consumer-protocol
+// member joins, and accepts both protocols until it is empty.
 extension GroupCoordinator {
     /// Whether requests of the classic protocol go to a group of the consumer protocol.
     mutating func isOfConsumers(
@@ -17,9 +16,7 @@ extension GroupCoordinator {
         return false
     }
 
-    /// Makes a group of the classic protocol one that new members can join.
-    ///
-    /// The log hears of it with the newcomer, which changes everything at once.
+    /// Converts a stable classic group in memory; the next proposal stores the full record.
     mutating func migrate(
         _ id: ByteSlice,
         _ catalog: TopicCatalog,
@@ -29,7 +26,7 @@ extension GroupCoordinator {
         guard classic.protocolType == ConsumerGroup.protocolType else {
             return .inconsistentGroupProtocol
         }
-        // In the midst of a rebalance nobody knows who has what; the newcomer tries again.
+        // Ownership is unknown during a rebalance, so the client must retry.
         guard case .stable = classic.phase,
             classic.ordered.allSatisfy({ $0.waiting == .nothing })
         else { return .coordinatorNotAvailable }
@@ -43,8 +40,9 @@ extension GroupCoordinator {
         return nil
     }
 
-    /// Whether nobody is in a group of the classic protocol, nor will be by what is on its way to the log;
-    /// then it is none any more, and who was given an ID for it can join whatever comes next.
+    /// Unloads a classic group that is durably empty, and returns whether none remains loaded.
+    ///
+    /// Member IDs that it issued can still join the group that replaces it.
     mutating func vacate(_ id: ByteSlice) -> Bool {
         guard let classic = groups[id] else { return true }
         guard classic.phase == .empty, classic.members.isEmpty, classic.emptiness == .known else {
@@ -54,8 +52,7 @@ extension GroupCoordinator {
         return true
     }
 
-    /// A migration that was given up got into the log after all: nobody has heard of it, and the next
-    /// generation takes its place there.
+    /// Rebalances a classic group to overwrite an abandoned migration that was applied late.
     mutating func overruleMigration(
         _ id: ByteSlice,
         _ state: CoordinatorState,
@@ -138,7 +135,7 @@ extension GroupCoordinator {
         confirm(.sync(answer), to: waiter, id, &turn)
     }
 
-    /// Says what is known, once it is certain that the log has it.
+    /// Sends a response once the group's current state is known to be in the log.
     private mutating func confirm(
         _ answer: ConsumerGroup.HeldBack,
         to waiter: CoordinatorWaiter,
@@ -171,7 +168,7 @@ extension GroupCoordinator {
 }
 
 extension ConsumerGroup {
-    /// By ID, or by instance ID alone, as administrators do it.
+    /// Removes a member by member ID or, for admin clients, by instance ID alone.
     fileprivate mutating func leave(
         _ leaving: LeavingMember,
         _ step: inout ConsumerStep

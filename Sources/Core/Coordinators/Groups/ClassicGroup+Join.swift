@@ -1,8 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Joining: Kafka's JoinGroup, with its second step for members without an ID (KIP-394) and with
-// static members, who keep their place (KIP-345).
+// Handles JoinGroup, including two-step joins (KIP-394) and static members (KIP-345).
 extension ClassicGroup {
     mutating func join(
         _ request: JoinRequest,
@@ -80,13 +79,14 @@ extension ClassicGroup {
         )
     }
 
-    /// Somebody new: the group begins a generation with it.
+    /// Adds a new member and starts a rebalance unless one is being prepared.
     private mutating func admit(
         _ member: ByteSlice,
         _ request: JoinRequest,
         from waiter: CoordinatorWaiter,
         _ turn: inout GroupTurn
     ) {
+        precondition(phase != .dead, "joining a group that is being deleted")
         if members.isEmpty { protocolType = request.protocolType.compacted }
         add(
             ClassicMember(member, request, number: lastNumber + 1, waiter: waiter, now: turn.now)
@@ -109,11 +109,11 @@ extension ClassicGroup {
         switch phase {
         case .preparing, .empty, .dead: enlist(request, from: waiter, &turn)
         case .completing:
-            // It did not get the first answer.
+            // This is a retry after a lost response.
             if saysTheSame { return answerAgain(member, waiter, &turn) }
             enlist(request, from: waiter, &turn)
         case .stable:
-            // The leader joins to have partitions assigned anew, as when topics have grown.
+            // The leader rejoins to force a reassignment, for example after a topic grows.
             if saysTheSame && member.id != leader { return answerAgain(member, waiter, &turn) }
             enlist(request, from: waiter, &turn)
         }
@@ -129,7 +129,7 @@ extension ClassicGroup {
         if member.isWatched { extendSession(of: member.id, now: turn.now) }
     }
 
-    /// A member waits for the next generation with what it says now.
+    /// Updates a member's metadata and holds its request until the next generation.
     private mutating func enlist(
         _ request: JoinRequest,
         from waiter: CoordinatorWaiter,
@@ -141,7 +141,7 @@ extension ClassicGroup {
         members[request.member]?.waiting = .join(waiter, isNew: isNew)
     }
 
-    /// Whoever waits for this member hears no more; it has asked anew, or is no more.
+    /// Fails the member's pending JoinGroup or SyncGroup request, if any.
     mutating func dismiss(
         _ member: ByteSlice,
         with error: CoordinatorError,

@@ -1,9 +1,8 @@
 internal import MartletBytes
 internal import MartletModel
 
-// From one generation to the next.
 extension ClassicGroup {
-    /// Everybody is to join anew.
+    /// Starts the join phase, unless the group is already in it or is being deleted.
     mutating func rebalance(_ turn: inout GroupTurn) {
         switch phase {
         case .preparing, .dead: return
@@ -42,7 +41,7 @@ extension ClassicGroup {
         completeJoin(&turn)
     }
 
-    /// The time to join is over, or may be drawn out as members keep coming.
+    /// Ends the join phase, or extends the initial delay if members are still arriving (KIP-134).
     mutating func passDeadline(of preparation: Preparation, _ turn: inout GroupTurn) {
         if let initial = preparation.initial, initial.hasNewMember, initial.remaining > 0 {
             let delay = min(turn.settings.initialRebalanceDelay, initial.remaining)
@@ -52,8 +51,11 @@ extension ClassicGroup {
         completeJoin(&turn)
     }
 
-    /// Who has not joined is out, but for static members: those have until their session ends.
+    /// Removes dynamic members that did not rejoin and starts the next generation.
+    ///
+    /// Static members remain until their sessions expire.
     private mutating func completeJoin(_ turn: inout GroupTurn) {
+        precondition(description == .preparingRebalance, "no join phase to complete")
         for member in ordered where !member.isJoining && member.instance == nil {
             remove(member.id, &turn)
         }
@@ -78,6 +80,7 @@ extension ClassicGroup {
     }
 
     private mutating func becomeEmpty(_ turn: inout GroupTurn) {
+        precondition(members.isEmpty, "emptying a group that has members")
         phase = .empty
         protocolName = nil
         leader = nil
@@ -85,11 +88,12 @@ extension ClassicGroup {
     }
 
     private mutating func storeEmptiness(_ turn: inout GroupTurn) {
+        precondition(phase == .empty, "storing an active group as empty")
         emptiness = .proposed
         turn.propose(.storeGroup(id, record), then: .emptied(group: id))
     }
 
-    /// The log does not have it; it must, or the offsets would be kept for ever.
+    /// Schedules another attempt to store the empty group, without which its offsets never expire.
     mutating func refuseEmptiness(_ turn: inout GroupTurn) {
         let retryAt = turn.now + Limits.proposalRetryDelay
         emptiness = phase == .empty ? .refused(retryAt: retryAt) : .known
@@ -102,7 +106,7 @@ extension ClassicGroup {
         if time <= turn.now { storeEmptiness(&turn) } else { wake(at: time) }
     }
 
-    /// The leader must be somebody who is there to assign; false if nobody is.
+    /// Ensures that the leader is a member that has rejoined; false if none has.
     private mutating func electJoinedLeader() -> Bool {
         if let leader, members[leader]?.isJoining == true { return true }
         guard let joined = ordered.first(where: \.isJoining) else { return false }
@@ -110,8 +114,9 @@ extension ClassicGroup {
         return true
     }
 
-    /// Each member votes for the first protocol in its list that all share; of two with as many votes
-    /// the one that the longest member likes better.
+    /// The protocol with the most votes; the oldest member's preference breaks ties.
+    ///
+    /// Each member votes for the first of its protocols that all members support.
     var selectedProtocol: ByteSlice? {
         let ordered = ordered
         guard
@@ -130,7 +135,7 @@ extension ClassicGroup {
         return candidates[place]
     }
 
-    /// A member is no more, by its own will, an administrator's, or because it is not heard.
+    /// Removes a member and fails its pending request, without starting a rebalance.
     mutating func remove(_ member: ByteSlice, _ turn: inout GroupTurn) {
         dismiss(member, with: .unknownMemberID, &turn)
         guard let removed = members.removeValue(forKey: member) else { return }
@@ -138,7 +143,7 @@ extension ClassicGroup {
         if leader == member { leader = ordered.first?.id }
     }
 
-    /// What the group does without those who were removed.
+    /// Starts or completes a rebalance after members were removed.
     mutating func followRemoval(_ turn: inout GroupTurn) {
         switch phase {
         case .stable, .completing: rebalance(&turn)

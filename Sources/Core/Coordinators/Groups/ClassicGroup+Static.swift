@@ -1,8 +1,9 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Static members (KIP-345): who comes back under its instance ID gets a new member ID and its former
-// place; the former ID is fenced. Nobody else is disturbed if it wants what it wanted before.
+// Handles returning static members (KIP-345). The instance keeps its assignment under a new member
+// ID, and the old ID is fenced. A stable group rebalances only if the subscription or the selected
+// protocol changes.
 extension ClassicGroup {
     mutating func replace(
         _ former: ByteSlice,
@@ -34,9 +35,7 @@ extension ClassicGroup {
         turn.propose(.storeGroup(id, record), then: .staticMember(group: id, comeback))
     }
 
-    /// The log has the new member ID.
-    ///
-    /// Unless the group has begun a rebalance since, for which the member then waits already.
+    /// Answers a static member once its new ID is stored, unless a rebalance has started since.
     mutating func welcome(_ comeback: StaticReturn, _ turn: inout GroupTurn) {
         guard case .stable = phase, let member = members[comeback.member],
             member.waiting == .join(comeback.waiter, isNew: false)
@@ -45,7 +44,7 @@ extension ClassicGroup {
         if comeback.canSkipAssignment {
             answer.skipsAssignment = leader == member.id
         } else {
-            // It must not think that it leads, or it would assign what nobody waits for.
+            // An older client that saw itself as leader would compute an unused assignment.
             answer.leader = comeback.formerLeader
             answer.members = []
         }
@@ -54,7 +53,7 @@ extension ClassicGroup {
         turn.answer(comeback.waiter, .join(answer))
     }
 
-    /// The log does not have it; the client tries again.
+    /// Fails a static member's join because storing its new ID failed.
     mutating func refuse(
         _ comeback: StaticReturn,
         _ error: CoordinatorError,

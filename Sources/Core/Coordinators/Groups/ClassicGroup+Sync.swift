@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// What members say once a generation has begun: SyncGroup, Heartbeat, LeaveGroup.
+// Handles SyncGroup, Heartbeat and LeaveGroup.
 extension ClassicGroup {
     mutating func sync(
         _ request: SyncRequest,
@@ -45,8 +45,9 @@ extension ClassicGroup {
         return isWithinLimits ? nil : .invalidRequest
     }
 
-    /// The leader has spoken: whom it does not name gets nothing.
+    /// Proposes the leader's assignment; omitted members get an empty one.
     private mutating func assign(_ assignments: [MemberAssignment], _ turn: inout GroupTurn) {
+        precondition(description == .completingRebalance, "assigning outside the sync phase")
         for member in ordered { members[member.id]?.assignment = .empty }
         for given in assignments {
             members[given.member]?.assignment = given.assignment.compacted
@@ -54,7 +55,7 @@ extension ClassicGroup {
         turn.propose(.storeGroup(id, record), then: .assignment(group: id, generation))
     }
 
-    /// The log has the generation, so its members may begin.
+    /// Answers pending SyncGroup requests once the current generation is stored.
     mutating func become(stableIn stored: GroupGeneration, _ turn: inout GroupTurn) {
         guard case .completing(let deadline, isStoring: true) = phase, stored == generation else {
             return
@@ -68,7 +69,7 @@ extension ClassicGroup {
         }
     }
 
-    /// The log does not have it, or nobody knows: everybody joins again.
+    /// Fails pending SyncGroup requests and rebalances after storing the generation failed.
     mutating func abandon(
         _ stored: GroupGeneration,
         _ error: CoordinatorError,
@@ -92,7 +93,7 @@ extension ClassicGroup {
         )
     }
 
-    /// Also tells a member that it should join again.
+    /// Handles a heartbeat; `rebalanceInProgress` tells the member to rejoin.
     mutating func hear(_ identity: MemberIdentity, now: GroupTime) -> CoordinatorError? {
         if let error = fault(in: identity) { return error }
         extendSession(of: identity.member, now: now)
@@ -133,7 +134,7 @@ extension ClassicGroup {
         return nil
     }
 
-    /// What is wrong with a commit; a correct one of a member also shows that it lives.
+    /// Validates an offset commit, which also counts as a heartbeat except while completing.
     mutating func hearCommit(
         _ identity: MemberIdentity,
         isTransactional: Bool,
@@ -143,7 +144,7 @@ extension ClassicGroup {
         let isAnonymous =
             identity.generation < .zero && identity.member.isEmpty && identity.instance == nil
         if identity.generation < .zero && phase == .empty { return nil }
-        // Older transactional clients do not say who they are.
+        // TxnOffsetCommit carries no member identity before version 3.
         if isAnonymous { return isTransactional ? nil : .unknownMemberID }
         if let error = fault(in: identity) { return error }
         switch phase {

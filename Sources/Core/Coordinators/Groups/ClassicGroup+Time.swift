@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Deadlines: IDs that nobody uses, sessions, rebalances, assignments that nobody asks for.
+// Expires unused member IDs, sessions, and the join and sync phases.
 extension ClassicGroup {
     mutating func passTime(_ turn: inout GroupTurn) {
         wakeAt = nil

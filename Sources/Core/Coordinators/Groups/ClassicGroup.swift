@@ -1,15 +1,16 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// One group of the classic protocol, as the leader's coordinator knows it.
+/// The leader's in-memory state of a classic-protocol group.
 ///
 /// ```
 /// empty ──join──→ preparing ──all joined──→ completing ──leader's assignment stored──→ stable
 ///   ↑                 │ ↑                        │                                       │
 ///   └──nobody left────┘ └──── join, leave, death, a sync that does not come ─────────────┘
 /// ```
-/// What is known here and not in the log is who is alive and who waits. A new leader begins with the
-/// group's last stored generation, and everybody has a session's time to be heard.
+///
+/// Sessions and pending requests are not replicated. A new leader loads the last stored generation
+/// and gives each member a full session timeout.
 struct ClassicGroup: Sendable {
     let id: ByteSlice
     var phase = Phase.empty
@@ -22,15 +23,15 @@ struct ClassicGroup: Sendable {
     /// The members' IDs by their instance IDs.
     var instances: [ByteSlice: ByteSlice] = [:]
 
-    /// IDs that were given out and not yet used, and how long they are waited for.
+    /// The expiry times of member IDs that were issued but have not joined yet (KIP-394).
     var expected: [ByteSlice: GroupTime] = [:]
     var lastNumber: UInt64 = 0
     var emptiness = Emptiness.known
 
-    /// When it wants to be woken; earlier is harmless.
+    /// The time by which `passTime` must be called; an earlier call is harmless.
     var wakeAt: GroupTime?
 
-    /// For when the coordinator has it in its queue.
+    /// The time of this group's live entry in the deadline queue; other entries are stale.
     var queuedAt: GroupTime?
 
     enum Phase: Sendable, Equatable {
@@ -39,11 +40,11 @@ struct ClassicGroup: Sendable {
         /// Members join, until all have or the deadline has passed.
         case preparing(Preparation)
 
-        /// The generation has begun, its leader assigns; who has not asked for its assignment by the
-        /// deadline is not waited for.
+        /// The group awaits its leader's assignment; members must sync by the deadline or be
+        /// removed.
         case completing(syncDeadline: GroupTime, isStoring: Bool)
 
-        /// Each has or may have its assignment; the deadline is that of the phase before.
+        /// The assignment is stored; the sync deadline carries over from `completing`.
         case stable(syncDeadline: GroupTime)
 
         /// A deletion is on its way to the log.
@@ -53,28 +54,28 @@ struct ClassicGroup: Sendable {
     struct Preparation: Sendable, Equatable {
         var deadline: GroupTime
 
-        /// Of a group that was empty: everybody starts now, so more will come.
+        /// The extra wait for more members, set only if the group was empty (KIP-134).
         var initial: InitialDelay?
     }
 
     struct InitialDelay: Sendable, Equatable {
-        /// How much longer it may be drawn out, in milliseconds.
+        /// The maximum further extension, in milliseconds; never negative.
         var remaining: Int64
         var hasNewMember: Bool
     }
 
-    /// Whether the log has it that the last member left.
+    /// The progress of storing that the last member has left.
     enum Emptiness: Sendable, Equatable {
         case known
         case proposed
 
-        /// The proposal was refused; the next one is due then.
+        /// The proposal failed and is retried at `retryAt`.
         case refused(retryAt: GroupTime)
     }
 
     init(id: ByteSlice) { self.id = id }
 
-    /// As the log has it.
+    /// Restores a group from its replicated record.
     init(id: ByteSlice, _ record: GroupRecord, now: GroupTime) {
         self.id = id
         generation = record.generation
@@ -88,10 +89,10 @@ struct ClassicGroup: Sendable {
         }
     }
 
-    /// By the order of joining.
+    /// The members in join order.
     var ordered: [ClassicMember] { members.values.sorted { $0.number < $1.number } }
 
-    /// Nothing is known here that the log does not say.
+    /// Whether the group can be unloaded without losing state.
     var isForgettable: Bool {
         phase == .empty && members.isEmpty && expected.isEmpty && emptiness == .known
     }
@@ -117,6 +118,7 @@ struct ClassicGroup: Sendable {
     mutating func wake(at time: GroupTime) { wakeAt = min(wakeAt ?? time, time) }
 
     mutating func add(_ member: ClassicMember) {
+        precondition(member.number > lastNumber, "members must be added in join order")
         lastNumber = max(lastNumber, member.number)
         expected[member.id] = nil
         members[member.id] = member
@@ -125,20 +127,19 @@ struct ClassicGroup: Sendable {
         if member.isWatched { wake(at: member.sessionDeadline) }
     }
 
-    /// Somebody was heard.
     mutating func extendSession(of member: ByteSlice, now: GroupTime) {
         members[member]?.extendSession(from: now)
         if let deadline = members[member]?.sessionDeadline { wake(at: deadline) }
     }
 
-    /// What is wrong with a request of who should be in the group and of this generation.
+    /// Validates a request's member ID, instance ID and generation.
     func fault(in identity: MemberIdentity) -> CoordinatorError? {
         if phase == .dead { return .coordinatorNotAvailable }
         if let fault = fault(in: identity.member, identity.instance) { return fault }
         return identity.generation == generation ? nil : .illegalGeneration
     }
 
-    /// What is wrong with a member's names.
+    /// Checks that the member exists and owns the instance ID.
     func fault(in member: ByteSlice, _ instance: ByteSlice?) -> CoordinatorError? {
         if let instance {
             guard let holder = instances[instance] else { return .unknownMemberID }
@@ -147,7 +148,7 @@ struct ClassicGroup: Sendable {
         return members[member] == nil ? .unknownMemberID : nil
     }
 
-    /// As the log is to have it.
+    /// The replicated part of the group's state.
     var record: GroupRecord {
         GroupRecord(
             protocolType: protocolType ?? .empty,

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A member of a group of the classic protocol, as the leader's coordinator knows it.
+/// The leader's in-memory state of a classic group member.
 struct ClassicMember: Sendable, Equatable {
     var id: ByteSlice
     let instance: ByteSlice?
@@ -12,24 +12,24 @@ struct ClassicMember: Sendable, Equatable {
     var protocols: [JoinProtocol]
     var assignment: ByteSlice = .empty
 
-    /// Members are named in the order in which they came.
+    /// The member's position in join order, unique within the group.
     let number: UInt64
 
     var waiting = Waiting.nothing
 
-    /// It has yet to ask for the assignment of this generation.
+    /// Whether the member has yet to send SyncGroup in this generation.
     var owesSync = false
 
-    /// Unless it is heard before, it is taken for dead.
+    /// The time at which the member is removed, if `isWatched`.
     var sessionDeadline: GroupTime
 
     enum Waiting: Sendable, Equatable {
         case nothing
 
-        /// For the generation that is being prepared; a new one not for ever.
+        /// A JoinGroup request is pending; a new member's wait is limited.
         case join(CoordinatorWaiter, isNew: Bool)
 
-        /// For its assignment.
+        /// A SyncGroup request is pending.
         case sync(CoordinatorWaiter)
     }
 
@@ -40,7 +40,7 @@ struct ClassicMember: Sendable, Equatable {
         }
     }
 
-    /// Who waits for us is alive as far as we can know; only a new member's patience is not trusted.
+    /// Whether the session can expire; a pending request suspends expiry, except for new members.
     var isWatched: Bool {
         switch waiting {
         case .nothing, .join(_, isNew: true): true
@@ -52,7 +52,7 @@ struct ClassicMember: Sendable, Equatable {
         protocols.first { $0.name == name }?.metadata ?? .empty
     }
 
-    /// Of what the group's record may have of its wishes.
+    /// The size of the largest protocol metadata, since only one protocol is stored.
     var byteCount: Int { protocols.byteCount }
 
     func supports(_ name: ByteSlice) -> Bool { protocols.contains { $0.name == name } }
@@ -92,7 +92,7 @@ extension ClassicMember {
         )
     }
 
-    /// A member that a former leader knew; it has a session's time to be heard.
+    /// Restores a stored member with a full session timeout.
     init(_ record: GroupMemberRecord, of group: GroupRecord, number: UInt64, now: GroupTime) {
         self.init(
             id: record.id,
@@ -129,12 +129,12 @@ extension JoinRequest {
         rebalanceTimeout < 0 ? sessionTimeout : min(rebalanceTimeout, Limits.rebalanceTimeoutMax)
     }
 
-    /// With bytes of their own: a member outlives its request.
+    /// A copy of the protocols that does not retain the request's buffer.
     var protocolsToKeep: [JoinProtocol] {
         protocols.map { JoinProtocol(name: $0.name.compacted, metadata: $0.metadata.compacted) }
     }
 
-    /// Whether nothing in it goes beyond what a group's record may hold.
+    /// Whether every field fits in a group record.
     var isWithinLimits: Bool {
         let names = [group, member, newMember, instance ?? .empty, clientID, clientHost]
         return (names + protocols.map(\.name)).allSatisfy { $0.count <= Limits.nameBytesMax }
@@ -145,6 +145,6 @@ extension JoinRequest {
 }
 
 extension [JoinProtocol] {
-    /// Of the longest: one is chosen.
+    /// The size of the largest protocol metadata, since only one protocol is stored.
     var byteCount: Int { lazy.map(\.metadata.count).max() ?? 0 }
 }

@@ -1,18 +1,17 @@
 public import MartletBytes
 
-/// What a consumer says to its assignor: Kafka's `ConsumerProtocolSubscription`.
+/// Kafka's `ConsumerProtocolSubscription`.
 ///
-/// For us a member's metadata is opaque but in three questions: whether a topic is in use, whether a
-/// static member that comes back wants what it wanted before, and what a member wants that joins a
-/// group of the consumer protocol.
+/// Member metadata is decoded only to check whether a topic is in use, to compare a returning
+/// static member's subscription, and to migrate members to the consumer protocol.
 public struct ConsumerSubscription: Sendable, Equatable {
-    /// Sorted.
+    /// The subscribed topic names, sorted.
     public var topics: [ByteSlice]
 
-    /// What it has and need not let go, by the topics' names; from version 1 on.
+    /// The partitions that the member owns, by topic name (version 1 and later).
     public var owned: [TopicPartition] = []
 
-    /// Nil if the bytes are no subscription.
+    /// Decodes a subscription, or returns nil if it is malformed.
     public init?(_ metadata: ByteSlice) {
         var reader = ByteReader(metadata)
         do throws(DecodeError) {
@@ -23,19 +22,19 @@ public struct ConsumerSubscription: Sendable, Equatable {
             }
             .sorted()
             guard version >= 1 else { return }
-            // Assignors say more, and not all as Kafka's do.
+            // Third-party assignors may encode the remaining fields differently.
             owned = (try? reader.ownedPlaces()) ?? []
         } catch {
             return nil
         }
     }
 
-    /// Sorted; nil if the bytes are no subscription.
+    /// Returns the sorted topic names, or nil if the metadata is malformed.
     public static func topics(in metadata: ByteSlice) -> [ByteSlice]? {
         ConsumerSubscription(metadata)?.topics
     }
 
-    /// Whether both want the same topics; if that cannot be known, whether they say the same.
+    /// Compares the subscribed topics, or the raw bytes if either side is malformed.
     static func wantsTheSame(_ left: ByteSlice, _ right: ByteSlice) -> Bool {
         guard let former = topics(in: left), let latter = topics(in: right) else {
             return left == right
@@ -44,14 +43,14 @@ public struct ConsumerSubscription: Sendable, Equatable {
     }
 }
 
-/// What a consumer is given: Kafka's `ConsumerProtocolAssignment`.
+/// Kafka's `ConsumerProtocolAssignment`.
 struct ConsumerAssignment: Equatable {
-    /// By the topics' names; sorted.
+    /// The partitions, sorted by topic name and index.
     var places: [TopicPartition]
 
     init(_ places: [TopicPartition]) { self.places = places.sorted() }
 
-    /// Nil if the bytes are no assignment; no bytes are an empty one.
+    /// Decodes an assignment, or returns nil if it is malformed; empty input assigns nothing.
     init?(_ bytes: ByteSlice) {
         var reader = ByteReader(bytes)
         guard !bytes.isEmpty else {
@@ -66,7 +65,7 @@ struct ConsumerAssignment: Equatable {
         }
     }
 
-    /// In version 0, which every client reads and no later one adds to.
+    /// The version 0 encoding, which every client reads; later versions add no fields.
     var bytes: ByteSlice {
         var topics: [(name: ByteSlice, partitions: [Int32])] = []
         for place in places {
@@ -82,19 +81,19 @@ struct ConsumerAssignment: Equatable {
             writer.integer(Int32(topic.partitions.count).bigEndian)
             for partition in topic.partitions { writer.integer(partition.bigEndian) }
         }
-        // Nothing for the assignor.
+        // The user data is null.
         writer.integer(Int32(-1).bigEndian)
         return writer.slice
     }
 }
 
-// Kafka's classic encoding: numbers big-endian, a text behind 16 bits of length, a list behind 32.
+// Reads Kafka's non-flexible encoding: big-endian, with 16-bit string and 32-bit array lengths.
 extension ByteReader {
     fileprivate mutating func classicText() throws(DecodeError) -> ByteSlice {
         try slice(Int(Int16(bigEndian: try integer())))
     }
 
-    /// Each element takes `least` bytes at least, so the bytes bound their number.
+    /// Reads an array; `least` is the minimum element size in bytes, which bounds the count.
     fileprivate mutating func classicList<Element>(
         least: Int,
         _ read: (inout ByteReader) throws(DecodeError) -> Element
@@ -112,7 +111,7 @@ extension ByteReader {
         if count > 0 { try skip(count) }
     }
 
-    /// Behind the assignor's own bytes.
+    /// Skips the user data and reads the owned partitions.
     fileprivate mutating func ownedPlaces() throws(DecodeError) -> [TopicPartition] {
         try skipClassicBytes()
         return try classicPlaces()

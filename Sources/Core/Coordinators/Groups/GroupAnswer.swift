@@ -1,7 +1,6 @@
 public import MartletBytes
 public import MartletModel
 
-/// What a group's coordinator answers.
 public enum GroupAnswer: Sendable, Equatable {
     case join(JoinAnswer)
     case sync(SyncAnswer)
@@ -26,11 +25,11 @@ public struct JoinAnswer: Sendable, Equatable {
     public var protocolName: ByteSlice?
     public var leader = ByteSlice.empty
 
-    /// The member leads, and the assignment stands (KIP-814).
+    /// Whether the leader must keep the existing assignment (KIP-814).
     public var skipsAssignment = false
     public var member: ByteSlice
 
-    /// For the leader: everybody, by the order of joining.
+    /// All members in join order; empty unless the recipient is the leader.
     public var members: [JoinedMember] = []
 
     init(member: ByteSlice, error: CoordinatorError? = nil) {
@@ -71,7 +70,7 @@ public struct GroupResult: Sendable, Equatable {
 public struct FetchedOffset: Sendable, Equatable {
     public var place: TopicPartition
 
-    /// `nothing` if there is none.
+    /// The committed offset, or `nothing`.
     public var offset = nothing
     public var leaderEpoch = LeaderEpoch.none
     public var metadata = ByteSlice.empty
@@ -81,14 +80,14 @@ public struct FetchedOffset: Sendable, Equatable {
     public static let nothing = Offset(-1)
 }
 
-/// Where a group is in its rebalance, by Kafka's names.
+/// A group's state; the raw values are Kafka's names.
 public enum GroupPhase: String, Sendable, CaseIterable {
     case empty = "Empty"
     case preparingRebalance = "PreparingRebalance"
     case completingRebalance = "CompletingRebalance"
     case stable = "Stable"
 
-    /// There is none of that name, or it is being deleted.
+    /// The group does not exist or is being deleted.
     case dead = "Dead"
 }
 
@@ -121,12 +120,12 @@ public struct ListedGroup: Sendable, Equatable {
     public var phase: ListedPhase
 }
 
-/// Where a group is, and so of which protocol it is.
+/// A listed group's protocol and state.
 public enum ListedPhase: Sendable, Equatable {
     case classic(GroupPhase)
     case consumer(ConsumerGroupPhase)
 
-    /// By Kafka's name.
+    /// Kafka's name for the state.
     public var rawValue: String {
         switch self {
         case .classic(let phase): phase.rawValue
@@ -134,7 +133,7 @@ public enum ListedPhase: Sendable, Equatable {
         }
     }
 
-    /// By Kafka's name.
+    /// Kafka's name for the group type.
     public var groupType: String {
         switch self {
         case .classic: "classic"

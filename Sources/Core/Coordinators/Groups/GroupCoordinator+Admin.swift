@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// What administrators ask for, and what goes by itself.
+// Handles group administration and offset expiry.
 extension GroupCoordinator {
     func description(of id: ByteSlice, _ state: CoordinatorState) -> GroupDescription {
         var description = GroupDescription(group: id)
@@ -32,7 +32,7 @@ extension GroupCoordinator {
         return description
     }
 
-    /// Sorted by name.
+    /// Returns all groups, sorted by ID.
     func list(_ state: CoordinatorState) -> [ListedGroup] {
         let onlyHere = groups.keys.filter { state.group($0) == nil }
         let consumersOnlyHere = consumerGroups.keys.filter {
@@ -99,7 +99,7 @@ extension GroupCoordinator {
         turn.propose(.forgetProducers(old, retention: retention), then: .expiry)
     }
 
-    /// Looks at some groups for what nobody has used for long.
+    /// Scans up to `Limits.groupsCheckedAtOnce` groups for expired offsets.
     mutating func checkOffsets(_ state: CoordinatorState, _ turn: inout GroupTurn) {
         if !check.isUnderWay, check.next <= turn.now {
             check.left = state.groupIDs[...]
@@ -129,9 +129,9 @@ extension GroupCoordinator {
     }
 }
 
-/// How far the look for expired offsets is.
+/// The progress of the periodic scan for expired offsets.
 struct OffsetsCheck: Sendable {
-    /// When the next one begins.
+    /// The start time of the next scan.
     var next: GroupTime
     var left: ArraySlice<ByteSlice> = []
 

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Requests of members, each brought to its group.
+// Routes classic-protocol requests to their groups.
 extension GroupCoordinator {
     mutating func join(
         _ request: JoinRequest,
@@ -27,14 +27,14 @@ extension GroupCoordinator {
         now: GroupTime
     ) -> CoordinatorError? {
         if let error = fault(in: request) { return error }
-        // That the last member of the consumer protocol left is on its way to the log.
+        // The removal of the last consumer-protocol member is still in flight.
         guard consumerGroups[request.group] == nil else { return .coordinatorNotAvailable }
         guard !open(request.group, in: state, now: now) else { return nil }
         guard request.member.isEmpty else { return .unknownMemberID }
         return hasRoom(for: request.group, in: state) ? nil : .policyViolation
     }
 
-    /// What is wrong with a request, whatever the group.
+    /// Runs the checks that do not depend on group state.
     func fault(in request: JoinRequest) -> CoordinatorError? {
         guard !request.group.isEmpty else { return .invalidGroupID }
         guard request.isWithinLimits else { return .invalidRequest }

@@ -1,7 +1,6 @@
 internal import MartletBytes
 internal import MartletModel
 
-// Offsets: commits, and what was committed.
 extension GroupCoordinator {
     mutating func commit(
         _ request: CommitOffsetsRequest,
@@ -46,7 +45,8 @@ extension GroupCoordinator {
         turn.propose(.pendOffsets(group: id, offsets), then: .offsets(waiter, sound.results))
     }
 
-    /// What can be put into the log; nil if it is nothing, which is answered at once.
+    /// Returns the valid commits and all results, or responds at once and returns nil if none is
+    /// valid.
     private func sound(
         _ commits: [OffsetCommit],
         _ error: CoordinatorError?,
@@ -231,7 +231,7 @@ extension TopicPartition {
 }
 
 extension ClassicGroup {
-    /// Whether a member is subscribed to the topic, or may be for all we can read.
+    /// Whether any member subscribes to the topic or has metadata that cannot be decoded.
     fileprivate func mayRead(_ topic: ByteSlice) -> Bool {
         members.values.contains { member in
             member.protocols.contains {

@@ -1,17 +1,14 @@
 internal import MartletBytes
 public import MartletModel
 
-/// Coordinates consumer groups on the node that leads their coordinator group, as Kafka does it.
+/// Coordinates consumer groups during one term of a coordinator group's leader.
 ///
-/// A group's state is in two parts. What a client was told and must find again – assigned generations,
-/// committed offsets – is in `CoordinatorState`, which every node has from the log. Who is alive, who
-/// waits, and until when, is here, on the leader alone, and begins anew with each leader. So an answer
-/// that tells of something new is given only once the log has it; what is merely known (a heartbeat, a
-/// generation that begins) is answered at once.
+/// Assignments and committed offsets are replicated in `CoordinatorState`, and a response that
+/// changes them waits until its command is applied. Sessions and pending requests exist only in
+/// this value and restart with each leader.
 ///
-/// A pure value: requests and time go in, effects come out. Time is the group's own, as the leader
-/// stamps it. Reads (`fetchOffsets`, `describe`, `list`) are answered from the state they are given, so
-/// whoever calls makes sure that it is not that of a leader who has been followed by another.
+/// The type is pure: requests and group time go in, and effects come out. Reads (`fetchOffsets`,
+/// `describe`, `list`) use the given state, so the caller must confirm leadership first.
 public struct GroupCoordinator: Sendable {
     /// A change applies to each member from its next heartbeat.
     public var settings: GroupSettings
@@ -20,7 +17,7 @@ public struct GroupCoordinator: Sendable {
     var consumerGroups: [ByteSlice: ConsumerGroup] = [:]
     var consumerDeadlines = DeadlineQueue()
 
-    /// Groups of the consumer protocol with changes of unknown fate, and until when it is looked for.
+    /// The IDs with a proposal of unknown outcome, and the time until which each is rechecked.
     var doubts: [ByteSlice: GroupTime] = [:]
     var doubtsAt = GroupTime.zero
     var lastChange: UInt64 = 0
@@ -28,11 +25,11 @@ public struct GroupCoordinator: Sendable {
     private var pending: [CoordinatorTicket: PendingChange] = [:]
     private var lastTicket: UInt64 = 0
 
-    /// Of markers that were proposed: what comes after them with an earlier epoch comes too late.
+    /// The highest epoch and stamp of each producer's proposed markers, which fence late commits.
     var fences: [ProducerID: OffsetsMarker] = [:]
     var check: OffsetsCheck
 
-    /// For a leader that has applied an entry of its own term: all that was answered is in `state`.
+    /// Creates a coordinator; the leader must already have applied an entry of its own term.
     public init(
         settings: GroupSettings = GroupSettings(),
         term: Term,
@@ -52,7 +49,7 @@ public struct GroupCoordinator: Sendable {
         }
     }
 
-    /// When `passTime` is wanted next; earlier is harmless.
+    /// The time by which `passTime` must be called; an earlier call is harmless.
     public var nextDeadline: GroupTime {
         guard !check.isUnderWay else { return .zero }
         let doubtful = doubts.isEmpty ? nil : doubtsAt
@@ -95,7 +92,7 @@ public struct GroupCoordinator: Sendable {
         return close(turn)
     }
 
-    /// What was proposed is applied here; `state` has it.
+    /// Reports that a proposal was applied locally; unknown tickets are ignored.
     public mutating func committed(
         _ ticket: CoordinatorTicket,
         now: GroupTime
@@ -106,7 +103,7 @@ public struct GroupCoordinator: Sendable {
         return close(turn)
     }
 
-    /// What was proposed will never be applied, or nobody knows whether it will.
+    /// Reports that a proposal failed or its outcome is unknown; unknown tickets are ignored.
     public mutating func refused(
         _ ticket: CoordinatorTicket,
         _ error: CoordinatorError = .coordinatorNotAvailable,
@@ -129,7 +126,7 @@ public struct GroupCoordinator: Sendable {
             groups[deadline.name]?.queuedAt = nil
             due.append(deadline.name)
         }
-        // Each once: a group may want to be woken again at this very time.
+        // Collecting first avoids looping on a group whose next deadline is `now` again.
         for id in due {
             groups[id]?.passTime(&turn)
             settle(id)
@@ -140,7 +137,7 @@ public struct GroupCoordinator: Sendable {
         return close(turn)
     }
 
-    /// This node leads no more: whoever waits looks for the next leader.
+    /// Fails all pending requests with `notCoordinator`; the value must be discarded afterwards.
     public mutating func resign() -> [CoordinatorEffect] {
         var turn = GroupTurn(now: .zero, settings: settings)
         let tickets = pending.keys.sorted { $0.number < $1.number }
@@ -160,7 +157,7 @@ public struct GroupCoordinator: Sendable {
 }
 
 extension GroupCoordinator {
-    /// Gives proposals their tickets.
+    /// Assigns tickets to the turn's proposals and returns all its effects.
     private mutating func close(_ turn: GroupTurn) -> [CoordinatorEffect] {
         var effects = turn.effects
         for proposal in turn.proposals {
@@ -172,7 +169,7 @@ extension GroupCoordinator {
         return effects
     }
 
-    /// Has the group here, if the log knows it.
+    /// Loads the group from `state` if necessary, and returns whether it exists.
     @discardableResult
     mutating func open(_ id: ByteSlice, in state: CoordinatorState, now: GroupTime) -> Bool {
         if groups[id] != nil { return true }
@@ -183,7 +180,7 @@ extension GroupCoordinator {
         return true
     }
 
-    /// After each step of a group: it is woken when it wants to be, or forgotten.
+    /// Unloads the group or queues its next deadline; must follow every change to a group.
     mutating func settle(_ id: ByteSlice) {
         if groups[id]?.isForgettable == true { groups[id] = nil } else { queue(id) }
     }
@@ -232,7 +229,7 @@ extension GroupCoordinator {
             groups[id]?.refuse(comeback, error, &turn)
             settle(id)
         case .deletion(_, _, let ids):
-            // Whatever the log says now, the next request finds out.
+            // The next request reloads the group if it still exists.
             for id in ids { groups[id] = nil }
             refuseAnswers(of: change, error, &turn)
         case .consumers(let id, let change): lose(change, id, error, &turn)
@@ -243,7 +240,7 @@ extension GroupCoordinator {
         }
     }
 
-    /// Results that were good before are not any more.
+    /// Responds with `error` for every result that has no error of its own.
     private func refuseAnswers(
         of change: PendingChange,
         _ error: CoordinatorError,

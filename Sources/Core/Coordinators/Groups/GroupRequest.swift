@@ -1,6 +1,6 @@
 public import MartletBytes
 
-/// What a client asks of a group's coordinator; what is permitted to whom the front has checked.
+/// A coordinator request, which the front must already have authorized.
 public enum GroupRequest: Sendable, Equatable {
     case join(JoinRequest)
     case sync(SyncRequest)
@@ -9,10 +9,11 @@ public enum GroupRequest: Sendable, Equatable {
     case commitOffsets(CommitOffsetsRequest)
     case fetchOffsets(FetchOffsetsRequest)
 
-    /// Whoever passes it on has checked the producer with its transaction's coordinator.
+    /// TxnOffsetCommit; the caller must have verified the producer with its transaction
+    /// coordinator.
     case commitInTransaction(TransactionalCommitRequest)
 
-    /// From a transaction's coordinator.
+    /// Delivers a transaction coordinator's marker.
     case endOffsets(group: ByteSlice, OffsetsMarker)
     case consumerHeartbeat(ConsumerHeartbeatRequest)
     case describeConsumers(group: ByteSlice)
@@ -21,7 +22,7 @@ public enum GroupRequest: Sendable, Equatable {
     case deleteGroups([ByteSlice])
     case deleteOffsets(group: ByteSlice, [TopicPartition])
 
-    /// Topics are no more: nobody needs their offsets.
+    /// Deletes every group's offsets for deleted topics.
     case forgetTopics([ByteSlice])
 }
 
@@ -31,30 +32,30 @@ public struct JoinRequest: Sendable, Equatable {
     /// Empty if the client has none yet.
     public var member: ByteSlice
 
-    /// The ID that it gets if it has none; unique, made by the front.
+    /// A unique ID from the front, used if `member` is empty.
     public var newMember: ByteSlice
     public var instance: ByteSlice?
     public var clientID: ByteSlice
     public var clientHost: ByteSlice
 
-    /// In milliseconds.
+    /// The session timeout in milliseconds.
     public var sessionTimeout: Int32
 
-    /// In milliseconds; −1 (version 0) stands for the session's.
+    /// The rebalance timeout in milliseconds; −1 (version 0) selects the session timeout.
     public var rebalanceTimeout: Int32
     public var protocolType: ByteSlice
 
-    /// In the order in which the client likes them.
+    /// The supported protocols, most preferred first.
     public var protocols: [JoinProtocol]
 
-    /// The client joins a second time with the ID it was given (version 4, KIP-394), so that one that
-    /// tries again is not counted twice.
+    /// Whether a new member must rejoin with its issued ID, so retries add no members (version 4,
+    /// KIP-394).
     public var mustKnowItsID: Bool
 
-    /// The client understands that it leads and need not assign (version 9, KIP-814).
+    /// Whether the client supports `skipsAssignment` (version 9, KIP-814).
     public var canSkipAssignment: Bool
 
-    /// The topics that there are, for a group of the consumer protocol.
+    /// The existing topics, used only by consumer-protocol groups.
     public var catalog: TopicCatalog
 
     public init(
@@ -88,7 +89,7 @@ public struct JoinRequest: Sendable, Equatable {
     }
 }
 
-/// An assignor that a member knows, and what it says to it; opaque to us.
+/// An assignor's name and the member's opaque metadata for it.
 public struct JoinProtocol: Sendable, Equatable {
     public var name: ByteSlice
     public var metadata: ByteSlice
@@ -99,7 +100,7 @@ public struct JoinProtocol: Sendable, Equatable {
     }
 }
 
-/// Who says something, and of which generation it believes to be.
+/// The membership and generation that a request claims.
 public struct MemberIdentity: Sendable, Equatable {
     public var group: ByteSlice
     public var member: ByteSlice
@@ -122,11 +123,11 @@ public struct MemberIdentity: Sendable, Equatable {
 public struct SyncRequest: Sendable, Equatable {
     public var identity: MemberIdentity
 
-    /// From version 5 on: must be the group's.
+    /// The protocol type, which must match the group's if present (version 5 and later).
     public var protocolType: ByteSlice?
     public var protocolName: ByteSlice?
 
-    /// By the group's leader: who gets what.
+    /// The members' assignments; only the group leader's are used.
     public var assignments: [MemberAssignment]
 
     public init(
@@ -152,7 +153,7 @@ public struct MemberAssignment: Sendable, Equatable {
     }
 }
 
-/// By its ID, or, with an empty one, by its instance ID, as administrators do it.
+/// A member to remove, identified by `instance` if `member` is empty.
 public struct LeavingMember: Sendable, Equatable {
     public var member: ByteSlice
     public var instance: ByteSlice?
@@ -164,7 +165,7 @@ public struct LeavingMember: Sendable, Equatable {
 }
 
 public struct CommitOffsetsRequest: Sendable, Equatable {
-    /// With generation −1 and an empty member of who assigns partitions to itself.
+    /// The committer; manually assigned consumers send generation −1 and an empty member ID.
     public var identity: MemberIdentity
     public var commits: [OffsetCommit]
 
@@ -181,7 +182,7 @@ public struct CommitOffsetsRequest: Sendable, Equatable {
 }
 
 public struct TransactionalCommitRequest: Sendable, Equatable {
-    /// With generation −1 and an empty member of older clients (before version 3).
+    /// The committer; before version 3, the generation is −1 and the member ID is empty.
     public var identity: MemberIdentity
     public var offsets: OffsetsInTransaction
 
@@ -194,13 +195,13 @@ public struct TransactionalCommitRequest: Sendable, Equatable {
 public struct FetchOffsetsRequest: Sendable, Equatable {
     public var group: ByteSlice
 
-    /// Nil asks for all that the group has.
+    /// The partitions to fetch, or nil for all.
     public var places: [TopicPartition]?
 
-    /// Refuses what a transaction has yet to decide (KIP-447).
+    /// Whether pending transactional offsets cause `unstableOffsetCommit` (KIP-447).
     public var requiresStable: Bool
 
-    /// Of a member of the consumer protocol (version 9); empty else.
+    /// The ID of a consumer-protocol member (version 9); otherwise empty.
     public var member: ByteSlice
     public var epoch: Int32
 

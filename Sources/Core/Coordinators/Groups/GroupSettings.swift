@@ -1,6 +1,6 @@
 public import MartletBytes
 
-/// What an operator may set of groups; times in milliseconds.
+/// The coordinator's configuration; all durations are in milliseconds.
 public struct GroupSettings: Sendable, Equatable {
     /// The memory of one coordinator's groups and transactions that tenants divide, if there are several.
     public var stateBytesMax = 64 << 20
@@ -12,10 +12,10 @@ public struct GroupSettings: Sendable, Equatable {
     /// How long the offsets of a group without members are kept: Kafka's `offsets.retention.minutes`.
     public var offsetsRetention: Int64 = 7 * 86_400_000
 
-    /// How often expired offsets are looked for: Kafka's `offsets.retention.check.interval.ms`.
+    /// The interval between expiry scans: Kafka's `offsets.retention.check.interval.ms`.
     public var offsetsCheckInterval: Int64 = 600_000
 
-    /// How long a producer's last marker is remembered, by which late offsets are known: Kafka's
+    /// How long a producer's last marker is kept to fence late commits: Kafka's
     /// `producer.id.expiration.ms`.
     public var producersRetention: Int64 = 86_400_000
 
@@ -23,7 +23,7 @@ public struct GroupSettings: Sendable, Equatable {
     /// `group.consumer.session.timeout.ms`.
     public var consumerSessionTimeout: Int32 = 45_000
 
-    /// How often it is to be heard: Kafka's `group.consumer.heartbeat.interval.ms`.
+    /// Kafka's `group.consumer.heartbeat.interval.ms`.
     public var consumerHeartbeatInterval: Int32 = 5_000
 
     /// The timing of groups that have settings of their own, by group ID.

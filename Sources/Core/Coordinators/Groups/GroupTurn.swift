@@ -1,13 +1,13 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// What one step of a group is given, and what it wants done.
+/// The inputs and accumulated outputs of one call to the coordinator.
 struct GroupTurn {
     let now: GroupTime
     let settings: GroupSettings
     var effects: [CoordinatorEffect] = []
 
-    /// What is to be put into the log, and what then follows.
+    /// The commands to propose, each with its completion action.
     var proposals: [(command: CoordinatorCommand, change: PendingChange)] = []
 
     init(now: GroupTime, settings: GroupSettings) {
@@ -24,18 +24,18 @@ struct GroupTurn {
     }
 }
 
-/// What follows once a proposal is applied.
+/// The action to complete when a proposal's outcome is reported.
 enum PendingChange: Sendable, Equatable {
-    /// The generation's members get what they were assigned.
+    /// Answers the generation's SyncGroup requests.
     case assignment(group: ByteSlice, GroupGeneration)
 
-    /// A static member took its former self's place.
+    /// Answers a returning static member.
     case staticMember(group: ByteSlice, StaticReturn)
 
-    /// A group of the consumer protocol is as its members are then told.
+    /// Releases the responses held for this sequence number.
     case consumers(group: ByteSlice, UInt64)
 
-    /// The group is known to be empty.
+    /// Records that the empty group is stored.
     case emptied(group: ByteSlice)
 
     case offsets(CoordinatorWaiter, [PartitionResult])
@@ -43,7 +43,7 @@ enum PendingChange: Sendable, Equatable {
     case deletion(CoordinatorWaiter, [GroupResult], ids: [ByteSlice])
     case offsetDeletion(CoordinatorWaiter, [PartitionResult])
 
-    /// Nobody waits.
+    /// Background cleanup, which needs no response.
     case expiry
 }
 
@@ -52,7 +52,7 @@ struct StaticReturn: Sendable, Equatable {
     let waiter: CoordinatorWaiter
     let member: ByteSlice
 
-    /// Who led when it came back, perhaps by its former ID.
+    /// The leader's member ID before the replacement.
     let formerLeader: ByteSlice
     let canSkipAssignment: Bool
 }

@@ -1,4 +1,4 @@
-/// Characters of topics' names and of others that fit into seven bits; a name has no others.
+/// A bit set of ASCII characters, which covers all valid topic names.
 struct CharacterSet: Sendable, Hashable {
     private var low: UInt64 = 0
     private var high: UInt64 = 0
@@ -15,7 +15,7 @@ struct CharacterSet: Sendable, Hashable {
 
     init() {}
 
-    /// Those of the range that there can be.
+    /// Creates the set of the ASCII characters in `range`.
     init(_ range: ClosedRange<Unicode.Scalar>) {
         guard range.lowerBound.value < 128 else { return }
         for value in range.lowerBound.value...min(range.upperBound.value, 127) {
@@ -43,7 +43,6 @@ struct CharacterSet: Sendable, Hashable {
         return union
     }
 
-    /// With both cases of each letter.
     var withBothCases: CharacterSet {
         var both = self
         let letters = high & 0x07ff_fffe_07ff_fffe

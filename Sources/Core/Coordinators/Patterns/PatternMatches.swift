@@ -1,12 +1,12 @@
 internal import MartletBytes
 
-/// The topics that a regular expression stands for, as of the last catalog.
+/// The topics that matched a pattern in the last catalog.
 struct PatternMatches: Sendable {
-    /// Nil for one that is none, which stands for nothing: only sound ones get into the log.
+    /// The compiled pattern; nil if it is invalid, in which case nothing matches.
     private let pattern: TopicPattern?
     private(set) var version: UInt64?
 
-    /// Whether it was given up: then it stands for what it stood for before.
+    /// Whether matching exceeded the work limit, leaving `topics` unchanged.
     private(set) var isTooCostly = false
 
     /// Sorted by name.
@@ -14,10 +14,10 @@ struct PatternMatches: Sendable {
 
     init(_ pattern: ByteSlice) { self.pattern = try? TopicPattern(pattern) }
 
-    /// What it took, in steps of the automaton.
+    /// Matches the catalog and returns the work done, in NFA steps.
     ///
-    /// The states that it makes go with this copy: they may take megabytes, and there are thousands of
-    /// members. So what is too costly rests on the topics alone, not on those that were there before.
+    /// The DFA cache is discarded, because it can take megabytes per member. The cost therefore
+    /// depends only on the current catalog.
     mutating func follow(_ catalog: TopicCatalog) -> Int {
         version = catalog.version
         guard var pattern else { return 0 }
@@ -32,10 +32,10 @@ struct PatternMatches: Sendable {
     }
 }
 
-/// The regular expressions of a group's members.
+/// The cached matches of a group's subscription patterns.
 ///
-/// A heartbeat brings them up to date only as far as `Limits.patternWorkMax` goes, and the next ones go
-/// on: whatever a group's members want, others of the shard do not wait long.
+/// Each heartbeat refreshes them within `Limits.patternWorkMax`, so that one group cannot stall the
+/// shard.
 struct GroupPatterns: Sendable {
     private(set) var matches: [ByteSlice: PatternMatches] = [:]
     private var work = 0
@@ -45,7 +45,7 @@ struct GroupPatterns: Sendable {
     /// Sorted by name.
     func topics(of pattern: ByteSlice) -> [ByteSlice] { matches[pattern]?.topics ?? [] }
 
-    /// Whether all of them were held against this catalog, or given up; if not, the next turn goes on.
+    /// Refreshes stale matches; false if the budget ran out and a later turn must continue.
     mutating func follow(_ catalog: TopicCatalog, for patterns: [ByteSlice]) -> Bool {
         for pattern in patterns where matches[pattern]?.version != catalog.version {
             guard work < Limits.patternWorkMax else { return false }
@@ -54,7 +54,7 @@ struct GroupPatterns: Sendable {
         return true
     }
 
-    /// Whether the expression of a member that is heard takes no more than it may.
+    /// Refreshes one pattern and returns whether it stayed within the work limit.
     mutating func canFollow(_ catalog: TopicCatalog, _ pattern: ByteSlice) -> Bool {
         if matches[pattern]?.version != catalog.version { follow(catalog, pattern) }
         return matches[pattern]?.isTooCostly == false

@@ -1,15 +1,15 @@
-/// A regular expression, as it was read.
+/// A regular expression's syntax tree.
 indirect enum PatternNode: Equatable {
     case one(CharacterSet)
     case claim(PatternClaim)
     case sequence([PatternNode])
     case choice([PatternNode])
 
-    /// Without `atMost` as often as may be.
+    /// A repetition, unbounded if `atMost` is nil.
     case repetition(PatternNode, atLeast: Int, atMost: Int?)
 }
 
-/// What an expression says of a place between two characters.
+/// A zero-width assertion.
 enum PatternClaim: Sendable {
     case start
     case end
@@ -26,7 +26,7 @@ enum PatternClaim: Sendable {
     }
 }
 
-/// What is beside a place in a name.
+/// The class of the character next to a position, used to evaluate assertions.
 enum PatternNeighbour: UInt8, Sendable {
     case edge
     case ofWord
@@ -35,7 +35,7 @@ enum PatternNeighbour: UInt8, Sendable {
     init(_ byte: UInt8) { self = CharacterSet.ofWords.contains(byte) ? .ofWord : .other }
 }
 
-/// Why an expression is none.
+/// The reason why a pattern is invalid.
 struct PatternFault: Error, Equatable {
     let reason: String
 

@@ -47,7 +47,7 @@ struct PatternParser {
         while let next, next != "|", next != ")" {
             if skip("\\Q") {
                 while place < text.count, !skip("\\E") { nodes.append(.one(literal(try take()))) }
-                // A repetition behind it is of its last character, as everywhere.
+                // A following quantifier applies only to the last quoted character.
                 if let last = nodes.popLast() { nodes.append(try repeated(last)) }
                 continue
             }
@@ -68,7 +68,7 @@ struct PatternParser {
         if skip("*") { return (0, nil) }
         if skip("+") { return (1, nil) }
         if skip("?") { return (0, 1) }
-        // What is no count is itself.
+        // A brace that does not start a valid count is a literal.
         let start = place
         guard skip("{"), let atLeast = number() else {
             place = start
@@ -94,7 +94,7 @@ struct PatternParser {
         return Int(digits)
     }
 
-    /// Nil for what only changes flags.
+    /// Parses an atom; nil for a group that only sets flags.
     private mutating func atom() throws(PatternFault) -> PatternNode? {
         if skip("(") { return try group() }
         if skip("[") { return .one(try characterClass()) }
@@ -118,7 +118,7 @@ struct PatternParser {
             if skip("P<") || skip("<") {
                 while try take() != ">" {}
             } else if try flags() {
-                // They hold until the group around ends.
+                // The flags apply until the enclosing group ends.
                 return nil
             }
         }
@@ -133,7 +133,7 @@ struct PatternParser {
         return node
     }
 
-    /// Whether there is nothing but flags.
+    /// Parses flags; true for `(?flags)` and false for `(?flags:`.
     private mutating func flags() throws(PatternFault) -> Bool {
         var isSet = true
         while true {
@@ -153,7 +153,7 @@ struct PatternParser {
         return .claim(claim)
     }
 
-    /// Behind a backslash, within a class or without.
+    /// Parses the escape after a backslash, inside or outside a class.
     private mutating func escapedSet() throws(PatternFault) -> CharacterSet {
         if skip("x") { return literal(try hexadecimal()) }
         if skip("p") { return try category() }
@@ -192,7 +192,7 @@ struct PatternParser {
         return set
     }
 
-    /// Behind a bracket.
+    /// Parses a character class after its opening bracket.
     private mutating func characterClass() throws(PatternFault) -> CharacterSet {
         let isInverted = skip("^")
         var set = CharacterSet.none
@@ -255,7 +255,7 @@ extension PatternParser {
         "r": CharacterSet("\r"), "t": CharacterSet("\t"), "v": CharacterSet("\u{b}"),
     ]
 
-    /// Unicode's, as far as a topic's name can have them.
+    /// The Unicode categories, restricted to characters that are valid in topic names.
     private static let categories: [String: CharacterSet] = [
         "L": .letters, "Latin": .letters, "Lu": .uppercase, "Ll": .lowercase,
         "N": .digits, "Nd": .digits,

@@ -1,10 +1,9 @@
 internal import MartletBytes
 
-/// A regular expression for whole names of topics, as members of the consumer protocol subscribe to
-/// them (KIP-848).
+/// A regular expression that matches whole topic names (KIP-848).
 ///
-/// An automaton that is made as far as names need it: to match one takes a step a character, whatever
-/// the expression, as anybody may send one. What the making takes is counted, for whoever sets a limit.
+/// Patterns are untrusted, so matching uses a lazily built DFA and takes linear time. Callers limit
+/// the construction cost through `work`.
 ///
 /// Source: Russ Cox, "Regular Expression Matching: the Virtual Machine Approach" (2009).
 struct TopicPattern: Sendable {
@@ -15,9 +14,9 @@ struct TopicPattern: Sendable {
         case accept
     }
 
-    /// Where the expression may be, behind some character.
+    /// A DFA state: the active NFA steps and the class of the previous character.
     private struct State: Sendable, Hashable {
-        /// Steps that are next; sorted.
+        /// The sorted indexes of the active steps.
         var steps: [Int]
         var former: PatternNeighbour
     }
@@ -27,16 +26,16 @@ struct TopicPattern: Sendable {
     private var states: [State] = []
     private var numbers: [State: Int] = [:]
 
-    /// Whether a name may end in a state.
+    /// Whether each state is accepting.
     private var endings: [Bool] = []
 
-    /// For each state and character the next state; −1 where nobody has asked.
+    /// The transition table, with 128 entries per state; −1 means not yet computed.
     private var successors: [Int16] = []
 
-    /// How many steps were looked at to make states.
+    /// The number of NFA steps visited so far.
     private(set) var work = 0
 
-    /// Of each step the last search that met it: cheaper than to begin with none each time.
+    /// The last search that visited each step, which avoids clearing a visited set.
     private var searches: [Int] = []
     private var search = 0
 
@@ -50,7 +49,7 @@ struct TopicPattern: Sendable {
         begin()
     }
 
-    /// Whether the whole name is as the expression says; false once `work` exceeds `workMax`.
+    /// Whether the whole name matches; false once `work` exceeds `workMax`.
     mutating func matches(_ name: ByteSlice, workMax: Int = .max) -> Bool {
         var state = 0
         for place in 0..<name.count {
@@ -71,7 +70,7 @@ struct TopicPattern: Sendable {
 
     private mutating func number(of state: State) -> Int {
         if let number = numbers[state] { return number }
-        // What an expression like (a|b)*a(a|b){9} would fill the memory with is made anew.
+        // Reset the cache: patterns such as (a|b)*a(a|b){9} have exponentially many states.
         if states.count > Limits.patternStatesMax { begin() }
         if let number = numbers[state] { return number }
         numbers[state] = states.count
@@ -91,12 +90,12 @@ struct TopicPattern: Sendable {
         }
         let count = states.count
         let successor = number(of: State(steps: steps.map { $0 + 1 }, former: next))
-        // Unless the states were begun anew, and this one has gone.
+        // A cache reset invalidates `state`.
         if states.count >= count { successors[state * 128 + Int(byte)] = Int16(successor) }
         return successor
     }
 
-    /// The steps that take a character and can be reached without one, sorted, and whether the end can.
+    /// Returns the epsilon closure's character steps, sorted, and whether it accepts.
     private mutating func reach(
         from state: State,
         before next: PatternNeighbour
@@ -121,10 +120,10 @@ struct TopicPattern: Sendable {
     }
 }
 
-// From an expression to steps.
+// Compiles a syntax tree into NFA steps.
 extension TopicPattern {
     private mutating func emit(_ node: PatternNode) throws(PatternFault) {
-        // Counted apart from the steps: nothing, repeated, makes none.
+        // Count nodes, because repeating an empty node emits no steps.
         emitted += 1
         guard emitted < Limits.patternStepsMax else { throw PatternFault("pattern too complex") }
         switch node {
@@ -139,7 +138,7 @@ extension TopicPattern {
         }
     }
 
-    /// Before each choice but the last a fork to it or to the next, behind it a way over the rest.
+    /// Emits a fork before, and a jump to the end after, every alternative but the last.
     private mutating func emit(choice nodes: [PatternNode]) throws(PatternFault) {
         var ends: [Int] = []
         for node in nodes.dropLast() {

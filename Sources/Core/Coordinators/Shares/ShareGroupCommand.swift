@@ -5,7 +5,7 @@ public import MartletModel
 ///
 /// It is checked against the state in which it is applied, so any number may be in flight.
 public struct ShareGroupCommand: Sendable, Equatable {
-    /// The numbers are on disk.
+    /// The command's first byte; the raw values are persisted and must not change.
     public enum Kind: UInt8, Sendable {
         /// Applies the changes, and creates the group if necessary.
         case upsert = 1
@@ -71,7 +71,7 @@ public struct ShareGroupCommand: Sendable, Equatable {
 }
 
 extension CoordinatorState {
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     public var shareGroupIDs: [ByteSlice] { shareGroups.keys.sorted() }
 
     public func shareGroup(_ id: ByteSlice) -> ShareGroupRecord? { shareGroups[id] }

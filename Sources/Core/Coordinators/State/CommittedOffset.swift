@@ -1,15 +1,15 @@
 public import MartletBytes
 public import MartletModel
 
-/// How far a group has come in a partition, as a member says it.
+/// A consumer's position in one partition, as submitted for commit.
 public struct OffsetCommit: Sendable, Equatable {
     public var place: TopicPartition
     public var offset: Offset
 
-    /// Of the last record consumed.
+    /// The leader epoch of the last consumed record (KIP-320).
     public var leaderEpoch: LeaderEpoch
 
-    /// Whatever the client wants to remember; comes back as it was.
+    /// Opaque client data of at most `Limits.offsetMetadataBytesMax` bytes.
     public var metadata: ByteSlice
 
     public init(
@@ -25,7 +25,6 @@ public struct OffsetCommit: Sendable, Equatable {
     }
 }
 
-/// An offset as the log has it.
 public struct CommittedOffset: Sendable, Equatable {
     public var offset: Offset
     public var leaderEpoch: LeaderEpoch
@@ -34,7 +33,7 @@ public struct CommittedOffset: Sendable, Equatable {
     /// The group's time when it was committed.
     public var time: GroupTime
 
-    /// The count of the command that brought it: of two commits the later one holds.
+    /// The sequence number of the command that wrote the offset; the higher one wins.
     public var order: UInt64
 }
 
@@ -52,7 +51,7 @@ public struct OffsetTable: Sendable, Equatable {
         byTopic[place.topic]?[place.partition]
     }
 
-    /// All of them, by topic and partition.
+    /// All offsets, sorted by topic and partition.
     public var sorted: [PlacedOffset] {
         byTopic.keys.sorted().flatMap { topic in
             byTopic[topic, default: [:]].sorted { $0.key < $1.key }
@@ -68,7 +67,7 @@ public struct OffsetTable: Sendable, Equatable {
         byTopic[topic, default: [:]].keys.sorted()
     }
 
-    /// Sets an offset; the bytes get storage of their own, as they outlive the request.
+    /// Sets an offset, copying its bytes so that the request's buffer is not retained.
     mutating func set(_ place: TopicPartition, to offset: CommittedOffset) {
         var offset = offset
         offset.metadata = offset.metadata.compacted
@@ -89,7 +88,6 @@ public struct OffsetTable: Sendable, Equatable {
     }
 }
 
-/// An offset and the partition that it is of.
 public struct PlacedOffset: Sendable, Equatable {
     public var place: TopicPartition
     public var offset: CommittedOffset

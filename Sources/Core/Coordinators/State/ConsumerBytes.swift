@@ -4,10 +4,10 @@ internal import MartletBytes
 private enum ConsumerChangeKind: UInt8 {
     case step = 0
 
-    /// There are no members but those named.
+    /// A full record, which replaces all members.
     case whole = 1
 
-    /// A step that leaves the topics as they were, and out.
+    /// A delta that omits the unchanged topics.
     case stepWithoutTopics = 2
 
     init(_ change: ConsumerGroupChange) {
@@ -15,7 +15,7 @@ private enum ConsumerChangeKind: UInt8 {
     }
 }
 
-// How groups of the consumer protocol look in commands and snapshots.
+// Encodes the persistent format used in commands and snapshots.
 extension ByteWriter {
     mutating func consumers(_ change: ConsumerGroupChange) {
         let kind = ConsumerChangeKind(change)

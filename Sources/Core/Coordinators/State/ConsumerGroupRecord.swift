@@ -1,20 +1,20 @@
 public import MartletBytes
 
-/// A group of the consumer protocol (KIP-848), as the log has it.
+/// The replicated state of a consumer-protocol group (KIP-848).
 public struct ConsumerGroupRecord: Sendable, Equatable {
-    /// Rises whenever something changes that an assignment depends on.
+    /// The group epoch, bumped whenever an input of the assignment changes.
     public internal(set) var epoch: Int32 = 0
 
     /// The epoch for which the members' targets were made.
     public internal(set) var assignmentEpoch: Int32 = 0
 
-    /// The topics that the targets were made of, by name.
+    /// The topics from which the targets were computed, sorted by name.
     public internal(set) var topics: [CatalogTopic] = []
     var members: [ByteSlice: ConsumerMember] = [:]
 
     public func member(_ id: ByteSlice) -> ConsumerMember? { members[id] }
 
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     public var memberIDs: [ByteSlice] { members.keys.sorted() }
 
     mutating func apply(_ change: ConsumerGroupChange) {
@@ -31,7 +31,7 @@ public struct ConsumerGroupRecord: Sendable, Equatable {
 public struct CatalogTopic: Sendable, Hashable {
     public var name: ByteSlice
 
-    /// A topic that is created anew has another one.
+    /// The topic ID, which changes if the topic is recreated.
     public var id: ByteSlice
     public var partitionCount: Int32
 
@@ -50,63 +50,63 @@ public struct ConsumerMember: Sendable, Equatable {
     public var clientID = ByteSlice.empty
     public var clientHost = ByteSlice.empty
 
-    /// How long it may take to let partitions go, in milliseconds.
+    /// The time allowed to acknowledge a revocation, in milliseconds.
     public var rebalanceTimeout: Int32 = 0
 
-    /// By name; sorted.
+    /// The subscribed topic names, sorted.
     public var subscription: [ByteSlice] = []
 
-    /// A regular expression for topics that it wants, too.
+    /// A regular expression that subscribes to additional topics.
     public var pattern: ByteSlice?
     public var assignor: ByteSlice?
 
-    /// The assignment that it has reached; `ConsumerEpoch.awayForNow` of a static member that restarts.
+    /// The member epoch, or `ConsumerEpoch.awayForNow` while a static member is absent.
     public var epoch: Int32 = 0
 
-    /// The epoch before, in case that it did not hear of this one.
+    /// The previous epoch, still accepted in case a response was lost.
     public var formerEpoch: Int32 = 0
 
-    /// What it may consume; sorted.
+    /// The partitions that the member may consume, sorted.
     public var assigned: [TopicPartition] = []
 
-    /// What it must let go before it goes on; nobody else gets it before; sorted.
+    /// The partitions that the member must release before they are reassigned, sorted.
     public var revoked: [TopicPartition] = []
 
-    /// What it is to have in the end; sorted.
+    /// The target assignment, sorted.
     public var target: [TopicPartition] = []
 
-    /// Of a member that speaks the classic protocol.
+    /// The join parameters of a classic member; nil for other members.
     public var classic: ClassicTerms?
 
     init(id: ByteSlice) { self.id = id }
 }
 
-/// What a member of the classic protocol said when it joined a group of the consumer protocol.
+/// The join parameters of a classic member of a consumer-protocol group.
 public struct ClassicTerms: Sendable, Equatable {
-    /// In milliseconds.
+    /// The session timeout in milliseconds.
     public var sessionTimeout: Int32
 
-    /// The assignors that it knows, by its liking.
+    /// The supported protocols, most preferred first.
     public var protocols: [ByteSlice]
 }
 
-/// What a member says in place of an epoch.
+/// The sentinel values of a heartbeat's member epoch.
 public enum ConsumerEpoch {
     public static let joining: Int32 = 0
     public static let leaving: Int32 = -1
 
-    /// A static member goes and will come back.
+    /// A static member leaves temporarily.
     public static let awayForNow: Int32 = -2
 }
 
-/// What a step of a group of the consumer protocol changes; members are whole records.
+/// An update of a `ConsumerGroupRecord`, in which each changed member is complete.
 public struct ConsumerGroupChange: Sendable, Equatable {
-    /// There are no members but those named here: nobody knew what the log had.
+    /// Whether `changed` replaces all members.
     public var isWhole = false
     public var epoch: Int32
     public var assignmentEpoch: Int32
 
-    /// Nil if they are as they were: there may be thousands, and few steps change them.
+    /// The new topics, or nil if unchanged, which keeps most entries small.
     public var topics: [CatalogTopic]?
     public var changed: [ConsumerMember]
     public var removed: [ByteSlice]

@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import MartletModel
 
-/// A coordinator's state that is put together again from its chunks.
+/// Rebuilds a `CoordinatorState` from snapshot chunks.
 public struct CoordinatorAssembler: Sendable {
     private var assembled = CoordinatorState()
     private var hasHeader = false
@@ -9,10 +9,10 @@ public struct CoordinatorAssembler: Sendable {
 
     public init() {}
 
-    /// What there is so far; nil before the header.
+    /// The state assembled so far; nil before the header.
     public var state: CoordinatorState? { hasHeader ? assembled : nil }
 
-    /// Takes the next chunk; whatever it holds, the error says what is wrong with it.
+    /// Adds the next chunk, or throws if it is malformed or out of order.
     public mutating func receive(_ chunk: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(chunk)
         let number = try reader.byte()
@@ -118,7 +118,7 @@ public struct CoordinatorAssembler: Sendable {
 }
 
 extension ByteReader {
-    /// The record gets bytes of its own, lest it keeps a whole chunk of offsets alive.
+    /// Reads a group, copying its record so that the chunk is not retained.
     fileprivate mutating func groupState() throws(DecodeError) -> GroupState {
         var state = GroupState()
         let bytes = try lengthPrefixed().compacted

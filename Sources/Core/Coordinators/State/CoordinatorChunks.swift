@@ -5,18 +5,18 @@ internal import MartletModel
 enum CoordinatorChunkKind: UInt8 {
     case header = 1
 
-    /// A group, then the offsets that found room.
+    /// A group and as many of its offsets as fit.
     case group = 2
 
     /// More offsets of the group before it.
     case offsets = 3
 
-    /// Offsets of the group before it that a producer's transaction holds.
+    /// One producer's uncommitted offsets for the preceding group.
     case pendingOffsets = 4
     case transactions = 5
     case endedProducers = 6
 
-    /// Members of the group before it, of the consumer protocol; as a change that brings them.
+    /// Members of the preceding group, encoded as a `ConsumerGroupChange`.
     case consumers = 7
     case shareGroup = 8
 }
@@ -37,7 +37,7 @@ public struct CoordinatorChunks: Sendable {
     private var lastGroup: GroupState?
     private var hasHeader = false
 
-    /// Of whom `offsetsLeft` are: a group's own, or a producer's.
+    /// The producer whose pending offsets are in `offsetsLeft`; nil for committed offsets.
     private var offsetsOwner: (producer: ProducerID, pending: PendingOffsets)?
 
     public init(_ state: CoordinatorState) {
@@ -48,7 +48,7 @@ public struct CoordinatorChunks: Sendable {
         shareGroupsLeft = state.shareGroupIDs[...]
     }
 
-    /// Nil at the end.
+    /// Returns the next chunk, or nil after the last.
     public mutating func next() -> ByteSlice? {
         var chunk = ByteWriter()
         if !hasHeader {
@@ -110,7 +110,7 @@ public struct CoordinatorChunks: Sendable {
         fill(&chunk)
     }
 
-    /// A thousand at a time, as changes; a group without members needs one as well.
+    /// Writes up to `Limits.consumersPerChunk` members; an empty group still needs one chunk.
     private mutating func takeConsumers(
         of consumers: ConsumerGroupRecord,
         into chunk: inout ByteWriter

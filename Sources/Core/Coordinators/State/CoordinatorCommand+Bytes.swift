@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import MartletModel
 
-/// The first byte of a command; the numbers are on disk.
+/// The command's first byte; the raw values are persisted and must not change.
 enum CommandNumber: UInt8 {
     case commitOffsets = 1
     case storeGroup = 2

@@ -1,45 +1,44 @@
 public import MartletBytes
 public import MartletModel
 
-/// What a coordinator group's log can say; made by its leader's coordinator.
+/// A command in a coordinator group's Raft log.
 public enum CoordinatorCommand: Sendable, Equatable {
     case commitOffsets(group: ByteSlice, [OffsetCommit])
 
-    /// A group has a generation that is assigned, another static member, or no members left.
+    /// Stores a classic group after an assignment, a static member's return or the last departure.
     case storeGroup(ByteSlice, GroupRecord)
 
-    /// The groups go, with their offsets.
+    /// Deletes groups and their offsets.
     case deleteGroups([ByteSlice])
 
-    /// Nobody is subscribed to what is named, or the topics are gone.
+    /// Deletes offsets of unsubscribed or deleted topics.
     case deleteOffsets(group: ByteSlice, [TopicPartition])
 
-    /// What is named and has indeed not been used for `retention` milliseconds goes, and with its last
-    /// offset a group without members.
+    /// Deletes the listed offsets if unused for `retention` milliseconds, then the group if it is
+    /// unused.
     case expireOffsets(group: ByteSlice, [TopicPartition], retention: Int64)
 
-    /// A step of a group of the consumer protocol.
     case changeConsumers(group: ByteSlice, ConsumerGroupChange)
 
-    /// Offsets that hold once their transaction is committed.
+    /// Stages offsets until their transaction ends.
     case pendOffsets(group: ByteSlice, OffsetsInTransaction)
 
-    /// A transaction with offsets of the group is decided.
+    /// Commits or discards a transaction's staged offsets.
     case endOffsets(group: ByteSlice, OffsetsMarker)
 
-    /// A leader may give out as many more producer IDs.
+    /// Reserves the next `count` producer IDs for the leader.
     case takeProducers(count: Int64)
 
-    /// A transactional ID's next state, if it still is in the one before.
+    /// Stores a record if its version directly follows the stored one.
     case storeTransaction(ByteSlice, TransactionRecord)
 
-    /// Goes if it has not been used for `retention` milliseconds.
+    /// Deletes a transactional ID if it has been idle for `retention` milliseconds.
     case forgetTransaction(ByteSlice, retention: Int64)
 
-    /// Their markers are `retention` milliseconds old: whatever is late is later than that.
+    /// Deletes the producers' markers that are at least `retention` milliseconds old.
     case forgetProducers([ProducerID], retention: Int64)
 
-    /// Nothing but the time, so that it goes on under the next leader.
+    /// Persists the group time, so that the next leader continues from it.
     case advanceTime
 }
 
@@ -49,7 +48,7 @@ public struct OffsetsInTransaction: Sendable, Equatable {
     public var epoch: ProducerEpoch
     public var commits: [OffsetCommit]
 
-    /// Of the transaction, as its coordinator has let them in.
+    /// The transaction's stamp when its coordinator verified the commit.
     public var stamp: TransactionStamp
 
     public init(
@@ -64,19 +63,20 @@ public struct OffsetsInTransaction: Sendable, Equatable {
         self.stamp = stamp
     }
 
-    /// Whether they come after the end of their transaction.
+    /// Whether a marker with the given epoch and stamp fences these offsets.
     func isLate(behind epoch: ProducerEpoch, _ stamp: TransactionStamp) -> Bool {
         self.epoch < epoch || self.stamp != .none && self.stamp <= stamp
     }
 }
 
-/// What a transaction's coordinator tells a group's: the same as a marker tells a partition.
+/// A transaction's commit or abort marker for a group's offsets.
 public struct OffsetsMarker: Sendable, Equatable {
     public var producer: ProducerID
     public var epoch: ProducerEpoch
     public var isCommitted: Bool
 
-    /// Of the decision; it concerns no transaction that began later.
+    /// The decision's stamp, which keeps a late or duplicate marker from ending a later
+    /// transaction.
     public var stamp: TransactionStamp
 
     public init(

@@ -1,11 +1,10 @@
 public import MartletBytes
 public import MartletModel
 
-// What the log says of producers and transactions.
 extension CoordinatorState {
     public func transaction(_ id: ByteSlice) -> TransactionRecord? { transactions[id] }
 
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     public var transactionalIDs: [ByteSlice] { transactions.keys.sorted() }
 
     public var transactionCount: Int { transactions.count }
@@ -13,7 +12,7 @@ extension CoordinatorState {
     /// The latest marker of a producer for any group here.
     public func ended(_ producer: ProducerID) -> EndedProducer? { endedProducers[producer] }
 
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     var endedProducerIDs: [ProducerID] { endedProducers.keys.sorted() }
 
     mutating func store(_ record: TransactionRecord, as id: ByteSlice) {
@@ -22,7 +21,7 @@ extension CoordinatorState {
         transactions[name] = record
     }
 
-    /// A transactional ID goes if nobody has used it since.
+    /// Deletes a transactional ID if it has been idle for `retention` milliseconds.
     mutating func forgetTransaction(_ id: ByteSlice, after retention: Int64) {
         guard let record = transactions[id], record.isForgettable(at: time, after: retention) else {
             return
@@ -44,7 +43,7 @@ extension CoordinatorState {
         }
     }
 
-    /// A transaction is decided: its offsets hold from now on, but for those committed since, or go.
+    /// Commits or discards staged offsets; a commit never overwrites a more recent offset.
     mutating func end(_ marker: OffsetsMarker, of group: ByteSlice) {
         let known = endedProducers[marker.producer]
         endedProducers[marker.producer] = EndedProducer(

@@ -1,17 +1,17 @@
 public import MartletBytes
 public import MartletModel
 
-/// What a coordinator group's log drives: groups and their committed offsets, the same on every node.
+/// The replicated groups, offsets and transactions of one coordinator group.
 ///
-/// Applying a command never fails and asks nothing: whether it may be done was decided by the leader's
-/// coordinator, which alone knows who is alive. Copying the value costs nothing.
+/// Applying a command is deterministic and never fails; the leader validates requests before it
+/// proposes them. Copying is O(1).
 public struct CoordinatorState: Sendable, Equatable {
     var groups: [ByteSlice: GroupState] = [:]
     var shareGroups: [ByteSlice: ShareGroupRecord] = [:]
     var transactions: [ByteSlice: TransactionRecord] = [:]
     var endedProducers: [ProducerID: EndedProducer] = [:]
 
-    /// How many producer IDs were taken from this group's share.
+    /// The number of producer IDs reserved from this coordinator's range.
     public internal(set) var producersTaken: Int64 = 0
 
     /// The time of the last command.
@@ -26,7 +26,7 @@ public struct CoordinatorState: Sendable, Equatable {
 
     public func group(_ id: ByteSlice) -> GroupState? { groups[id] }
 
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     public var groupIDs: [ByteSlice] { groups.keys.sorted() }
 
     public mutating func apply(_ command: CoordinatorCommand, at time: GroupTime) {
@@ -90,7 +90,8 @@ public struct CoordinatorState: Sendable, Equatable {
         }
     }
 
-    /// Each is looked at again: it may have been committed anew since the leader proposed this.
+    /// Rechecks and deletes expired offsets, which may have been committed again since the
+    /// proposal.
     private mutating func expire(
         _ places: [TopicPartition],
         of group: ByteSlice,
@@ -114,15 +115,15 @@ public struct CoordinatorState: Sendable, Equatable {
     }
 }
 
-/// One group: who is in it and how far it has come.
+/// One group's replicated membership and offsets.
 public struct GroupState: Sendable, Equatable {
-    /// Nil if members never joined it: whoever commits then assigns partitions to itself.
+    /// The classic membership; nil for consumer-protocol groups and groups that only store offsets.
     public internal(set) var record: GroupRecord?
 
-    /// Of a group of the consumer protocol.
+    /// The consumer-protocol membership, if the group uses that protocol.
     public internal(set) var consumers: ConsumerGroupRecord?
 
-    /// Since when a group that had members has none.
+    /// The time at which the last member left; nil if the group has members or never had any.
     public internal(set) var emptySince: GroupTime?
 
     public internal(set) var offsets = OffsetTable()
@@ -130,12 +131,12 @@ public struct GroupState: Sendable, Equatable {
     /// Offsets in transactions, by their producers.
     var pending: [ProducerID: PendingOffsets] = [:]
 
-    /// Sorted.
+    /// The IDs in ascending order, sorted on each access.
     public var pendingProducers: [ProducerID] { pending.keys.sorted() }
 
     public func pendingOffsets(of producer: ProducerID) -> PendingOffsets? { pending[producer] }
 
-    /// A transaction that is not decided yet has an offset there.
+    /// Whether an open transaction has staged an offset for the partition.
     public func isPending(_ place: TopicPartition) -> Bool {
         pending.values.contains { $0.offsets.offset(of: place) != nil }
     }
@@ -144,7 +145,7 @@ public struct GroupState: Sendable, Equatable {
         (record?.members.isEmpty ?? true) && (consumers?.members.isEmpty ?? true)
     }
 
-    /// Nothing would be lost with it.
+    /// Whether the group has no members and no committed or pending offsets.
     var isUnused: Bool { isWithoutMembers && offsets.isEmpty && pending.isEmpty }
 
     /// An offset lives as long as the group has members, and `retention` milliseconds from then on or

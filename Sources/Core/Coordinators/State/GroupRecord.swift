@@ -1,6 +1,6 @@
 public import MartletBytes
 
-/// A group of the classic protocol, as the log has it: its last generation that had an assignment.
+/// The replicated state of a classic group, as of its last stored generation.
 public struct GroupRecord: Sendable, Equatable {
     /// `consumer` for consumers, `connect` for Kafka Connect.
     public var protocolType: ByteSlice
@@ -10,7 +10,7 @@ public struct GroupRecord: Sendable, Equatable {
     public var protocolName: ByteSlice?
     public var leader: ByteSlice?
 
-    /// In the order in which they joined.
+    /// The members in join order.
     public var members: [GroupMemberRecord]
 
     public init(
@@ -32,21 +32,21 @@ public struct GroupRecord: Sendable, Equatable {
 public struct GroupMemberRecord: Sendable, Equatable {
     public var id: ByteSlice
 
-    /// Of a static member, who keeps its place while it restarts (KIP-345).
+    /// The `group.instance.id` of a static member (KIP-345).
     public var instance: ByteSlice?
     public var clientID: ByteSlice
     public var clientHost: ByteSlice
 
-    /// In milliseconds.
+    /// The session timeout in milliseconds.
     public var sessionTimeout: Int32
 
-    /// In milliseconds.
+    /// The rebalance timeout in milliseconds.
     public var rebalanceTimeout: Int32
 
-    /// What the member said for the group's protocol; opaque.
+    /// The member's opaque metadata for the selected protocol.
     public var subscription: ByteSlice
 
-    /// What the group's leader gave it; opaque.
+    /// The opaque assignment from the group leader.
     public var assignment: ByteSlice
 
     public init(

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// How the parts of commands and snapshots look: numbers little-endian, names behind their lengths.
+// Encodes fields of commands and snapshots: little-endian integers and length-prefixed names.
 extension ByteWriter {
     mutating func list<Element>(
         _ elements: [Element],
@@ -58,7 +58,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// As many elements as are said; each takes a byte at least, so the bytes bound them.
+    /// Reads a counted list; every element must occupy at least one byte.
     mutating func list<Element>(
         _ read: (inout ByteReader) throws(DecodeError) -> Element
     ) throws(DecodeError) -> [Element] {

@@ -1,6 +1,6 @@
 public import MartletBytes
 
-/// One partition, by its topic's name.
+/// A partition; `topic` is the topic's name or, in consumer-protocol assignments, its ID.
 public struct TopicPartition: Sendable, Hashable, Comparable {
     public var topic: ByteSlice
     public var partition: Int32

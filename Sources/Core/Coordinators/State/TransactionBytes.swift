@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// How transactions look in commands and snapshots.
+// Encodes the persistent format used in commands and snapshots.
 extension ByteWriter {
     mutating func transaction(_ record: TransactionRecord) {
         integer(record.version)

@@ -1,17 +1,17 @@
 public import MartletBytes
 public import MartletModel
 
-/// Where a transaction is, by Kafka's names.
+/// A transaction's state, named as in Kafka; the raw values are persisted.
 public enum TransactionPhase: UInt8, Sendable, CaseIterable {
-    /// Its producer has begun nothing.
+    /// No transaction has started since InitProducerId.
     case empty = 0
     case ongoing = 1
 
-    /// It is decided; partitions and groups are being told.
+    /// The outcome is final, and markers are being written.
     case prepareCommit = 2
     case prepareAbort = 3
 
-    /// All have been told.
+    /// All markers are written.
     case completeCommit = 4
     case completeAbort = 5
 
@@ -26,55 +26,55 @@ public enum TransactionPhase: UInt8, Sendable, CaseIterable {
         }
     }
 
-    /// Decided, and not everybody knows.
+    /// Whether the outcome is final but markers may be outstanding.
     var isPreparing: Bool { self == .prepareCommit || self == .prepareAbort }
 }
 
-/// Counts the steps of a transactional ID: what belongs to a later transaction has a larger one.
+/// A record version that orders the transactions of one transactional ID.
 ///
-/// Producers that keep their epoch from transaction to transaction are told apart by it.
+/// It distinguishes transactions of producers that do not bump their epoch.
 public struct TransactionStamp: Identifier {
     public let number: UInt64
     public init(_ number: UInt64) { self.number = number }
 
-    /// Of what an administrator decides, who knows the epoch only.
+    /// The stamp of an administrator's marker, which is matched by epoch alone.
     public static let none = TransactionStamp(0)
 }
 
-/// A transactional ID: its producer, and its transaction, the last one or the one under way.
+/// The replicated state of a transactional ID: its producer and its latest transaction.
 public struct TransactionRecord: Sendable, Equatable {
-    /// Counts this ID's records: a proposal that was made for an earlier one changes nothing.
+    /// The compare-and-set version, which increases by one with each stored record.
     public var version: UInt64 = 0
     public var producer: ProducerID
     public var epoch = ProducerEpoch.none
 
-    /// Who tries again with these did not hear of the ones that followed; none if it would be another.
+    /// The previous producer ID, which with `formerEpoch` identifies retries; may be `none`.
     public var formerProducer = ProducerID.none
     public var formerEpoch = ProducerEpoch.none
 
-    /// Takes over when the transaction is complete, as the epochs are used up.
+    /// The producer ID to use after this transaction if the epoch is exhausted; otherwise `none`.
     public var nextProducer = ProducerID.none
 
-    /// In milliseconds.
+    /// The transaction timeout in milliseconds.
     public var timeout: Int32
     public var phase = TransactionPhase.empty
 
-    /// The producer's epoch rises with each transaction (KIP-890).
+    /// Whether every transaction bumps the producer epoch (KIP-890).
     public var raisesEpoch = false
 
-    /// Sorted.
+    /// The partitions, sorted by topic name and index.
     public var partitions: [TopicPartition] = []
 
     /// Consumer groups with offsets in the transaction; sorted.
     public var groups: [ByteSlice] = []
 
-    /// When it began, by the wall clock in milliseconds since 1970; −1 unless there is one.
+    /// The start in Unix milliseconds, or −1 if no transaction is in progress.
     public var startedAt: Int64 = -1
 
-    /// When it began, by the group's time.
+    /// The start in group time, from which the timeout runs.
     public var startTime = GroupTime.zero
 
-    /// When something last changed.
+    /// The group time of the last change, from which retention runs.
     public var time = GroupTime.zero
 
     init(producer: ProducerID, timeout: Int32) {
@@ -82,12 +82,12 @@ public struct TransactionRecord: Sendable, Equatable {
         self.timeout = timeout
     }
 
-    /// An epoch that may be given out must be followed by one that fences it.
+    /// Whether a new producer ID is needed; the last epoch is reserved for fencing.
     var isEpochExhausted: Bool { epoch.number >= Int16.max - 1 }
 
     public var stamp: TransactionStamp { TransactionStamp(version) }
 
-    /// What markers say of it, or would.
+    /// Whether the transaction was decided as a commit.
     public var isCommitted: Bool { phase == .prepareCommit || phase == .completeCommit }
 }
 
@@ -98,7 +98,7 @@ public struct PendingOffsets: Sendable, Equatable {
     public internal(set) var offsets = OffsetTable()
 }
 
-/// The latest marker of a producer that was seen here: what has an earlier epoch comes too late.
+/// A producer's latest marker, which fences late offset commits.
 public struct EndedProducer: Sendable, Equatable {
     public internal(set) var epoch: ProducerEpoch
     public internal(set) var stamp: TransactionStamp

@@ -1,7 +1,6 @@
 public import MartletBytes
 public import MartletModel
 
-/// What a transaction coordinator answers.
 public enum TransactionAnswer: Sendable, Equatable {
     case initProducer(ProducerAnswer)
     case add(CoordinatorError?)
@@ -12,7 +11,7 @@ public enum TransactionAnswer: Sendable, Equatable {
     case list([ListedTransaction])
 }
 
-/// The producer that the client is from now on; none with an error.
+/// The producer ID and epoch to use from now on; both are `none` on error.
 public struct ProducerAnswer: Sendable, Equatable {
     public var error: CoordinatorError?
     public var producer = ProducerID.none
@@ -25,19 +24,22 @@ public struct ListedTransaction: Sendable, Equatable {
     public var phase: TransactionPhase
 }
 
-/// What a leader's transaction coordinator wants done, in this order.
+/// An action that the caller must perform, in the order returned.
 public enum TransactionEffect: Sendable, Equatable {
     case answer(CoordinatorWaiter, TransactionAnswer)
 
-    /// To be put into the group's log; then `committed` or `refused`.
+    /// Proposes a command to the Raft log.
+    ///
+    /// The caller reports `committed` once it is applied locally, or `refused` if it failed or its
+    /// outcome is unknown.
     case propose(CoordinatorCommand, CoordinatorTicket)
 
-    /// To be written until each partition has it and each group knows, which `markersWritten` says;
-    /// a partition that is no more counts as one that has it.
+    /// Writes markers, retrying until each is reported by `markersWritten`; deleted partitions
+    /// count as written.
     case writeMarkers(TransactionMarkers)
 }
 
-/// A decision, and who must hear of it.
+/// A transaction's outcome and the partitions and groups that need its marker.
 public struct TransactionMarkers: Sendable, Equatable {
     public var identity: ProducerIdentity
     public var isCommitted: Bool
@@ -45,7 +47,8 @@ public struct TransactionMarkers: Sendable, Equatable {
     /// The epoch is above that of the transaction's records (KIP-890).
     public var raisesEpoch: Bool
 
-    /// Who hears of it twice, or late, knows by this which transaction is meant.
+    /// The decision's stamp, which keeps a late or duplicate marker from ending a later
+    /// transaction.
     public var stamp: TransactionStamp
     public var partitions: [TopicPartition]
     public var groups: [ByteSlice]

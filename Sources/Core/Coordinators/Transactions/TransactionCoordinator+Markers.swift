@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// Who has yet to hear of a decision.
+/// The markers still outstanding for one version of a transaction record.
 struct Telling: Sendable, Equatable {
     let version: UInt64
     var untoldPartitions: Set<TopicPartition>
@@ -10,13 +10,13 @@ struct Telling: Sendable, Equatable {
     var isOver: Bool { untoldPartitions.isEmpty && untoldGroups.isEmpty }
 }
 
-/// When transactions are looked through, and how far.
+/// The schedule and progress of the scans for timeouts and expired IDs.
 struct TransactionCheck: Sendable {
     var timeoutsAt: GroupTime
     var idsAt: GroupTime
     var idsLeft: ArraySlice<ByteSlice> = []
 
-    /// When doubts are looked at again.
+    /// The next time to recheck proposals of unknown outcome.
     var lookedAt = GroupTime.zero
 
     init(timeoutsAt: GroupTime, idsAt: GroupTime) {
@@ -25,9 +25,9 @@ struct TransactionCheck: Sendable {
     }
 }
 
-// From a decision to its end, and what happens without any client.
+// Writes markers, aborts timed-out transactions and expires idle IDs.
 extension TransactionCoordinator {
-    /// Does what the ID's record asks for: a decision is told, and what all know is complete.
+    /// Requests a decided transaction's markers, and proposes completion once all are written.
     mutating func goOn(_ id: ByteSlice, _ turn: inout TransactionTurn) {
         guard let record = turn.state.transaction(id), record.phase.isPreparing else {
             telling[id] = nil
@@ -47,6 +47,7 @@ extension TransactionCoordinator {
     }
 
     func tell(_ record: TransactionRecord, _ id: ByteSlice, _ turn: inout TransactionTurn) {
+        precondition(record.phase.isPreparing, "writing markers for an undecided transaction")
         guard !record.partitions.isEmpty || !record.groups.isEmpty else { return }
         let markers = TransactionMarkers(
             identity: ProducerIdentity(
@@ -146,8 +147,9 @@ extension TransactionRecord {
         return next
     }
 
-    /// All have been told.
+    /// The record after all markers are written; the transaction must be decided.
     fileprivate var completed: TransactionRecord {
+        precondition(phase.isPreparing, "completing an undecided transaction")
         var next = self
         next.phase = isCommitted ? .completeCommit : .completeAbort
         next.partitions = []

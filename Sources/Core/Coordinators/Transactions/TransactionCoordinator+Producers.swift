@@ -1,7 +1,9 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// Producer IDs that this leader may give out, and who waits for more.
+/// The reserved producer IDs `next..<end` and the requests that wait for another block.
+///
+/// At most one reservation is in flight, and requests wait only while it is.
 struct ProducerBlock: Sendable {
     var next: Int64 = 0
     var end: Int64 = 0
@@ -15,7 +17,7 @@ struct ProducerBlock: Sendable {
     }
 }
 
-/// Who waits for a producer ID, with its request.
+/// A request that waits for a producer ID.
 struct ProducerWaiter: Sendable, Equatable {
     let waiter: CoordinatorWaiter
     let request: ProducerDemand
@@ -33,7 +35,7 @@ enum ProducerDemand: Sendable, Equatable {
     }
 }
 
-// InitProducerId: a producer gets an ID and an epoch, and who had them before is fenced off.
+// Handles InitProducerId, which issues an ID and epoch and fences the previous producer.
 extension TransactionCoordinator {
     mutating func initProducer(
         _ request: InitProducerRequest,
@@ -87,13 +89,13 @@ extension TransactionCoordinator {
         if record.phase.isPreparing { return .concurrentTransactions }
         guard request.producer != .none, record.epoch != .none else { return nil }
         let isCurrent = request.producer == record.producer
-        // Its epochs were used up, and it did not hear who it is now.
+        // The response that replaced an exhausted producer ID may have been lost.
         let isFormer =
             request.producer == record.formerProducer && request.epoch.number >= Int16.max - 1
         return isCurrent || isFormer ? nil : .producerFenced
     }
 
-    /// The next epoch; the same one for who tries again (KIP-360).
+    /// Bumps the epoch, or returns the current one to a retry (KIP-360).
     private mutating func raise(
         _ record: TransactionRecord,
         _ request: InitProducerRequest,
@@ -116,7 +118,7 @@ extension TransactionCoordinator {
         propose(next, as: id, for: waiter, .initProducer(answer), &turn)
     }
 
-    /// The epochs are used up: another producer ID.
+    /// Replaces a producer ID whose epoch is exhausted.
     private mutating func rotate(
         _ record: TransactionRecord,
         _ request: InitProducerRequest,
@@ -124,6 +126,7 @@ extension TransactionCoordinator {
         for waiter: CoordinatorWaiter,
         _ turn: inout TransactionTurn
     ) {
+        precondition(record.isEpochExhausted, "replacing a producer ID that has epochs left")
         guard let producer = takeProducer(for: waiter, .initProducer(request), &turn) else {
             return
         }
@@ -136,7 +139,7 @@ extension TransactionCoordinator {
         propose(next, as: id, for: waiter, .initProducer(answer), &turn)
     }
 
-    /// A transaction of a former producer is open: it is aborted first, and the new one asks again.
+    /// Aborts the previous producer's open transaction and tells the new producer to retry.
     private mutating func fence(
         _ record: TransactionRecord,
         _ id: ByteSlice,
@@ -147,7 +150,8 @@ extension TransactionCoordinator {
         propose(record.abortedByFence, as: id, for: waiter, .initProducer(answer), &turn)
     }
 
-    /// An ID that nobody has; nil if a block of them must come first, after which the request goes on.
+    /// Returns an unused ID, or nil after queuing the request (or rejecting it if the queue is
+    /// full).
     mutating func takeProducer(
         for waiter: CoordinatorWaiter,
         _ demand: ProducerDemand,
@@ -166,8 +170,9 @@ extension TransactionCoordinator {
         return nil
     }
 
-    /// The log has given a block: all before it are somebody else's.
+    /// Adopts the last `count` reserved IDs and resumes the waiting requests.
     mutating func receiveBlock(_ count: Int64, _ turn: inout TransactionTurn) {
+        precondition(producers.isOrdered, "received producer IDs that were not requested")
         producers.isOrdered = false
         producers.end = settings.producerIDBase + turn.state.producersTaken
         producers.next = producers.end - count
@@ -191,13 +196,14 @@ extension TransactionCoordinator {
 }
 
 extension ProducerEpoch {
-    /// The one after it; after the last one there is none, which `isEpochExhausted` prevents.
+    /// The next epoch, saturating at `Int16.max`.
     var raised: ProducerEpoch { ProducerEpoch(number == .max ? .max : number + 1) }
 }
 
 extension TransactionRecord {
-    /// A producer begins here, with nothing.
+    /// Returns the record reset for a new producer session; no transaction may be in progress.
     fileprivate func begun(with timeout: Int32) -> TransactionRecord {
+        precondition(phase != .ongoing && !phase.isPreparing, "resetting an unfinished transaction")
         var next = self
         next.timeout = timeout
         next.phase = .empty
@@ -207,8 +213,9 @@ extension TransactionRecord {
         return next
     }
 
-    /// Aborted by us: whoever has the old epoch hears that it is fenced.
+    /// The record after the coordinator aborts an ongoing transaction and fences its epoch.
     var abortedByFence: TransactionRecord {
+        precondition(phase == .ongoing, "only an ongoing transaction can be aborted by fencing")
         var next = self
         next.phase = .prepareAbort
         next.epoch = epoch.raised

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// What a producer does with its transaction: partitions and groups are added, then it ends.
+// Handles AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
 extension TransactionCoordinator {
     mutating func add(
         _ request: AddToTransactionRequest,
@@ -28,7 +28,7 @@ extension TransactionCoordinator {
         next.raisesEpoch = request.raisesEpoch
         next.partitions.unite(with: request.partitions)
         next.groups.unite(with: request.groups)
-        // It is known already, as when an answer was lost.
+        // A retry changes nothing and needs no proposal.
         guard next != record else { return turn.answer(waiter, .add(nil)) }
         guard next.partitions.count + next.groups.count <= Limits.transactionPartitionsMax,
             next.partitions.allSatisfy({ $0.topic.count <= Limits.nameBytesMax }),
@@ -117,6 +117,7 @@ extension TransactionCoordinator {
         for waiter: CoordinatorWaiter,
         _ turn: inout TransactionTurn
     ) {
+        precondition(!record.phase.isPreparing, "deciding a transaction twice")
         var next = record
         if record.phase != .ongoing {
             next.partitions = []
@@ -143,24 +144,23 @@ extension TransactionCoordinator {
 }
 
 extension EndTransactionRequest {
-    /// The transaction was ended with the epoch before; the answer was lost (KIP-890).
+    /// Whether this is a retry of the EndTxn that bumped the epoch (KIP-890).
     fileprivate func isRepeated(of record: TransactionRecord) -> Bool {
         raisesEpoch && record.raisesEpoch && record.formerEpoch != .none
             && identity.producer == record.formerProducer && identity.epoch == record.formerEpoch
     }
 }
 
-/// What EndTxn means for a record.
 private enum EndOutcome {
     case decide
 
-    /// It was done before; says who the producer is now.
+    /// The transaction already completed with the requested outcome.
     case known
     case refused(CoordinatorError)
 }
 
 extension TransactionRecord {
-    /// The producer that goes on after the transaction.
+    /// The producer ID and epoch for the next transaction.
     fileprivate var producerWhenComplete: ProducerAnswer {
         nextProducer == .none
             ? ProducerAnswer(producer: producer, epoch: epoch)
@@ -191,7 +191,7 @@ extension TransactionRecord {
                 return isTheSame ? .known : .refused(.invalidTransactionState)
             }
             if isRepeated { return isTheSame ? .known : .refused(.invalidTransactionState) }
-            // Nothing was added to it, or nothing that we heard of: an abort is always well.
+            // An empty transaction can be aborted but not committed.
             return request.isCommitted ? .refused(.invalidTransactionState) : .decide
         case .empty:
             return request.raisesEpoch && !request.isCommitted && !isRepeated
@@ -201,7 +201,7 @@ extension TransactionRecord {
 }
 
 extension [TopicPartition] {
-    /// Of a sorted list, as a transaction's is.
+    /// Finds a partition by binary search; the array must be sorted.
     fileprivate func holds(_ place: TopicPartition) -> Bool {
         var rest = self[...]
         while let middle = rest.indices.dropFirst(rest.count / 2).first {
@@ -211,7 +211,7 @@ extension [TopicPartition] {
         return false
     }
 
-    /// Both lists, sorted, each place once.
+    /// Forms the sorted union without duplicates.
     fileprivate mutating func unite(with others: [TopicPartition]) {
         self = (self + others).sorted().withoutRepetitions
     }
@@ -224,7 +224,7 @@ extension [ByteSlice] {
 }
 
 extension Array where Element: Equatable {
-    /// Of a sorted list.
+    /// The distinct elements; the array must be sorted.
     fileprivate var withoutRepetitions: [Element] {
         var unique: [Element] = []
         for element in self where unique.last != element { unique.append(element) }

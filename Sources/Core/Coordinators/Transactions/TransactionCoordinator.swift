@@ -1,39 +1,40 @@
 internal import MartletBytes
 public import MartletModel
 
-/// Coordinates transactions on the node that leads their coordinator group, as Kafka does it.
+/// Coordinates transactions during one term of a coordinator group's leader.
 ///
 /// ```
 /// empty ──add──→ ongoing ──end──→ prepareCommit or prepareAbort ──all told──→ completeCommit or …Abort
 ///                   ↑                                                              │
 ///                   └───────────────────────────── add ────────────────────────────┘
 /// ```
-/// A transaction is its record in `CoordinatorState`; each step is a next record that is proposed, and
-/// what it leads to – an answer, markers – follows when it is applied. A record counts its versions,
-/// and only the next one is taken: so a step whose fate was unknown, and that is applied late, is
-/// either the one that everything since builds on, or none.
 ///
-/// A decision is final when `prepareCommit` or `prepareAbort` is applied. The client is answered then;
-/// markers follow until everybody has heard, under whichever leader.
+/// Each transition proposes the next version of a record in `CoordinatorState`; responses and
+/// markers follow once it is applied. Only the next version is accepted, so a proposal that is
+/// applied late cannot overwrite newer state.
+///
+/// The outcome is final, and the client is answered, when `prepareCommit` or `prepareAbort` is
+/// applied. This leader or a later one then writes all markers.
 public struct TransactionCoordinator: Sendable {
     let settings: TransactionSettings
     let term: Term
 
-    /// The transactional IDs with a step on its way to the log; each has one at a time.
+    /// The transactional IDs with a record in flight; each has at most one.
     var underWay: Set<ByteSlice> = []
     private var pending: [CoordinatorTicket: PendingTransition] = [:]
     private var lastTicket: UInt64 = 0
 
-    /// Who has yet to hear of a decision.
+    /// The outstanding markers, by transactional ID.
     var telling: [ByteSlice: Telling] = [:]
 
-    /// IDs with a step of unknown fate, and until when it is looked for.
+    /// The IDs with a proposal of unknown outcome, and the time until which each is rechecked.
     var doubts: [ByteSlice: GroupTime] = [:]
     var producers = ProducerBlock()
     var check: TransactionCheck
 
-    /// For a leader that has applied an entry of its own term; `passTime` then goes on with what the
-    /// leader before it had decided.
+    /// Creates a coordinator; the leader must already have applied an entry of its own term.
+    ///
+    /// The first `passTime` resumes transactions that earlier leaders decided.
     public init(
         settings: TransactionSettings = TransactionSettings(),
         term: Term,
@@ -52,13 +53,13 @@ public struct TransactionCoordinator: Sendable {
         for id in decided { doubts[id] = now }
     }
 
-    /// When `passTime` is wanted next; earlier is harmless.
+    /// The time by which `passTime` must be called; an earlier call is harmless.
     public var nextDeadline: GroupTime {
         guard doubts.isEmpty, check.idsLeft.isEmpty else { return check.lookedAt }
         return min(check.timeoutsAt, check.idsAt)
     }
 
-    /// `wallTime` in milliseconds since 1970 is only shown to people.
+    /// Handles a request; `wallTime` is in Unix milliseconds and is used only for display.
     public mutating func receive(
         _ request: TransactionRequest,
         from waiter: CoordinatorWaiter,
@@ -87,7 +88,7 @@ public struct TransactionCoordinator: Sendable {
         return close(turn)
     }
 
-    /// What was proposed is applied here; `state` has it.
+    /// Reports that a proposal was applied locally; unknown tickets are ignored.
     public mutating func committed(
         _ ticket: CoordinatorTicket,
         state: CoordinatorState,
@@ -98,7 +99,7 @@ public struct TransactionCoordinator: Sendable {
         switch change {
         case .transaction(let step):
             underWay.remove(step.id)
-            // A step of unknown fate came in between.
+            // An earlier proposal of unknown outcome may have taken this version.
             let isTaken = state.transaction(step.id) == step.record
             let answer = isTaken ? step.answer : step.answer.refused(.concurrentTransactions)
             if let waiter = step.waiter { turn.answer(waiter, answer) }
@@ -109,7 +110,7 @@ public struct TransactionCoordinator: Sendable {
         return close(turn)
     }
 
-    /// What was proposed will never be applied, or nobody knows whether it will.
+    /// Reports that a proposal failed or its outcome is unknown; unknown tickets are ignored.
     public mutating func refused(
         _ ticket: CoordinatorTicket,
         _ error: CoordinatorError = .coordinatorNotAvailable,
@@ -144,7 +145,7 @@ public struct TransactionCoordinator: Sendable {
         return close(turn)
     }
 
-    /// This node leads no more: whoever waits looks for the next leader.
+    /// Fails all pending requests with `notCoordinator`; the value must be discarded afterwards.
     public mutating func resign() -> [TransactionEffect] {
         var turn = TransactionTurn(state: CoordinatorState(), now: .zero, wallTime: -1)
         let tickets = pending.keys.sorted { $0.number < $1.number }
@@ -159,7 +160,7 @@ public struct TransactionCoordinator: Sendable {
         return turn.effects
     }
 
-    /// Gives proposals their tickets.
+    /// Assigns tickets to the turn's proposals and returns all its effects.
     private mutating func close(_ turn: TransactionTurn) -> [TransactionEffect] {
         var effects = turn.effects
         for proposal in turn.proposals {
@@ -173,7 +174,7 @@ public struct TransactionCoordinator: Sendable {
 }
 
 extension TransactionCoordinator {
-    /// Proposes an ID's next record.
+    /// Proposes the next version of a record; the ID must have none in flight.
     mutating func propose(
         _ record: TransactionRecord,
         as id: ByteSlice,
@@ -181,6 +182,7 @@ extension TransactionCoordinator {
         _ answer: TransactionAnswer,
         _ turn: inout TransactionTurn
     ) {
+        precondition(!underWay.contains(id), "a transactional ID has two records in flight")
         var record = record
         record.version += 1
         record.time = turn.now
@@ -191,7 +193,7 @@ extension TransactionCoordinator {
         turn.propose(.storeTransaction(name, record), then: .transaction(step))
     }
 
-    /// Whether something is on its way, or decided and not yet known to all.
+    /// Whether the ID has a record in flight or outstanding markers.
     func isBusy(_ id: ByteSlice, _ record: TransactionRecord) -> Bool {
         underWay.contains(id) || record.phase.isPreparing
     }

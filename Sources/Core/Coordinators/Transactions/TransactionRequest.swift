@@ -1,25 +1,25 @@
 public import MartletBytes
 public import MartletModel
 
-/// What is asked of a transaction coordinator; what is permitted to whom the front has checked.
+/// A coordinator request, which the front must already have authorized.
 public enum TransactionRequest: Sendable, Equatable {
     case initProducer(InitProducerRequest)
     case add(AddToTransactionRequest)
 
-    /// Whether the partitions are in the producer's transaction, asked by who leads them.
+    /// Checks, for a partition leader, that the partitions are in the transaction (KIP-890).
     case verify(ProducerIdentity, [TopicPartition])
 
-    /// Whether offsets of the group are; answered as `add` is.
+    /// Checks that the group is in the transaction; the response is an `add`.
     case verifyOffsets(ProducerIdentity, group: ByteSlice)
     case end(EndTransactionRequest)
 
-    /// Partitions have their markers and groups know; by who carries out `writeMarkers`.
+    /// Reports progress of a `writeMarkers` effect.
     case markersWritten(ProducerIdentity, partitions: [TopicPartition], groups: [ByteSlice])
     case describe(transactionalID: ByteSlice)
     case list(TransactionFilter)
 }
 
-/// A producer as it believes to be.
+/// The transactional ID, producer ID and epoch that a request claims.
 public struct ProducerIdentity: Sendable, Equatable {
     public var transactionalID: ByteSlice
     public var producer: ProducerID
@@ -33,13 +33,13 @@ public struct ProducerIdentity: Sendable, Equatable {
 }
 
 public struct InitProducerRequest: Sendable, Equatable {
-    /// Nil of a producer that is idempotent only.
+    /// The transactional ID, or nil for a producer that is only idempotent.
     public var transactionalID: ByteSlice?
 
-    /// In milliseconds.
+    /// The transaction timeout in milliseconds.
     public var timeout: Int32
 
-    /// Of a producer that goes on after an error (version 3, KIP-360); none of one that begins.
+    /// The current ID of a recovering producer (version 3, KIP-360); otherwise `none`.
     public var producer: ProducerID
     public var epoch: ProducerEpoch
 
@@ -61,7 +61,7 @@ public struct AddToTransactionRequest: Sendable, Equatable {
     public var partitions: [TopicPartition]
     public var groups: [ByteSlice]
 
-    /// The client knows that its epoch rises with each transaction (KIP-890).
+    /// Whether every transaction bumps the producer epoch (KIP-890).
     public var raisesEpoch: Bool
 
     public init(
@@ -91,12 +91,12 @@ public struct EndTransactionRequest: Sendable, Equatable {
     }
 }
 
-/// Which transactions to list; what is empty asks for all.
+/// The filters of ListTransactions; an empty filter matches everything.
 public struct TransactionFilter: Sendable, Equatable {
     public var phases: [TransactionPhase]
     public var producerIDs: Set<ProducerID>
 
-    /// Only those that have been under way for as many milliseconds; −1 asks for all.
+    /// The minimum running time in milliseconds, or −1 for no minimum.
     public var durationMin: Int64
 
     public init(

@@ -1,12 +1,12 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// What one step is given, and what it wants done.
+/// The inputs and accumulated outputs of one call to the coordinator.
 struct TransactionTurn {
     let state: CoordinatorState
     let now: GroupTime
 
-    /// In milliseconds since 1970, for people.
+    /// The time in Unix milliseconds, for display only; −1 if unavailable.
     let wallTime: Int64
     var effects: [TransactionEffect] = []
     var proposals: [(command: CoordinatorCommand, change: PendingTransition)] = []
@@ -26,14 +26,14 @@ struct TransactionTurn {
     }
 }
 
-/// What follows once a proposal is applied.
+/// The action to complete when a proposal's outcome is reported.
 enum PendingTransition: Sendable, Equatable {
     case transaction(TransactionStep)
     case producers(count: Int64)
     case forgotten
 }
 
-/// A transactional ID's next record, and who is told of it.
+/// A proposed record and the response to send once it is applied.
 struct TransactionStep: Sendable, Equatable {
     let id: ByteSlice
     let record: TransactionRecord
@@ -42,7 +42,7 @@ struct TransactionStep: Sendable, Equatable {
 }
 
 extension TransactionAnswer {
-    /// The same kind of answer, with an error in place of what it would have said.
+    /// Returns the error response of the same kind.
     func refused(_ error: CoordinatorError) -> TransactionAnswer {
         switch self {
         case .initProducer: .initProducer(ProducerAnswer(error: error))

@@ -5,8 +5,7 @@
 /// and everything else stays shared; a change without a copy moves nothing but the slots after it.
 /// Every node counts its live values, so that a range is counted along two paths.
 struct OrderedTree<Key: TreeKey, Value: TreeValue>: Sendable {
-    /// The root, alone in an array: so a copy of the tree counts one reference, not those of all the
-    /// root's arrays.
+    /// The root, boxed in an array so that copying the tree retains one reference.
     private var root = [TreeNode<Key, Value>()]
 
     /// How many keys it holds, live or not.
@@ -56,11 +55,11 @@ struct OrderedTree<Key: TreeKey, Value: TreeValue>: Sendable {
         return max(0, all - below)
     }
 
-    /// Sets the value of `key`, and its stored key; answers with the value so far.
+    /// Replaces the stored key and value, and returns the previous value.
     @discardableResult
     mutating func set(_ key: Key, to value: Value) -> Value? { set(key) { _ in value }.replaced }
 
-    /// Sets what `make` makes of the value so far, in one search; answers with both.
+    /// Sets the value that `make` derives from the previous one, in a single search.
     mutating func set(_ key: Key, _ make: (Value?) -> Value) -> (value: Value, replaced: Value?) {
         let change = root[0].set(key, isRightmost: true, make)
         if change.replaced == nil { count += 1 }
@@ -68,7 +67,7 @@ struct OrderedTree<Key: TreeKey, Value: TreeValue>: Sendable {
         return (change.value, change.replaced)
     }
 
-    /// Adds an entry whose key is above all others: as it is where numbers count up.
+    /// Adds an entry; traps unless its key is greater than all others.
     mutating func append(_ key: Key, _ value: Value) {
         if let sibling = root[0].append(key, value) { root[0].grow(beside: sibling) }
         count += 1

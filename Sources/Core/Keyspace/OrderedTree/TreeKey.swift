@@ -3,23 +3,23 @@ internal import MartletModel
 
 /// A key of an `OrderedTree`.
 ///
-/// A node knows how many leading units (bytes) all its keys share, and keeps for each key a number
-/// made of what follows. Most comparisons are then of numbers that lie side by side, and touch no
-/// key's own storage; that is where a tree of byte strings spends its time.
+/// Each node stores its keys' common prefix length and an integer fingerprint of each remainder.
+/// Most comparisons use these contiguous integers and never touch key storage.
 protocol TreeKey: Sendable {
-    /// Negative, zero or positive.
+    /// Returns a negative, zero or positive value if this key is less than, equal to or greater
+    /// than `other`.
     func order(against other: Self) -> Int
 
     /// How many leading units both have in common; zero for keys that have no units.
     func sharedPrefix(with other: Self) -> Int
 
-    /// The order of the first `count` units against those of `other`, which has so many.
+    /// Compares the first `count` units; `other` must have at least that many.
     func prefixOrder(_ count: Int, against other: Self) -> Int
 
-    /// A number that never orders two keys which share `count` units the wrong way round.
+    /// Returns an order-preserving, possibly non-unique digest among keys that share `count` units.
     func fingerprint(after count: Int) -> UInt64
 
-    /// The key as a branch keeps it, without the storage of anything that lives shorter.
+    /// A copy for branch nodes that does not retain a larger buffer.
     var separator: Self { get }
 }
 
@@ -93,6 +93,6 @@ extension LeaseID: TreeKey {
 }
 
 extension Int64 {
-    /// The number as one without a sign, in the same order.
+    /// An order-preserving mapping to an unsigned integer.
     var orderedBits: UInt64 { UInt64(bitPattern: self) ^ (1 << 63) }
 }

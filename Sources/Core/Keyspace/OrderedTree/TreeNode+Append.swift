@@ -1,6 +1,6 @@
-/// Adding behind all other entries: nothing is searched or moved, and the leaves fill wholly.
+/// The fast path for ascending keys, which needs no search and fills leaves completely.
 extension TreeNode {
-    /// The part that found no room, if the node was full.
+    /// Appends an entry and returns a new right sibling if the node was full.
     mutating func append(_ key: Key, _ value: Value) -> TreeNode? {
         guard isLeaf else { return appendInChild(key, value) }
         precondition(keys.last.map { $0.order(against: key) < 0 } ?? true, "a key out of order")
@@ -14,7 +14,6 @@ extension TreeNode {
         return nil
     }
 
-    /// What `insertSlot` does, at the end.
     private mutating func appendSlot(_ key: Key, _ value: Value) {
         guard let first = keys.first, key.sharedPrefix(with: first) >= sharedPrefix else {
             return insertSlot(key, value, at: count)
@@ -38,7 +37,6 @@ extension TreeNode {
         return nil
     }
 
-    /// Takes the memory of a leaf that is going to be full at once.
     private mutating func reserve(_ slots: Int) {
         keys.reserveCapacity(slots)
         fingerprints.reserveCapacity(slots)

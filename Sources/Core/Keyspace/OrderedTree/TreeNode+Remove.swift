@@ -1,4 +1,3 @@
-/// Removing a key, and the joining of neighbours that comes of it.
 extension TreeNode {
     mutating func remove(_ key: Key) -> Value? {
         guard isLeaf else {
@@ -18,12 +17,12 @@ extension TreeNode {
         return values.remove(at: index)
     }
 
-    /// A root with one child gives way to it.
+    /// Collapses a root that has a single child.
     mutating func shrink() {
         while children.count == 1 { self = children[0] }
     }
 
-    /// Joins a child that has become small with a neighbour, or shares the slots of both evenly.
+    /// Merges an underfull child with a sibling, or redistributes their slots evenly.
     private mutating func mend(_ index: Int) {
         guard children[index].count < Limits.treeSlotsMin else { return }
         if children[index].count == 0 {
@@ -59,8 +58,9 @@ extension TreeNode {
         return child
     }
 
-    /// Takes over all slots of the right neighbour; both have room in one node.
+    /// Merges the right sibling into this node; the result must fit in one node.
     private mutating func append(_ right: TreeNode) {
+        precondition(count + right.count <= Limits.treeSlotsMax, "merged nodes exceed one node")
         liveMask |= right.liveMask << UInt64(count)
         liveCount += right.liveCount
         keys += right.keys

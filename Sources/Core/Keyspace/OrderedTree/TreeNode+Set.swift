@@ -1,8 +1,7 @@
-/// Setting a key, and the splitting that comes of it.
 extension TreeNode {
     /// What a `set` did to a node.
     struct Change {
-        /// The value that the key has, and the one that it had.
+        /// The key's new value.
         var value: Value
         var replaced: Value?
 
@@ -10,7 +9,7 @@ extension TreeNode {
         var sibling: TreeNode?
     }
 
-    /// Sets what `make` makes of the value so far.
+    /// Sets the value that `make` derives from the previous one, in a single search.
     mutating func set(_ key: Key, isRightmost: Bool, _ make: (Value?) -> Value) -> Change {
         guard isLeaf else { return setInChild(key, isRightmost: isRightmost, make) }
         let (index, isFound) = slot(of: key)
@@ -21,7 +20,7 @@ extension TreeNode {
         }
         let replaced = values[index]
         let value = make(replaced)
-        // The key too: the old one would keep the storage of a request long forgotten.
+        // Replace the key too, to release the previous request's buffer.
         keys[index] = key
         values[index] = value
         setLive(value.isLive, at: index)
@@ -40,7 +39,7 @@ extension TreeNode {
         var change = children[index].set(key, isRightmost: isLast, make)
         liveCount += (change.value.isLive ? 1 : 0) - (change.replaced?.isLive ?? false ? 1 : 0)
         guard let added = change.sibling else { return change }
-        // The child's upper part has left it, and comes back as a child of its own.
+        // Inserting the split-off sibling adds its count back.
         liveCount -= added.liveCount
         change.sibling = insert(child: added, at: index + 1, isLast: isLast)
         return change
@@ -76,7 +75,7 @@ extension TreeNode {
             insertSlot(key, value, at: index)
             return nil
         }
-        // A tree that grows at its end, as the log of changes does, fills its leaves wholly.
+        // Ascending insertions leave full leaves rather than half-full ones.
         let isAppending = isRightmost && index == count
         var upper = isAppending ? TreeNode() : split(at: count / 2)
         if index <= count && !isAppending {
@@ -88,6 +87,7 @@ extension TreeNode {
     }
 
     mutating func insertSlot(_ key: Key, _ value: Value, at index: Int) {
+        precondition(count < Limits.treeSlotsMax, "inserting into a full leaf")
         insertKey(key, at: index)
         values.insert(value, at: index)
         let below: UInt64 = (1 << UInt64(index)) - 1
@@ -124,7 +124,7 @@ extension TreeNode {
         for key in keys { fingerprints.append(key.fingerprint(after: shared)) }
     }
 
-    /// Shares as much prefix as first and last key do; what lies between shares it too.
+    /// Recomputes the fingerprints after the prefix that the first and last keys share.
     mutating func refreshFingerprints() {
         guard let first = keys.first, let last = keys.last else { return }
         refreshFingerprints(sharing: first.sharedPrefix(with: last))
@@ -142,7 +142,7 @@ extension TreeNode {
         self = root
     }
 
-    /// Cuts off the slots from `index` on.
+    /// Moves the slots from `index` on into a new right sibling.
     mutating func split(at index: Int) -> TreeNode {
         var upper = TreeNode()
         upper.keys = Array(keys[index...])

@@ -9,7 +9,7 @@ struct TreeNode<Key: TreeKey, Value: TreeValue>: Sendable {
     var values: [Value] = []
     var children: [TreeNode] = []
 
-    /// How many leading units all `keys` have in common; never too many, perhaps too few.
+    /// A lower bound on the length of the prefix that all `keys` share.
     var sharedPrefix = 0
 
     /// Live values in this node and below.

@@ -1,8 +1,7 @@
-/// Reads a node, and those below, in its place.
+/// Reads a subtree through a pointer, which must not outlive the tree.
 ///
-/// A node is a struct of arrays. Called as a method of the node, every step down would copy the
-/// struct and count four references, each in memory of its own that nothing else needs; that took
-/// half of a read's time. So reading goes by pointers, which never outlive the tree they point to.
+/// Calling methods on the nodes would retain four arrays per level, which doubles the time of a
+/// read.
 struct TreeReader<Key: TreeKey, Value: TreeValue> {
     private let node: UnsafePointer<TreeNode<Key, Value>>
 
@@ -19,10 +18,9 @@ struct TreeReader<Key: TreeKey, Value: TreeValue> {
         }
     }
 
-    /// The first slot whose key is not below `key`, and whether it holds that very key.
+    /// Returns the first slot at or above `key`, and whether it matches.
     ///
-    /// A key that is here is found by its fingerprint, and only its own bytes are touched. Whether
-    /// the prefix is right is asked afterwards, of keys that are not here.
+    /// The shared prefix is compared only on a miss, so a hit usually touches one key's storage.
     func slot(of key: Key) -> (index: Int, isFound: Bool) {
         let prefix = node.pointee.sharedPrefix
         let fingerprint = key.fingerprint(after: prefix)
@@ -40,11 +38,10 @@ struct TreeReader<Key: TreeKey, Value: TreeValue> {
         }
     }
 
-    /// The slots with a fingerprint; if there are none, the place where they would be.
+    /// Returns the slots that have `fingerprint`, or its insertion point.
     ///
-    /// Counts those below, first among the first of each row, then in the row where it must be:
-    /// so the processor guesses no branch wrong, and fetches all rows at once, where halving would
-    /// wait for one after the other.
+    /// Branch-free counting, across rows and then within one, loads cache lines in parallel, unlike
+    /// a binary search.
     private func slots(like fingerprint: UInt64) -> (low: Int, high: Int) {
         node.pointee.fingerprints.withUnsafeBufferPointer { numbers in
             var rows = 0
@@ -98,7 +95,7 @@ struct TreeReader<Key: TreeKey, Value: TreeValue> {
         (node.pointee.keys[index], node.pointee.values[index])
     }
 
-    /// Visits what lies in `lower ..< upper`; false as soon as `body` said so.
+    /// Visits `lower ..< upper` in order; false if `body` stopped the traversal.
     @discardableResult
     func visit(from lower: Key?, to upper: Key?, _ body: (Key, Value) -> Bool) -> Bool {
         guard isLeaf else { return visitChildren(from: lower, to: upper, body) }

@@ -1,6 +1,6 @@
 internal import MartletModel
 
-/// Consecutive entries cut from the log once, and shared by the messages and the write that carry them.
+/// Consecutive entries copied from the log once and shared by appends and the local write.
 struct EntryBatch: Sendable {
     var first: LogIndex
     var entries: [Entry] = []

@@ -1,18 +1,18 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// A replica's log from its last compaction on, in memory, and how much of it is on disk.
+/// The in-memory log since the last compaction, and its persistence progress.
 ///
-/// Three lines run through it: entries up to `durableIndex` are on this replica's disk, those up to
-/// `writtenIndex` were given out to be written, the rest waits for the next `Persist`.
+/// Entries through `durableIndex` are synced, entries through `writtenIndex` have been handed out
+/// in a `Persist`, and the rest await the next one.
 ///
-/// Invariant: `baseIndex ≤ durableIndex ≤ writtenIndex ≤ lastIndex`, and terms never fall.
+/// Invariant: `baseIndex ≤ durableIndex ≤ writtenIndex ≤ lastIndex`, and terms never decrease.
 struct RaftLog: Sendable {
-    /// Entries from `head` on are the log; those before are emptied and wait to be swept together.
+    /// The log is `storage[head...]`; earlier elements are placeholders that are removed in bulk.
     private var storage: [Entry]
     private var head = 0
 
-    /// The last entry that was compacted away: its term still answers whether an append fits.
+    /// The index of the last compacted entry, whose term is kept for the consistency check.
     private(set) var baseIndex: LogIndex
     private(set) var baseTerm: Term
 
@@ -20,7 +20,7 @@ struct RaftLog: Sendable {
     private(set) var writtenIndex: LogIndex
     private(set) var writes = WritesInFlight()
 
-    /// `entries` are on disk and follow the base.
+    /// Creates a log from durable `entries`, which must be contiguous from `baseIndex + 1`.
     init(baseIndex: LogIndex, baseTerm: Term, entries: [Entry]) {
         var last = (index: baseIndex, term: baseTerm)
         for entry in entries {
@@ -43,7 +43,7 @@ struct RaftLog: Sendable {
     var lastTerm: Term { count > 0 ? storage[storage.count - 1].term : baseTerm }
     var hasUnwritten: Bool { writtenIndex < lastIndex }
 
-    /// Nil where the log does not reach: above its last entry, or below its base.
+    /// Returns the term at `index`, or nil outside `baseIndex...lastIndex`.
     func term(at index: LogIndex) -> Term? {
         guard index > baseIndex else { return index == baseIndex ? baseTerm : nil }
         guard index <= lastIndex else { return nil }
@@ -52,13 +52,13 @@ struct RaftLog: Sendable {
 
     private func position(of index: LogIndex) -> Int { head + (index - baseIndex) - 1 }
 
-    /// A candidate's log that ends so is at least as good as this one (Raft §5.4.1).
+    /// Whether a log with this last entry is at least as up to date as this one (Raft §5.4.1).
     func isCovered(byLastIndex index: LogIndex, lastTerm term: Term) -> Bool {
         term > lastTerm || (term == lastTerm && index >= lastIndex)
     }
 }
 
-// Growing and cutting.
+// Appending, truncation and compaction.
 extension RaftLog {
     mutating func append(_ entry: Entry) {
         precondition(
@@ -68,7 +68,9 @@ extension RaftLog {
         storage.append(entry)
     }
 
-    /// Drops the entries from `index` on; they may be on disk until others replace them there.
+    /// Removes the entries from `index` on, which must be above `baseIndex`.
+    ///
+    /// They may remain on disk until they are overwritten.
     mutating func truncate(from index: LogIndex) {
         precondition(index > baseIndex, "entries up to \(baseIndex) are committed")
         guard index <= lastIndex else { return }
@@ -78,7 +80,7 @@ extension RaftLog {
         writes.cut(to: index.previous)
     }
 
-    /// Forgets the entries up to `index`, in amortized constant time an entry.
+    /// Discards the entries through `index`, in amortized constant time per entry.
     mutating func compact(to index: LogIndex) {
         guard index > baseIndex, let term = term(at: index) else { return }
         let newHead = position(of: index) + 1
@@ -86,7 +88,7 @@ extension RaftLog {
             storage.removeSubrange(..<newHead)
             head = 0
         } else {
-            // Their payloads are freed now, though their places are only later.
+            // Free the payloads now and the array elements later.
             let emptied = Entry(index: .zero, term: .zero, kind: .empty, payload: .empty)
             for position in head..<newHead { storage[position] = emptied }
             head = newHead
@@ -97,7 +99,7 @@ extension RaftLog {
         writtenIndex = max(writtenIndex, index)
     }
 
-    /// Begins anew behind a snapshot that shares nothing with this log, or lies above it.
+    /// Empties the log after a snapshot that conflicts with it or lies beyond its end.
     mutating func reset(toIndex index: LogIndex, term: Term) {
         storage = []
         head = 0
@@ -111,13 +113,15 @@ extension RaftLog {
 
 // Reading.
 extension RaftLog {
-    /// Entries from `first` up to and with `last`, both of them in the log.
+    /// Returns the entries from `first` through `last`; a nonempty range must lie within the log.
     func entries(from first: LogIndex, through last: LogIndex) -> [Entry] {
         guard first <= last else { return [] }
         return Array(storage[position(of: first)...position(of: last)])
     }
 
-    /// Entries from `first` on, at most `last`, while they weigh no more than `byteCount`; at least one.
+    /// Returns the longest prefix of the range that fits `byteCount`, but at least one entry.
+    ///
+    /// The batch is empty if the range is empty or not within the log.
     func batch(from first: LogIndex, through last: LogIndex, upTo byteCount: Int) -> EntryBatch {
         guard first > baseIndex, first <= last, last <= lastIndex else {
             return EntryBatch(first: first)
@@ -133,13 +137,13 @@ extension RaftLog {
         return EntryBatch(first: first, entries: Array(storage[start..<end]), weight: weight)
     }
 
-    /// How much the entries from `first` up to and with `last` weigh.
+    /// Returns the total weight in bytes of a range, which must be empty or lie within the log.
     func weight(from first: LogIndex, through last: LogIndex) -> Int {
         guard first <= last else { return 0 }
         return storage[position(of: first)...position(of: last)].reduce(0) { $0 + $1.weight }
     }
 
-    /// The entry behind which those up to and with `last` weigh no more than `byteCount`.
+    /// Returns the lowest index after which the entries through `last` weigh at most `byteCount`.
     func index(before last: LogIndex, weighing byteCount: Int) -> LogIndex {
         var index = last
         var rest = byteCount
@@ -151,7 +155,7 @@ extension RaftLog {
         return index
     }
 
-    /// How many of `entries`, which follow an entry that agrees, are in this log already.
+    /// Returns the length of the prefix of `entries` that the log already contains.
     func agreeingCount(of entries: ArraySlice<Entry>) -> Int {
         var count = 0
         for entry in entries {
@@ -163,8 +167,9 @@ extension RaftLog {
 
     /// The last entry at or before `index` whose term is not above `term`.
     ///
-    /// Later than there two logs cannot agree, if one of them has `term` at `index`: the conflict hint
-    /// of thesis §3.5, as etcd-io/raft's `findConflictByTerm`. Terms never fall, so halving finds it.
+    /// A log that has `term` at `index` cannot match this one at any later entry. This is the
+    /// conflict hint of thesis §3.5 (`findConflictByTerm` in etcd-io/raft). Terms never decrease,
+    /// which allows a binary search.
     func lastPossibleAgreement(
         at index: LogIndex,
         term: Term
@@ -183,22 +188,27 @@ extension RaftLog {
     }
 }
 
-// Reaching the disk.
+// Persistence.
 extension RaftLog {
-    /// A write of all that was not yet written; the caller takes those entries first.
+    /// Marks all entries as written and returns the write's number; the caller takes them first.
     mutating func beginWrite() -> UInt64 {
+        precondition(
+            baseIndex <= writtenIndex && writtenIndex <= lastIndex,
+            "the written index must lie within the log"
+        )
         writtenIndex = lastIndex
         return writes.begin(covering: lastIndex)
     }
 
-    /// All writes up to this one are on disk.
+    /// Records that all writes through `number` are durable, ignoring stale or unknown numbers.
     mutating func completeWrite(_ number: UInt64) {
         guard let covered = writes.complete(number) else { return }
+        precondition(covered <= writtenIndex, "a write cannot cover unwritten entries")
         durableIndex = max(durableIndex, covered)
     }
 }
 
 extension Entry {
-    /// What the entry counts for against limits.
+    /// The size in bytes that the entry counts against limits.
     var weight: Int { payload.count + Limits.entryOverheadBytes }
 }

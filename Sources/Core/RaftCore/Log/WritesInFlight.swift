@@ -1,12 +1,11 @@
 internal import DequeModule
 internal import MartletModel
 
-/// The writes that were given out and are not yet known to be on disk, oldest first.
+/// The writes that have been issued but not yet reported durable, oldest first.
 ///
-/// Each knows up to which index it vouches for the log *as it is now*. When the log is cut, writes
-/// under way lose what was cut, so a receipt that comes late vouches for no entry that was rewritten
-/// meanwhile, even if the same entry has come back since: the disk may still be between the two
-/// (the ABA race of etcd-io/raft's `newStorageAppendResp`, which it solves with terms).
+/// Each records the last index of the current log that it covers. Truncation lowers that index, so
+/// a late receipt never covers an overwritten entry, even if an identical entry has been appended
+/// since. This is the ABA race that etcd-io/raft's `newStorageAppendResp` solves with terms.
 struct WritesInFlight: Sendable {
     private struct Write {
         let number: UInt64
@@ -15,20 +14,19 @@ struct WritesInFlight: Sendable {
 
     private var writes = Deque<Write>()
 
-    /// The newest write's number; counts from 1.
+    /// The number of the newest write, counting from 1; zero before the first.
     private(set) var lastNumber: UInt64 = 0
 
-    /// All writes up to this one are on disk.
+    /// The number of the last durable write, at most `lastNumber`.
     private(set) var durableNumber: UInt64 = 0
 
     var isEmpty: Bool { writes.isEmpty }
 
     var count: Int { writes.count }
 
-    /// A new write that leaves the log on disk complete up to `index`.
+    /// Registers a write that covers the log through `index`, and returns its number.
     ///
-    /// One without entries vouches for no more than the one before: however many of them a disk
-    /// holds up, they take no memory.
+    /// A write that covers nothing new is not stored, so these cannot accumulate on a stalled disk.
     mutating func begin(covering index: LogIndex) -> UInt64 {
         lastNumber += 1
         if let last = writes.last, last.coveredIndex == index { return lastNumber }
@@ -36,14 +34,14 @@ struct WritesInFlight: Sendable {
         return lastNumber
     }
 
-    /// Entries above `index` are gone from the log.
+    /// Limits every pending write to `index` after the log was truncated.
     mutating func cut(to index: LogIndex) {
         for position in writes.indices {
             writes[position].coveredIndex = min(writes[position].coveredIndex, index)
         }
     }
 
-    /// All writes up to this one are synced; returns up to which index they vouch for the log.
+    /// Completes all writes through `number`; returns the highest index they cover, if any.
     mutating func complete(_ number: UInt64) -> LogIndex? {
         guard number > durableNumber, number <= lastNumber else { return nil }
         durableNumber = number

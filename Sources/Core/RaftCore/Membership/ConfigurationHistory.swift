@@ -1,32 +1,30 @@
 internal import MartletModel
 
-/// The configurations that the log holds, and the one that it begins with.
+/// The configuration at the start of the log and every later one in it.
 ///
-/// A configuration is in force from the moment its entry is in the log (§4.1), committed or not. So an
-/// entry that is cut off takes its configuration with it, and a snapshot at an index needs the one
-/// that was in force there, not the latest.
+/// A configuration takes effect when it is appended, even if uncommitted (thesis §4.1). Truncation
+/// must therefore restore an earlier one, and a snapshot needs the one at its own index.
 struct ConfigurationHistory: Sendable {
     struct Change: Sendable, Equatable {
         let index: LogIndex
         let configuration: GroupConfiguration
     }
 
-    /// Oldest first, never empty; the first is what the snapshot says, or an entry below the base.
+    /// The changes in index order; never empty, and the first is always committed.
     private var changes: [Change]
 
     init(_ mark: SnapshotMark) {
         changes = [Change(index: mark.index, configuration: mark.configuration)]
     }
 
-    /// In force now.
     var latest: Change { changes[changes.count - 1] }
 
-    /// In force once the log is applied up to `index`.
+    /// Returns the configuration in effect at `index`, or the oldest one retained.
     func configuration(at index: LogIndex) -> GroupConfiguration {
         (changes.last { $0.index <= index } ?? changes[0]).configuration
     }
 
-    /// An entry was appended; one that says nothing sensible changes nothing, on all replicas alike.
+    /// Records a configuration entry; all replicas ignore one that is malformed or has no voters.
     mutating func append(_ entry: Entry) {
         guard entry.kind == .configuration,
             let configuration = try? GroupConfiguration(decoding: entry.payload),
@@ -35,12 +33,12 @@ struct ConfigurationHistory: Sendable {
         changes.append(Change(index: entry.index, configuration: configuration))
     }
 
-    /// Entries from `index` on are gone; what is committed never is.
+    /// Removes the changes from `index` on, always keeping the first.
     mutating func truncate(from index: LogIndex) {
         while changes.count > 1, latest.index >= index { changes.removeLast() }
     }
 
-    /// Nobody will ask for what was in force before `index`.
+    /// Discards the configurations that were superseded at or before `index`.
     mutating func forget(before index: LogIndex) {
         while changes.count > 1, changes[1].index <= index { changes.removeFirst() }
     }

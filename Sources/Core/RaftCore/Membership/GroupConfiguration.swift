@@ -1,9 +1,9 @@
 public import MartletBytes
 public import MartletModel
 
-/// Who votes and who only learns.
+/// The voters and learners of a group.
 ///
-/// During a joint change (§4.3) both majorities must agree.
+/// During joint consensus, decisions need a majority of both voter sets (thesis §4.3).
 public struct GroupConfiguration: Sendable, Equatable {
     public var voters: [ReplicaID]
 
@@ -22,17 +22,17 @@ public struct GroupConfiguration: Sendable, Equatable {
         self.learners = learners.sorted()
     }
 
-    /// Nobody yet: what a node begins with that is to be told by its leader who belongs to the group.
+    /// The empty configuration of a joining replica, until it learns the real one from the leader.
     public static let unknown = GroupConfiguration(voters: [])
 
-    /// Whether a change is half done, and two majorities must agree.
+    /// Whether the group is in joint consensus.
     public var isJoint: Bool { !outgoingVoters.isEmpty }
 
     public func isVoter(_ replica: ReplicaID) -> Bool {
         voters.contains(replica) || outgoingVoters.contains(replica)
     }
 
-    /// All who get the log, each once, sorted.
+    /// All voters, outgoing voters and learners, sorted and without duplicates.
     public var replicas: [ReplicaID] {
         var replicas: [ReplicaID] = []
         for replica in (voters + outgoingVoters + learners).sorted()
@@ -42,8 +42,7 @@ public struct GroupConfiguration: Sendable, Equatable {
         return replicas
     }
 
-    /// The step that leads to `voters` and `learners`: joint if the voters change, as then two
-    /// majorities could decide apart; at once if only learners do.
+    /// Returns the next configuration towards the target, which is joint only if the voters change.
     func step(towards voters: [ReplicaID], learners: [ReplicaID]) -> GroupConfiguration {
         GroupConfiguration(
             voters: voters,
@@ -52,7 +51,7 @@ public struct GroupConfiguration: Sendable, Equatable {
         )
     }
 
-    /// What a joint change ends in.
+    /// The configuration that results from leaving joint consensus.
     var settled: GroupConfiguration { GroupConfiguration(voters: voters, learners: learners) }
 }
 
@@ -68,7 +67,7 @@ extension GroupConfiguration {
         return writer.slice
     }
 
-    /// What follows the three lists, a later version may have written.
+    /// Decodes the three lists, ignoring trailing bytes that a later version may add.
     public init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         self.init(

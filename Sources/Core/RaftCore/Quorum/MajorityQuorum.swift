@@ -1,19 +1,19 @@
 public import MartletModel
 
-/// More than half of the voters.
+/// A strict majority of a set of voters.
 ///
-/// Nobody is a majority of no voters, and agrees to everything: half of a joint quorum may be empty.
+/// An empty set agrees to everything, so the unused half of a joint quorum has no effect.
 public struct MajorityQuorum: Sendable, Equatable {
     public let voters: [ReplicaID]
 
     public init(voters: [ReplicaID]) { self.voters = voters }
 
-    /// How many voters it takes.
+    /// The number of voters that form a majority.
     public var size: Int { voters.count / 2 + 1 }
 
-    /// The highest number that a majority has reached.
+    /// Returns the highest match index or read round that a majority has reached.
     ///
-    /// Serves match indexes and read rounds alike. Sorts on the stack: it runs with every reply.
+    /// It sorts on the stack because it runs for every reply.
     public func reached(_ number: (ReplicaID) -> UInt64) -> UInt64 {
         guard !voters.isEmpty else { return .max }
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: voters.count) { numbers in
@@ -30,7 +30,7 @@ public struct MajorityQuorum: Sendable, Equatable {
         }
     }
 
-    /// How an election stands; `vote` is nil for a voter that has not answered.
+    /// Returns the election result so far; `vote` returns nil for a voter that has not replied.
     public func outcome(_ vote: (ReplicaID) -> Bool?) -> VoteOutcome {
         guard !voters.isEmpty else { return .won }
         var granted = 0
@@ -47,7 +47,6 @@ public struct MajorityQuorum: Sendable, Equatable {
     }
 }
 
-/// How an election stands.
 public enum VoteOutcome: Sendable, Equatable {
     case won, lost, open
 }

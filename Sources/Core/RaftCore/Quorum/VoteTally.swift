@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// Who answered in an election, and what; a voter's first answer counts.
+/// The replies in an election; only each voter's first reply counts.
 public struct VoteTally: Sendable, Equatable {
     public private(set) var granted: [ReplicaID] = []
     public private(set) var refused: [ReplicaID] = []
@@ -12,7 +12,7 @@ public struct VoteTally: Sendable, Equatable {
         if isGranted { granted.append(voter) } else { refused.append(voter) }
     }
 
-    /// Nil while the voter has not answered.
+    /// Returns whether `voter` granted its vote, or nil if it has not replied.
     public func answer(of voter: ReplicaID) -> Bool? {
         if granted.contains(voter) { return true }
         return refused.contains(voter) ? false : nil

@@ -1,6 +1,6 @@
 internal import MartletModel
 
-/// One round of a leader's sending: what all its messages share, and the messages.
+/// Collects a leader's outgoing messages for one `Ready`.
 struct Broadcast: Sendable {
     let source: ReplicaID
     let term: Term
@@ -8,11 +8,11 @@ struct Broadcast: Sendable {
     let appendBytesMax: Int
     let tellsCommits: Bool
 
-    /// Up to here the leader wants to know at once who has an entry.
+    /// Appends whose first entry is at or before this index request a receipt.
     var receiptIndex = LogIndex.zero
     var messages: [Message]
 
-    /// The entries that were cut last; followers that are equally far share one array.
+    /// The most recent batch, shared by followers with the same next index.
     private var batch = EntryBatch(first: .zero)
 
     init(
@@ -34,7 +34,7 @@ struct Broadcast: Sendable {
         messages.append(Message(source: source, target: target, term: term, body: body))
     }
 
-    /// Up to where the follower is known to hold what is committed.
+    /// Returns the commit index, capped at the follower's match index.
     func commitIndex(heldBy follower: Progress) -> LogIndex {
         min(follower.matchIndex, commitIndex)
     }
@@ -47,7 +47,7 @@ struct Broadcast: Sendable {
         return batch
     }
 
-    /// All entries that are still to be written; usually just those that were sent.
+    /// Returns the unwritten entries, reusing the batch just sent if it is the same.
     func unwritten(of log: RaftLog) -> [Entry] {
         let first = log.writtenIndex.next
         if batch.first == first, batch.entries.last?.index == log.lastIndex { return batch.entries }

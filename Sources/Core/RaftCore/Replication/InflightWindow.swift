@@ -1,7 +1,7 @@
 internal import DequeModule
 internal import MartletModel
 
-/// The appends under way to one follower: bounded in number and in bytes, freed as they are answered.
+/// The flow-control window of unacknowledged appends to one follower, bounded in count and bytes.
 struct InflightWindow: Sendable {
     private struct Flight {
         let lastIndex: LogIndex
@@ -20,7 +20,8 @@ struct InflightWindow: Sendable {
 
     var count: Int { flights.count }
 
-    /// The last append may overshoot the bytes, so that one of any size can go.
+    /// Whether sending must pause; the last append may exceed the byte limit, so any size can be
+    /// sent.
     var isFull: Bool { count >= countMax || weight >= weightMax }
 
     mutating func add(upTo lastIndex: LogIndex, weight: Int) {
@@ -28,7 +29,7 @@ struct InflightWindow: Sendable {
         self.weight += weight
     }
 
-    /// All appends up to `index` have arrived: an answer vouches for those before it, too.
+    /// Frees the appends that end at or before `index`, since acknowledgements are cumulative.
     mutating func free(upTo index: LogIndex) {
         while let flight = flights.first, flight.lastIndex <= index {
             weight -= flight.weight

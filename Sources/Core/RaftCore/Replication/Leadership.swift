@@ -1,27 +1,24 @@
 internal import MartletModel
 
-/// What only a leader has: made when it is elected, gone when it steps down.
+/// The volatile state of a leader, created on election and discarded when it steps down.
 struct Leadership: Sendable {
-    /// The first entry of its term.
-    ///
-    /// Once it is committed, so is all before it: the commit index has caught up with the last
-    /// leader's.
+    /// The index of this leader's no-op, whose commitment also commits all earlier entries.
     let firstIndexOfTerm: LogIndex
 
     /// The other replicas, voters and learners, in order of their IDs.
     private(set) var followers: [Progress]
 
-    /// Of those who have left in this term.
+    /// The repair state of the followers removed in this term, in case they are added again.
     private var pastRepairs: [PastRepair] = []
 
     var reads = ReadQueue()
 
-    /// Present while leadership is being handed over.
+    /// The leadership transfer in progress, if any.
     var transfer: LeadershipTransfer?
 
     var uncommittedBytes: Int
 
-    /// The last entry of which somebody wants to know as soon as a majority has it in memory.
+    /// The index of the last entry proposed with `wantsReceipt`.
     var receiptIndex = LogIndex.zero
     var ticksSinceHeartbeat = 0
     private var isHeartbeatDue = true
@@ -60,13 +57,12 @@ struct Leadership: Sendable {
         look(at: replica) { $0.countedIndex } ?? .zero
     }
 
-    /// Up to where it has the log, on disk or in memory.
+    /// Returns the last index that a follower holds at least in memory; zero if unknown or damaged.
     func receivedIndex(of replica: ReplicaID) -> LogIndex {
         look(at: replica) { $0.countedReceivedIndex } ?? .zero
     }
 
-    /// The follower's last repair, and where that ends if it is under way; nil if there is no such
-    /// follower.
+    /// Returns a follower's `Progress.repairState`, or nil for an unknown replica.
     func repair(of replica: ReplicaID) -> (id: RepairID, point: LogIndex?)? {
         look(at: replica) { $0.repairState }
     }
@@ -75,7 +71,7 @@ struct Leadership: Sendable {
         look(at: replica) { $0.confirmedRound } ?? 0
     }
 
-    /// What is known of a follower, without a copy of all of it; nil if it is none.
+    /// Reads from a follower's progress without copying it; returns nil for an unknown replica.
     private func look<Value>(at replica: ReplicaID, _ known: (Progress) -> Value) -> Value? {
         for position in followers.indices where followers[position].replica == replica {
             return known(followers[position])
@@ -87,7 +83,7 @@ struct Leadership: Sendable {
         followers.contains { $0.replica == replica && $0.isRecentlyActive }
     }
 
-    /// Up to where the followers that are there all have the log; nil if none is.
+    /// The lowest match index among recently active followers, or nil if there are none.
     var lowestActiveMatchIndex: LogIndex? {
         followers.lazy.filter { $0.isRecentlyActive || $0.wasRecentlyActive }
             .map(\.matchIndex).min()
@@ -97,9 +93,8 @@ struct Leadership: Sendable {
         for position in followers.indices { followers[position].forgetActivity() }
     }
 
-    /// The configuration has changed: new replicas are followed from here on, others no more.
-    ///
-    /// `others` are sorted; what is known of those that stay is kept.
+    /// Replaces the followers with the sorted list `others`, keeping the progress of those that
+    /// stay.
     mutating func follow(_ others: [ReplicaID], _ beginning: (ReplicaID) -> Progress) {
         let known = followers
         followers = others.map { replica in
@@ -114,7 +109,7 @@ struct Leadership: Sendable {
         wake()
     }
 
-    /// Changes what is known of one follower in place; nothing, if it is none.
+    /// Mutates a follower's progress in place; does nothing for an unknown replica.
     mutating func update(_ replica: ReplicaID, _ change: (inout Progress) -> Void) {
         guard let position = followers.firstIndex(where: { $0.replica == replica }) else { return }
         change(&followers[position])
@@ -124,8 +119,7 @@ struct Leadership: Sendable {
 
 // Sending.
 extension Leadership {
-    /// Everything that followers are owed now: heartbeats, then appends or a snapshot; and the
-    /// successor's summons.
+    /// Emits all due heartbeats, appends and snapshots, followed by any `timeoutNow`.
     mutating func emit(from log: RaftLog, snapshot: SnapshotMark, into broadcast: inout Broadcast) {
         guard hasWork else { return }
         hasWork = false
@@ -142,7 +136,7 @@ extension Leadership {
         summonSuccessor(of: log, into: &broadcast)
     }
 
-    /// Asks all, as learners, too, must know that the leader lives; carries the newest open round.
+    /// Sends a voter or learner a heartbeat that carries the newest open read round.
     private func sendHeartbeat(
         to follower: Progress,
         isLast: Bool,
@@ -165,7 +159,8 @@ extension Progress {
                 return emitSnapshot(snapshot, into: &broadcast)
             }
             let hasEntries = nextIndex <= log.lastIndex && !window.isFull
-            // An append tells of commits even through a full window, but only of entries it sent.
+            // An empty append can carry the commit index despite a full window, but only for sent
+            // entries.
             let hasCommit =
                 broadcast.tellsCommits
                 && min(broadcast.commitIndex, nextIndex.previous) > toldCommitIndex
@@ -195,7 +190,7 @@ extension Progress {
         sentAppend(batch, commitIndex: min(broadcast.commitIndex, lastIndex))
     }
 
-    /// What it needs is compacted; but to one that is silent a snapshot would be wasted.
+    /// Sends a snapshot in place of compacted entries, unless the follower is inactive.
     private mutating func emitSnapshot(_ mark: SnapshotMark, into broadcast: inout Broadcast) {
         guard isRecentlyActive else { return }
         broadcast.send(.installSnapshot(mark), to: replica)

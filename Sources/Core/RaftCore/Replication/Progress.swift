@@ -1,17 +1,17 @@
 internal import MartletModel
 
-/// What a leader knows of one other replica's log, and so what to send next.
+/// The leader's replication state for one follower.
 ///
 /// Invariant: `matchIndex < nextIndex ≤ the leader's last index + 1`.
 struct Progress: Sendable {
     enum Mode: Sendable, Equatable {
-        /// It is not known where the logs agree: one append at a time, until one is accepted.
+        /// The match point is unknown, so one append is sent at a time until one is accepted.
         case probe(isWaiting: Bool)
 
-        /// They agree at `matchIndex`: appends go out without waiting, as the window allows.
+        /// The logs match at `matchIndex`, and appends are pipelined within the window.
         case replicate
 
-        /// A snapshot at this index is on its way; no appends until it has arrived, or failed.
+        /// A snapshot at this index is in flight; appends pause until it arrives or fails.
         case snapshot(LogIndex)
     }
 
@@ -20,34 +20,36 @@ struct Progress: Sendable {
     /// The highest index known to be on this replica's disk and equal to the leader's.
     private(set) var matchIndex: LogIndex = .zero
 
-    /// The highest index that this replica had in memory, as it said; what is above `matchIndex` it may
-    /// have forgotten since.
+    /// The highest index reported as in memory; entries above `matchIndex` may since have been
+    /// lost.
     private var receivedIndex: LogIndex = .zero
 
     private(set) var nextIndex: LogIndex
     private(set) var mode = Mode.probe(isWaiting: false)
     private(set) var window: InflightWindow
 
-    /// The highest commit index that an append in this mode has told.
+    /// The highest commit index sent in an append, lowered when probing restarts.
     private(set) var toldCommitIndex: LogIndex = .zero
 
-    /// The last read round that it has answered.
+    /// The highest read round that the follower has acknowledged.
     private(set) var confirmedRound: UInt64 = 0
 
-    /// Whether it was heard since the leader last counted its majority, or in the time before that.
+    /// Whether the follower has replied since the last quorum check.
+    ///
+    /// The previous interval's value is in `wasRecentlyActive`.
     var isRecentlyActive = false
     private(set) var wasRecentlyActive = false
 
-    /// Whether it was asked to lead since the leader last counted its majority, and would not.
+    /// Whether the follower has declined a leadership transfer since the last quorum check.
     private(set) var hasDeclined = false
 
-    /// Whether it is owed an append, though perhaps without entries, to find out if some were lost.
+    /// Whether an append, even an empty one, is due in order to detect lost messages.
     private(set) var isOwedAppend = true
 
-    /// Present while it is repaired: what it holds, it may hold without counting.
+    /// The repair in progress, during which the follower's log counts towards no quorum.
     private(set) var repair: FollowersRepair?
 
-    /// The last repair that was heard of.
+    /// The highest repair ID that the follower has reported, or zero if none.
     private var lastRepair = RepairID(0)
 
     init(replica: ReplicaID, nextIndex: LogIndex, window: InflightWindow) {
@@ -65,19 +67,19 @@ struct Progress: Sendable {
     }
 }
 
-// What its answers say.
+// Replies from the follower.
 extension Progress {
-    /// The follower's log agrees, on its disk, up to `index`.
+    /// Handles an acknowledgement through `index`, ending a repair if it reaches the repair point.
     mutating func accepted(upTo index: LogIndex, firstIndex: LogIndex) {
         if let repair {
-            // From before its restart.
+            // A lower index was acknowledged before the follower lost its data.
             guard index >= repair.point else { return }
             self.repair = nil
         }
         held(upTo: index, firstIndex: firstIndex)
     }
 
-    /// The same, whether or not it counts.
+    /// Records that the follower's durable log matches through `index`, even during a repair.
     mutating func held(upTo index: LogIndex, firstIndex: LogIndex) {
         let isNews = index > matchIndex
         if isNews {
@@ -86,7 +88,7 @@ extension Progress {
         }
         switch mode {
         case .probe:
-            // An answer to an earlier term's append, or to one lost since, proves nothing new.
+            // An acknowledgement below the match index is stale and does not end probing.
             if index == matchIndex { replicate() }
         case .replicate:
             window.free(upTo: index)
@@ -95,16 +97,14 @@ extension Progress {
         }
     }
 
-    /// The follower's log agrees up to `index`, though perhaps not on its disk.
+    /// Records that the follower's log matches through `index`, at least in memory.
     mutating func received(upTo index: LogIndex) { receivedIndex = max(receivedIndex, index) }
 
-    /// The logs differ at `index`, and may agree at `hint`.
-    ///
-    /// Old news change nothing.
+    /// Handles a rejection at `index` with a possible match at `hint`, ignoring stale ones.
     mutating func rejected(at index: LogIndex, hint: LogIndex) {
         switch mode {
         case .replicate:
-            // Appends were lost; begin again where they are known to agree.
+            // Appends were lost, so probe again from the match index.
             if index > matchIndex { probe(from: matchIndex.next) }
         case .probe:
             guard nextIndex.previous == index else { return }
@@ -114,7 +114,7 @@ extension Progress {
         }
     }
 
-    /// It is away: neither a likely successor, nor worth a snapshot.
+    /// Marks the follower inactive, so that it gets no snapshot and is not chosen as successor.
     mutating func isLost() {
         isRecentlyActive = false
         wasRecentlyActive = false
@@ -122,7 +122,7 @@ extension Progress {
 
     mutating func declined() { hasDeclined = true }
 
-    /// It is there, but has not got all: the next append tells whether some was lost on the way.
+    /// Schedules an append to a responsive but lagging follower, to detect lost messages.
     mutating func heard(lastIndex: LogIndex) {
         switch mode {
         case .probe:
@@ -144,7 +144,7 @@ extension Progress {
         if repair != nil, mode == .replicate { isOwedAppend = true }
     }
 
-    /// The leader has counted its majority.
+    /// Starts a new activity interval after a quorum check.
     mutating func forgetActivity() {
         wasRecentlyActive = isRecentlyActive
         isRecentlyActive = false
@@ -153,11 +153,11 @@ extension Progress {
 
     mutating func confirmed(_ round: UInt64) { confirmedRound = max(confirmedRound, round) }
 
-    /// The snapshot's stream has ended; a follower that has it will say so, then appends go on.
+    /// Returns to probing after a snapshot transfer has finished or failed.
     mutating func snapshotEnded(isDelivered: Bool) {
         guard case .snapshot(let index) = mode else { return }
         probe(from: isDelivered ? max(matchIndex, index).next : matchIndex.next)
-        // Delivered: its answer is on the way. Failed: try again with the next heartbeat's answer.
+        // Wait for the acknowledgement or, after a failure, for the next heartbeat reply.
         mode = .probe(isWaiting: true)
         isOwedAppend = false
     }
@@ -179,34 +179,35 @@ extension Progress {
     }
 }
 
-// While it is repaired.
+// Repair.
 extension Progress {
-    /// Up to where it counts for a majority.
+    /// The match index for quorum purposes, which is zero during a repair.
     var countedIndex: LogIndex { repair == nil ? matchIndex : .zero }
 
-    /// The same, of what may be in memory only.
+    /// Like `countedIndex`, but including entries that may be only in memory.
     var countedReceivedIndex: LogIndex {
         repair == nil ? max(matchIndex, receivedIndex) : .zero
     }
 
-    /// Its last repair, and where that ends if it is under way.
+    /// The latest repair ID, with its repair point if that repair is still in progress.
     var repairState: (id: RepairID, point: LogIndex?) { (lastRepair, repair?.point) }
 
-    /// What its leader keeps of it when it leaves; nil if it has not been damaged.
+    /// The state to retain if the follower is removed, or nil if it never reported a repair.
     var pastRepair: PastRepair? {
         guard lastRepair != RepairID(0) else { return nil }
         return PastRepair(replica: replica, id: lastRepair, remainder: repair)
     }
 
-    /// It has left and is back, and may know where its repair ends.
+    /// Restores the repair state of a follower that was removed and added again.
     ///
-    /// It would be whole there, and nothing that it then says short of a later point would be heard.
+    /// It may already know the old repair point, and its acknowledgements would be ignored if the
+    /// leader chose a later one.
     mutating func resume(_ past: PastRepair) {
         lastRepair = past.id
         repair = past.remainder
     }
 
-    /// It has lost what it had, but for what it says that it holds.
+    /// Starts a repair and resets the match index to `heldIndex`, the only way it can decrease.
     mutating func beginRepair(_ id: RepairID, upTo point: LogIndex, heldIndex: LogIndex) {
         lastRepair = id
         repair = FollowersRepair(point: point)
@@ -216,9 +217,9 @@ extension Progress {
     }
 }
 
-/// A follower's repair, as its leader knows it.
+/// The leader's record of a follower's repair.
 struct FollowersRepair: Sendable {
-    /// The entry that ends it.
+    /// The index of the entry that completes the repair.
     let point: LogIndex
 }
 
@@ -227,11 +228,11 @@ struct PastRepair: Sendable {
     let replica: ReplicaID
     let id: RepairID
 
-    /// Present if it was not over.
+    /// The unfinished repair, or nil if it had completed.
     let remainder: FollowersRepair?
 }
 
-// What was sent to it.
+// Messages sent to the follower.
 extension Progress {
     mutating func sentAppend(_ entries: EntryBatch, commitIndex: LogIndex) {
         isOwedAppend = false

@@ -1,17 +1,17 @@
 internal import DequeModule
 internal import MartletModel
 
-/// A leader's reads on their way through rounds of ReadIndex (thesis §6.4).
+/// A leader's pending ReadIndex requests (thesis §6.4).
 ///
-/// All reads that came since the last round share the next. Rounds are open side by side, and
-/// a majority's answer to one confirms those before it: the leader was still leader later.
+/// Reads that arrive between two rounds share the second. Several rounds can be open, and
+/// confirming one also confirms all earlier ones.
 struct ReadQueue: Sendable {
     private struct Round {
         let number: UInt64
         var reads: ReadableRound
     }
 
-    /// Not in a round yet: gathered since the last turn, or waiting for the term's first commit.
+    /// The reads not yet assigned to a round, oldest first.
     private(set) var waiting: [ReadRequest] = []
 
     private var open = Deque<Round>()
@@ -28,7 +28,7 @@ struct ReadQueue: Sendable {
 
     mutating func add(_ request: ReadRequest) { waiting.append(request) }
 
-    /// The waiting reads may be served at `index`, once a majority confirms this round.
+    /// Moves the waiting reads into a new round with read index `index`; requires `canOpenRound`.
     mutating func beginRound(at index: LogIndex) {
         lastNumber += 1
         open.append(
@@ -37,7 +37,7 @@ struct ReadQueue: Sendable {
         waiting.removeAll(keepingCapacity: true)
     }
 
-    /// A majority has confirmed all rounds up to `number`.
+    /// Moves all rounds through `number`, which a quorum has confirmed, to `readable`.
     mutating func confirm(upTo number: UInt64, into readable: inout [ReadableRound]) {
         while let round = open.first, round.number <= number {
             readable.append(round.reads)

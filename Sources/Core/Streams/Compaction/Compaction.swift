@@ -1,13 +1,13 @@
 public import MartletModel
 
-/// How far a partition of a compacted topic is to be compacted, which its log says.
+/// The replicated target of a partition's log compaction.
 ///
-/// So every replica comes to the same records, whenever it gets to it, and however often.
+/// Every replica keeps the same records, regardless of when or how often it compacts.
 public struct Compaction: Sendable, Equatable {
-    /// Of the records before it only each key's last one stays; and, whatever it is, the very last.
+    /// The exclusive end; below it, only each key's latest record and the final record remain.
     public var end: Offset
 
-    /// Before it no key stays whose last record is a tombstone, nor any transaction's marker.
+    /// The offset below which tombstones and transaction markers are removed; at most `end`.
     public var tombstonesEnd: Offset
 
     public init(end: Offset = .zero, tombstonesEnd: Offset = .zero) {
@@ -16,7 +16,7 @@ public struct Compaction: Sendable, Equatable {
     }
 }
 
-/// When a partition was told to compact how far, as long as its tombstones are to be seen.
+/// The compaction target and the times from which tombstone retention runs.
 struct CompactionHistory: Sendable, Equatable {
     struct Mark: Sendable, Equatable {
         var end: Offset
@@ -25,15 +25,17 @@ struct CompactionHistory: Sendable, Equatable {
 
     var compaction = Compaction()
 
-    /// Those whose tombstones stay; ends and times rise.
+    /// The compactions whose tombstones are still retained, in offset and time order.
     var marks: [Mark] = []
 
-    /// A tombstone stays for `milliseconds` after the first time that it was to be compacted, so that
-    /// who reads the log from its start within that time hears of the deletion.
+    /// Raises the target to `end` and expires tombstones first compacted `milliseconds` ago.
+    ///
+    /// A consumer that reads the whole log within that time sees every deletion.
     mutating func advance(to end: Offset, at time: GroupTime, tombstonesFor milliseconds: Int64) {
+        precondition(marks.count <= Limits.compactionMarksMax, "too many compaction marks")
         if end > compaction.end {
             compaction.end = end
-            // Where there are too many, the last ones share the later time.
+            // At the limit, merge the last two marks; this only prolongs retention.
             if marks.count == Limits.compactionMarksMax { marks.removeLast() }
             marks.append(Mark(end: end, time: time))
         }
@@ -45,15 +47,14 @@ struct CompactionHistory: Sendable, Equatable {
 }
 
 extension Partition {
-    /// How far its segments are to be compacted.
     public var compaction: Compaction { compactions.compaction }
 
-    /// One behind the last record that may be compacted: what is undecided stays as it is.
+    /// The exclusive upper bound for compaction, which excludes open transactions.
     public var compactableEnd: Offset {
         lastStableOffset
     }
 
-    /// Says how far this partition is to be compacted from now on.
+    /// Advances the compaction target; fails with `offsetOutOfRange` above `compactableEnd`.
     public mutating func compact(
         before end: Offset,
         tombstonesFor milliseconds: Int64,
@@ -71,11 +72,10 @@ extension Partition {
         return .success(compaction)
     }
 
-    /// Lets go of what the segments have compacted: records before `end`, and the transactions that
-    /// were aborted among them.
+    /// Drops this replica's in-memory batches and aborted transactions before `end`.
     ///
-    /// A replica's own affair, like `release`. It is to happen together with the change to those
-    /// segments: who is told of an aborted transaction must also read where it ends.
+    /// The caller must swap in the compacted segments in the same step, because a consumer that is
+    /// told of an aborted transaction must also read its marker.
     public mutating func forgetCompacted(before end: Offset) {
         log.cut(before: end)
         aborted.remove(before: min(end, memoryStartOffset))

@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// When a topic's partitions are compacted, and what stays for how long.
+/// A topic's log compaction settings.
 public struct CompactionRules: Sendable, Equatable {
     /// `min.compaction.lag.ms`: younger records stay as they are.
     public var lagMillisecondsMin: Int64
@@ -8,10 +8,11 @@ public struct CompactionRules: Sendable, Equatable {
     /// `max.compaction.lag.ms`: older ones are compacted however few they are.
     public var lagMillisecondsMax: Int64
 
-    /// `min.cleanable.dirty.ratio`, in thousandths: how much must be new, of what would be written anew.
+    /// `min.cleanable.dirty.ratio` in thousandths: the uncompacted share of bytes that triggers a
+    /// run.
     public var dirtyPerMille: Int
 
-    /// `delete.retention.ms`: how long a tombstone is to be seen.
+    /// `delete.retention.ms`: how long tombstones remain readable.
     public var tombstoneMilliseconds: Int64
 
     /// Kafka's defaults.
@@ -27,11 +28,11 @@ public struct CompactionRules: Sendable, Equatable {
         self.tombstoneMilliseconds = tombstoneMilliseconds
     }
 
-    /// How far a partition is worth compacting, `now` in milliseconds since 1970; nil if it is not.
+    /// Returns the next compaction's end offset, or nil if none is due.
     ///
-    /// `extents` are those of the whole log, in order.
+    /// `extents` must cover the whole log in order, and `now` is in Unix milliseconds.
     public func end(of partition: Partition, _ extents: [LogExtent], now: Int64) -> Offset? {
-        // The clients' times may be any: nothing is subtracted from them.
+        // Client timestamps are arbitrary, so arithmetic on them could overflow.
         let old = extents.prefix {
             lagMillisecondsMin == 0 || $0.maxTimestamp <= now - lagMillisecondsMin
         }

@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import MartletModel
 
-/// What a compaction leaves of a batch.
+/// The part of a batch that survives compaction.
 public enum CompactedBatch: Sendable, Equatable {
     case whole
     case nothing
@@ -10,37 +10,34 @@ public enum CompactedBatch: Sendable, Equatable {
     case part(KeptRecords)
 }
 
-/// Records of a batch, as they were in it.
+/// A batch's surviving records in their original encoding.
 public struct KeptRecords: Sendable, Equatable {
-    /// Not compressed.
+    /// The uncompressed record bytes.
     public internal(set) var payload: ByteSlice
     var count: Int32
     var maxTimestamp: Int64
 }
 
-/// Decides what stays of a partition's batches: the last record of each key, at its own offset.
+/// Selects the records that survive compaction: each key's latest, at its original offset.
 ///
-/// The record before the compaction's end stays whatever it is: it may be the log's last, by which
-/// readers come to its end. The next compaction looks at it again.
+/// The caller makes two passes over decompressed batches in offset order: `learn` from the end of
+/// the previous compaction, then `left` from the log start.
 ///
-/// All batches go through it twice, in their order, with their records decompressed: from where the
-/// last compaction ended, to `learn` their keys; then from the first on, to hear what is `left` of each.
-/// Keys that are not among those learned have their last record in what was compacted before.
-///
-/// A batch whose records do not decode stays as it is, and says nothing of keys. Records without a key,
-/// from before the topic was compacted, go. What is known of producers is in the partition's snapshot,
-/// so no batch need stay for its sequence, as in Kafka.
+/// The record just before the compaction's end is always kept, so that consumers can reach the log
+/// end; the next compaction reconsiders it. Undecodable batches are kept and contribute no keys.
+/// Records without a key are dropped. Producer state lives in the partition's snapshot, so no batch
+/// is kept for its sequence number.
 public struct Compactor: Sendable {
-    /// What will be done when it is through; less than was wanted if there are too many keys.
+    /// The effective target, which is lowered if the key limit is reached.
     public private(set) var compaction: Compaction
 
     private let keysMax: Int
     private var latest = KeyOffsets()
 
-    /// By producer, then offset.
+    /// The aborted transactions, sorted by producer ID and marker offset.
     private var aborted: [AbortedTransaction] = []
 
-    /// `partition` is the copy that the segments hold as much of as it has.
+    /// Starts a local compaction; `partition` must be the state that matches the segments.
     public init(_ partition: Partition, keysMax: Int = Limits.keysCompactedMax) {
         self.init(partition.compaction, keysMax: keysMax)
         use(aborted: partition.aborted.list)
@@ -59,7 +56,7 @@ public struct Compactor: Sendable {
         }
     }
 
-    /// Notes the keys of a batch; false if no further one is wanted.
+    /// Records a batch's keys; false means that the first pass is complete.
     public mutating func learn(_ batch: StoredBatch, payload: ByteSlice?) -> Bool {
         guard batch.baseOffset < compaction.end else { return false }
         guard latest.count < keysMax else {
@@ -82,7 +79,7 @@ public struct Compactor: Sendable {
         !isAborted(header, record.offset)
     }
 
-    /// What stays of a batch, whose records are `payload` when decompressed, nil if they cannot be.
+    /// Compacts one batch; `payload` is its decompressed records, or nil if decompression failed.
     public func left(of batch: StoredBatch, payload: ByteSlice?) -> CompactedBatch {
         guard batch.baseOffset < compaction.end, let header = batch.header else { return .whole }
         guard !header.attributes.isControl else {
@@ -135,7 +132,7 @@ public struct Compactor: Sendable {
             && aborted[index].firstOffset <= offset
     }
 
-    /// Of an array that is in order.
+    /// Returns the first matching index by binary search; all matches must follow all non-matches.
     private static func firstIndex<Element>(
         in array: [Element],
         where isBehind: (Element) -> Bool
@@ -149,7 +146,7 @@ public struct Compactor: Sendable {
         return low
     }
 
-    /// All records, each with its place in the payload; nil if one does not decode.
+    /// Returns each record with its byte range, or nil if any is malformed.
     private static func records(
         in payload: ByteSlice?,
         of header: RecordBatchHeader
@@ -171,8 +168,7 @@ public struct Compactor: Sendable {
 }
 
 extension StoredBatch {
-    /// This batch with some of its records, each at its own offset; `payload` is what they are when
-    /// they are compressed as they were.
+    /// Rebuilds the batch from `records`; `payload` must be compressed with the batch's codec.
     public func keeping(
         _ records: KeptRecords,
         payload: ByteSlice

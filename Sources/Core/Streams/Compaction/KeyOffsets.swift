@@ -2,13 +2,13 @@ internal import MartletBytes
 internal import MartletDigests
 internal import MartletModel
 
-/// The last offset of each key; a table that is asked, and never gone through.
+/// The latest offset of each key; never iterated, so hash order cannot affect results.
 struct KeyOffsets: Sendable {
     private var offsets: [KeyFingerprint: Offset] = [:]
 
     var count: Int { offsets.count }
 
-    /// Offsets rise from call to call.
+    /// Records a key's offset; calls must be in offset order.
     mutating func note(_ key: ByteSlice, at offset: Offset) {
         offsets[KeyFingerprint(key)] = offset
     }
@@ -16,10 +16,10 @@ struct KeyOffsets: Sendable {
     subscript(key: ByteSlice) -> Offset? { offsets[KeyFingerprint(key)] }
 }
 
-/// Sixteen bytes that stand for a key, so that a table of keys has a size.
+/// A 16-byte key digest, which bounds the offset map's memory per key.
 ///
-/// A short key stands for itself. Of a longer one it is the first 120 bits of its SHA-256: nobody
-/// finds two keys that share them, not even who would like to have another's record compacted away.
+/// Keys of up to 15 bytes are stored verbatim. Longer keys use 120 bits of SHA-256, so that a
+/// client cannot craft a key that compacts away another's record.
 struct KeyFingerprint: Sendable, Hashable {
     private var high: UInt64 = 0
     private var low: UInt64 = 0
@@ -38,7 +38,7 @@ struct KeyFingerprint: Sendable, Hashable {
                 }
             }
         }
-        // Its length, or one that no short key has.
+        // The last byte is a short key's length, or 0xff for a hash.
         low = low << 8 | (isShort ? UInt64(key.count) : 0xff)
     }
 }

@@ -1,15 +1,14 @@
 public import MartletModel
 
-/// A transaction that was aborted: whoever reads only what is committed drops the producer's
-/// batches from the first offset up to the marker.
+/// An aborted transaction, whose batches `read_committed` consumers skip (KIP-98).
 public struct AbortedTransaction: Sendable, Equatable {
     public let producerID: ProducerID
     public let firstOffset: Offset
 
-    /// That of the marker.
+    /// The offset of the abort marker.
     public let lastOffset: Offset
 
-    /// The last stable offset once it was over: what is aborted later begins there or behind it.
+    /// The last stable offset after the abort; transactions aborted later start at or after it.
     let lastStableOffset: Offset
 }
 
@@ -31,7 +30,7 @@ struct AbortedTransactions: Sendable {
 
     mutating func append(_ transaction: AbortedTransaction) { list.append(transaction) }
 
-    /// Those with offsets in the range.
+    /// Returns the aborted transactions that overlap `range`, in marker order.
     func overlapping(_ range: Range<Offset>) -> [AbortedTransaction] {
         var found: [AbortedTransaction] = []
         for transaction in list[index(endingAtOrBehind: range.lowerBound)...] {
@@ -41,20 +40,20 @@ struct AbortedTransactions: Sendable {
         return found
     }
 
-    /// Forgets those that end before `offset`.
+    /// Lazily drops transactions that end before `offset`; some may remain.
     mutating func forget(before offset: Offset) {
         let gone = index(endingAtOrBehind: offset)
-        // What goes is to pay for moving the rest.
+        // Waiting for half the list amortizes the cost of shifting the rest.
         if gone > 0, gone * 2 >= list.count { list.removeFirst(gone) }
     }
 
-    /// Forgets exactly those that end before `offset`.
+    /// Drops all transactions that end before `offset`.
     mutating func remove(before offset: Offset) {
         let gone = index(endingAtOrBehind: offset)
         if gone > 0 { list.removeFirst(gone) }
     }
 
-    /// How many there are that end at or behind `offset`.
+    /// Counts the transactions that end at or after `offset`.
     func count(from offset: Offset) -> Int { list.count - index(endingAtOrBehind: offset) }
 
     private func index(endingAtOrBehind offset: Offset) -> Int {

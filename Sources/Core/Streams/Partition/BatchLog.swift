@@ -1,12 +1,12 @@
 internal import MartletBytes
 internal import MartletModel
 
-/// The batches that a partition holds in memory, in the order of their offsets.
+/// A partition's in-memory batches, in offset order and possibly with gaps.
 ///
-/// They lie in chunks: of a copy's chunks only the last is ever copied, when the original goes on.
-/// Offsets rise from batch to batch, and may have gaps.
+/// Batches are stored in chunks, so an append after a copy duplicates only the last chunk's
+/// batches.
 struct BatchLog: Sendable {
-    /// Those before `firstChunk` are forgotten; only the last one takes batches.
+    /// The chunks; those before `firstChunk` are empty placeholders, and only the last grows.
     private(set) var chunks: [BatchChunk] = []
     private(set) var firstChunk = 0
     private(set) var byteCount = 0
@@ -24,13 +24,14 @@ struct BatchLog: Sendable {
         }
     }
 
-    /// What comes next begins a chunk of its own, so that all before can be forgotten.
+    /// Closes the current chunk, so that all batches so far can be released regardless of later
+    /// appends.
     mutating func endChunk() {
         if !isEmpty { chunks[chunks.count - 1].isEnded = true }
     }
 
-    /// Forgets the chunks all of whose batches end before `offset`; about the last `kept` bytes stay,
-    /// but not a chunk that is much larger.
+    /// Drops whole chunks that end before `offset`, retaining about `kept` bytes unless that would
+    /// hold over twice as many.
     mutating func forget(before offset: Offset, keeping kept: Int = 0) {
         while !isEmpty, chunks[firstChunk].lastOffset < offset,
             byteCount - chunks[firstChunk].byteCount >= kept || byteCount > 2 * kept
@@ -46,7 +47,7 @@ struct BatchLog: Sendable {
         firstChunk = 0
     }
 
-    /// Forgets exactly the batches that end before `offset`.
+    /// Drops all batches that end before `offset`, splitting a chunk if necessary.
     mutating func cut(before offset: Offset) {
         forget(before: offset)
         guard !isEmpty, let first = chunks[firstChunk].batches.first, first.lastOffset < offset
@@ -58,12 +59,12 @@ struct BatchLog: Sendable {
         chunks[firstChunk] = rest
     }
 
-    /// Of the chunks with a batch that does not end before `offset`.
+    /// Returns the size of the in-memory batches from `offset` on, rounded up to whole chunks.
     func byteCount(from offset: Offset) -> Int {
         chunks[place(of: offset).chunk...].reduce(0) { $0 + $1.byteCount }
     }
 
-    /// Where the batch lies that holds `offset`, or the first one behind it.
+    /// Locates the first batch that ends at or after `offset`.
     func place(of offset: Offset) -> BatchPlace {
         var low = firstChunk
         var high = chunks.count
@@ -75,7 +76,7 @@ struct BatchLog: Sendable {
         return BatchPlace(chunk: low, index: chunks[low].index(of: offset))
     }
 
-    /// The batch there, and the place of the next; nil at the end.
+    /// Returns the batch at `place` and advances it; nil at the end.
     func batch(at place: inout BatchPlace) -> StoredBatch? {
         guard place.chunk < chunks.count else { return nil }
         let batches = chunks[place.chunk].batches
@@ -86,13 +87,13 @@ struct BatchLog: Sendable {
     }
 }
 
-/// A batch's place in the chunks of a log, good until the log changes.
+/// An index into a `BatchLog`, valid until the log changes.
 struct BatchPlace: Sendable, Equatable {
     var chunk: Int
     var index: Int
 }
 
-/// Batches one behind the other, never changed once there are more behind them.
+/// A run of consecutive batches, the unit of copying and release.
 struct BatchChunk: Sendable {
     private(set) var batches: [StoredBatch]
     private(set) var byteCount: Int
@@ -100,7 +101,7 @@ struct BatchChunk: Sendable {
     private(set) var lastOffset: Offset
     private(set) var hasUndatedBatches = false
 
-    /// Whether it takes no more, however small it is.
+    /// Whether the chunk is closed regardless of its size.
     var isEnded = false
 
     static let forgotten = BatchChunk()
@@ -137,8 +138,9 @@ struct BatchChunk: Sendable {
         lastOffset = batch.lastOffset
     }
 
-    /// The first batch that does not end before `offset`; there is one.
+    /// Returns the index of the first batch that ends at or after `offset`, which must exist.
     func index(of offset: Offset) -> Int {
+        precondition(!batches.isEmpty, "searching a released chunk")
         var low = 0
         var high = batches.count - 1
         while low < high {

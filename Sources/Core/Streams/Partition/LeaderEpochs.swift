@@ -1,15 +1,15 @@
 public import MartletModel
 
-/// Where an epoch ends, as OffsetForLeaderEpoch says it (KIP-101, KIP-279).
+/// The result of OffsetForLeaderEpoch (KIP-101, KIP-279).
 public struct EpochEnd: Sendable, Equatable {
     /// The latest epoch with batches that is not later than the one asked for.
     public let epoch: LeaderEpoch
 
-    /// Behind its last batch.
+    /// The offset after the epoch's last batch.
     public let offset: Offset
 }
 
-/// At which offset each leader epoch began that has batches.
+/// The start offset of each leader epoch that has batches, in epoch order.
 struct LeaderEpochs: Sendable {
     struct Start: Sendable, Equatable {
         var epoch: LeaderEpoch
@@ -21,15 +21,15 @@ struct LeaderEpochs: Sendable {
     var latest: LeaderEpoch { starts.last?.epoch ?? .none }
 
     mutating func note(_ epoch: LeaderEpoch, at offset: Offset) {
-        // Terms of a log never fall; of a snapshot that says otherwise the later one counts on.
+        // Terms never decrease; if a snapshot disagrees, keep the higher epoch.
         guard epoch > latest else { return }
         if starts.count >= Limits.leaderEpochsMax { starts.removeFirst(starts.count / 2) }
         starts.append(Start(epoch: epoch, offset: offset))
     }
 
-    /// Where `epoch` ends in a log that ends at `end`, whose leader is of epoch `current`.
+    /// Returns the end of `epoch`, or nil if it is later than the leader's `current` epoch.
     ///
-    /// Of an epoch before the first that is known, that one's start; nil for one after `current`.
+    /// An epoch older than all known ones ends at the first known start.
     func end(of epoch: LeaderEpoch, current: LeaderEpoch, logEnd end: Offset) -> EpochEnd? {
         guard epoch <= current else { return nil }
         guard epoch < current else { return EpochEnd(epoch: epoch, offset: end) }
@@ -40,7 +40,7 @@ struct LeaderEpochs: Sendable {
         )
     }
 
-    /// Forgets what lies before `offset`; the epoch that it is in begins there from now on.
+    /// Drops epochs that end before `offset` and raises the first start to it.
     mutating func forget(before offset: Offset) {
         let gone = starts.dropFirst().prefix { $0.offset <= offset }.count
         if gone > 0 { starts.removeFirst(gone) }

@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// A transaction that has written here and is not decided.
+/// A transaction with batches in this partition and no marker yet.
 public struct OpenTransaction: Sendable, Equatable {
     public let firstOffset: Offset
     public let producerID: ProducerID
@@ -13,7 +13,7 @@ struct OpenTransactions: Sendable {
     /// The one that holds back the last stable offset.
     var first: OpenTransaction? { list.first }
 
-    /// Its first offset is behind all others': it is the log's end.
+    /// Adds a transaction, which must start after all others.
     mutating func append(_ transaction: OpenTransaction) { list.append(transaction) }
 
     mutating func remove(startingAt offset: Offset) {

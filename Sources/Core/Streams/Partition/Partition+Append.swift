@@ -2,10 +2,10 @@ public import MartletBytes
 public import MartletModel
 
 extension Partition {
-    /// Appends a client's batch, which goes through the group's log as it was received.
+    /// Applies a produced batch at group time `time`; a rejection only advances the time.
     ///
-    /// `time` is the group's. A refusal changes nothing but the time. With `ifLastMarkerIs`, it is
-    /// taken only if the producer's last marker is the one at that offset, or there is none.
+    /// With `ifLastMarkerIs`, the batch may open a transaction only if the producer's last marker
+    /// is at that offset; `.some(nil)` requires that there is none.
     public mutating func append(
         _ bytes: ByteSlice,
         epoch: LeaderEpoch,
@@ -25,7 +25,7 @@ extension Partition {
         }
     }
 
-    /// What every replica must agree on is looked at again, as who proposed it may check less.
+    /// Validates the batch again, because the proposing node may have checked less.
     private static func batch(_ bytes: ByteSlice) throws(PartitionRefusal) -> RecordBatch {
         do throws(BatchError) {
             let batch = try RecordBatch(bytes)
@@ -61,7 +61,7 @@ extension Partition {
         return appended
     }
 
-    /// Whether another marker has come since a batch was let in that would open a transaction.
+    /// Whether the batch's transaction ended after its coordinator verified it.
     private func isBehindItsEnd(_ state: ProducerState?, after marker: Offset?) -> Bool {
         state?.transactionStart == nil && state?.lastMarker?.offset != marker
     }
@@ -74,7 +74,7 @@ extension Partition {
         return try state.original(of: header)
     }
 
-    /// Gives the batch its offsets.
+    /// Appends a batch at the high watermark, or throws `offsetsExhausted`.
     private mutating func store(
         _ batch: RecordBatch,
         epoch: LeaderEpoch
@@ -131,7 +131,7 @@ extension Partition {
     }
 
     private func makeRoomForTransaction() throws(PartitionRefusal) {
-        // How many of those before are left is each replica's own affair.
+        // Replicas drop earlier entries at different times, so those must not count.
         let known = aborted.count(from: max(logStartOffset, compaction.end))
         guard open.list.count < Limits.transactionsOpenMax,
             open.list.count + known < Limits.transactionsAbortedMax
@@ -143,7 +143,7 @@ extension Partition {
         guard time >= noRoomForProducersBefore else { throw .tooManyProducers }
         forgetProducers(silentFor: Limits.producerIdleMillisecondsMin)
         guard producers.count >= Limits.producersMax else { return }
-        // Else whoever comes with ever new producers has all of them looked through each time.
+        // Avoid scanning the full table for every rejected producer.
         let oldest = producers.oldestUse ?? time
         noRoomForProducersBefore = oldest + Limits.producerIdleMillisecondsMin
         throw .tooManyProducers
@@ -151,10 +151,10 @@ extension Partition {
 }
 
 extension ProducerState {
-    /// The kept batch that this one is a copy of; nil if it is the next one.
+    /// Returns the batch that this one retries, or nil if it is next in sequence.
     ///
-    /// An unknown producer may begin with any sequence: what was known of it may have expired. One
-    /// with a new epoch begins with 0.
+    /// A new epoch must start at sequence 0. Unknown producers are not checked, because their state
+    /// may have expired.
     fileprivate func original(
         of header: RecordBatchHeader
     ) throws(PartitionRefusal) -> KeptBatch? {
@@ -175,7 +175,10 @@ extension ProducerState {
         return nil
     }
 
-    /// Clients take a duplicate for written: what is known never to have been here must not be called one.
+    /// Throws unless the batch is next in sequence.
+    ///
+    /// Clients treat `duplicateSequence` as success, so it is never reported for a batch known to
+    /// be unwritten.
     private func checkOrder(of header: RecordBatchHeader) throws(PartitionRefusal) {
         let expected = nextSequence
         guard header.baseSequence != expected else { return }
@@ -186,7 +189,7 @@ extension ProducerState {
         throw .duplicateSequence
     }
 
-    /// Sequences of an earlier epoch say nothing in a later one.
+    /// Adopts a higher epoch, which resets the sequence.
     mutating func enter(_ epoch: ProducerEpoch) {
         guard epoch > self.epoch else { return }
         self.epoch = epoch

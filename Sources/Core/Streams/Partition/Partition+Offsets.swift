@@ -1,22 +1,22 @@
 public import MartletBytes
 public import MartletModel
 
-/// What ListOffsets asks for, where there is no tiering.
+/// A ListOffsets query that does not involve tiered storage.
 public enum OffsetQuery: Sendable, Equatable {
-    /// −2
+    /// The log start offset (−2).
     case earliest
 
-    /// −1
+    /// The end offset for the isolation level (−1).
     case latest
 
     /// −3: the first record of those with the latest timestamp (KIP-734).
     case maxTimestamp
 
-    /// The first record that is not earlier, in the order of offsets.
+    /// The first record with at least this timestamp, in Unix milliseconds.
     case timestamp(Int64)
 }
 
-/// A place in the log with its time; −1 where there is none to tell.
+/// An offset and its timestamp in Unix milliseconds, or −1 if it has none.
 public struct TimestampedOffset: Sendable, Equatable {
     public let offset: Offset
     public let timestamp: Int64
@@ -29,31 +29,28 @@ public struct TimestampedOffset: Sendable, Equatable {
     }
 }
 
-/// What is known of an `OffsetQuery`.
 public enum OffsetAnswer: Sendable, Equatable {
     case found(TimestampedOffset)
 
-    /// No record is like that.
+    /// No record matches.
     case none
 
-    /// It is in this batch, if anywhere before the batch's end, but its records are compressed.
+    /// The candidate batch is compressed.
     ///
-    /// Whoever decompresses them asks `search` for the record; if it finds none, it asks the
-    /// partition again from behind the batch.
+    /// The caller decompresses it and runs the search, then repeats the query after the batch if
+    /// nothing matches.
     case compressed(StoredBatch, TimestampSearch)
 }
 
 /// A search for a record by its time, among those of a batch.
 public struct TimestampSearch: Sendable, Equatable {
-    /// Not earlier than this; nil for the latest of all.
+    /// The minimum timestamp, or nil to find the largest.
     var timestamp: Int64?
 
-    /// Records outside do not count.
+    /// The offsets to search.
     var offsets: Range<Offset>
 
-    /// The record in `batch`, whose payload is `records` when it is decompressed.
-    ///
-    /// Nil if none is like that, or the records do not decode.
+    /// Searches the decompressed `payload`; nil if no decodable record matches.
     public func record(in batch: StoredBatch, payload: ByteSlice) -> TimestampedOffset? {
         guard let header = batch.header else { return nil }
         var records = RecordReader(payload, of: header)
@@ -78,10 +75,10 @@ public struct TimestampSearch: Sendable, Equatable {
 }
 
 extension Partition {
-    /// Answers `query` for a client that may read up to the end that `isolation` has.
+    /// Answers `query` within the offsets visible under `isolation`.
     ///
-    /// Times are looked for in memory, from `start` on, which is the log start unless part of the
-    /// log is elsewhere or has been looked through.
+    /// Timestamp searches cover only in-memory batches from `start`, which defaults to the log
+    /// start.
     public func offset(
         for query: OffsetQuery,
         isolation: Isolation,
@@ -112,9 +109,7 @@ extension Partition {
         }
     }
 
-    /// Looks for the first record that is not earlier in a batch that is not in memory.
-    ///
-    /// For whoever goes through the batches of its segments that may have one, in their order.
+    /// Searches a batch from a segment; the caller supplies candidates in offset order.
     public func offset(
         notBefore timestamp: Int64,
         in batch: StoredBatch,
@@ -129,7 +124,7 @@ extension Partition {
         return answer(TimestampSearch(timestamp: timestamp, offsets: offsets), batch)
     }
 
-    /// What a batch says of its latest record is nothing worth where the range cuts it.
+    /// Finds the largest timestamp, scanning a first batch that starts before the range.
     private func latestRecord(in offsets: Range<Offset>) -> OffsetAnswer {
         let search = TimestampSearch(timestamp: nil, offsets: offsets)
         var place = log.place(of: offsets.lowerBound)
@@ -192,7 +187,7 @@ extension Partition {
         return nil
     }
 
-    /// The first batch with offsets in the range that no other is later than.
+    /// Returns the first batch in the range that has the largest timestamp.
     private func latestBatch(in offsets: Range<Offset>) -> StoredBatch? {
         var latest: StoredBatch?
         var from = offsets.lowerBound

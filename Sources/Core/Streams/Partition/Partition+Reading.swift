@@ -1,30 +1,28 @@
 internal import MartletBytes
 public import MartletModel
 
-/// Why nothing is read.
 public enum PartitionReadError: Error, Equatable, Sendable {
-    /// Before the log start or behind the high watermark: OFFSET_OUT_OF_RANGE (1).
+    /// The offset is below the log start or above the high watermark: OFFSET_OUT_OF_RANGE (1).
     case offsetOutOfRange(logStart: Offset, highWatermark: Offset)
 
-    /// The batches before `memoryStart` are not in memory: read them where they were written to.
+    /// Batches before `memoryStart` must be read from segments.
     case notInMemory(memoryStart: Offset)
 }
 
-/// What a fetch finds.
 public struct PartitionRead: Sendable, Equatable {
     /// Whole batches, the first of which holds the offset asked for; none at the end.
     public let batches: [StoredBatch]
     public let byteCount: Int
 
-    /// Who reads what is committed leaves these out.
+    /// The transactions that a `read_committed` consumer must skip.
     public let abortedTransactions: [AbortedTransaction]
 }
 
 extension Partition {
-    /// Reads batches from the one that holds `offset` on.
+    /// Reads whole batches, starting with the one that contains `offset`.
     ///
-    /// At least one if there is one, however large (KIP-74); more only as long as all of them fit
-    /// into `bytesMax`. With `readCommitted` none at or behind the last stable offset.
+    /// Only the first may exceed `bytesMax` (KIP-74). With `readCommitted`, reading stops before
+    /// the last stable offset.
     public func read(
         from offset: Offset,
         bytesMax: Int,

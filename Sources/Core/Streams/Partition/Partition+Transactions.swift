@@ -1,10 +1,9 @@
 public import MartletModel
 
 extension Partition {
-    /// Ends a producer's transaction here; the marker takes one offset.
+    /// Writes a transaction marker, which takes one offset, unless it is a duplicate.
     ///
-    /// One that ends nothing is written, too, as it fences off the producer's earlier epochs; one
-    /// that is repeated is not.
+    /// It is written even without an open transaction, to fence the producer's earlier epochs.
     public mutating func write(
         _ marker: TransactionMarker,
         epoch: LeaderEpoch,
@@ -86,7 +85,8 @@ extension Partition {
         }
     }
 
-    /// A producer without a batch here; a marker is written even where no more fit in.
+    /// Adds a producer first seen in a marker; false if the table is full, which does not fail the
+    /// marker.
     private mutating func remember(_ marker: TransactionMarker) -> Bool {
         do throws(PartitionRefusal) {
             try makeRoomForProducer()
@@ -98,16 +98,15 @@ extension Partition {
         )
     }
 
-    /// What is known of a producer; nil if nothing.
     public func producer(_ id: ProducerID) -> ProducerState? { producers[id] }
 
     /// All producers that are known, by ID: DescribeProducers.
     public var activeProducers: [ProducerState] { producers.sorted }
 
-    /// In the order of their first offsets.
+    /// The open transactions, sorted by first offset.
     public var openTransactions: [OpenTransaction] { open.list }
 
-    /// What was aborted with offsets in the range, in the order of the markers.
+    /// Returns the aborted transactions that overlap `range`, in marker order.
     public func abortedTransactions(in range: Range<Offset>) -> [AbortedTransaction] {
         aborted.overlapping(range)
     }

@@ -1,9 +1,10 @@
 public import MartletModel
 
 extension Partition {
-    /// Moves the log start to `offset`, −1 being the high watermark; the log start afterwards.
+    /// Raises the log start to `offset` (−1 for the high watermark) and returns the new start.
     ///
-    /// It never moves back. What producers have written is remembered.
+    /// Producer state is retained. Other negative offsets, and those above the high watermark, fail
+    /// with `offsetOutOfRange`.
     public mutating func deleteRecords(
         before offset: Offset,
         at time: GroupTime
@@ -24,13 +25,14 @@ extension Partition {
         return .success(target)
     }
 
-    /// A copy is about to be written elsewhere: all that it holds can be released later, whatever comes.
+    /// Closes the current chunk, so that all batches so far can be released regardless of later
+    /// appends.
     public mutating func prepareRelease() { log.endChunk() }
 
-    /// Drops batches from memory that lie elsewhere, all of them before `offset`.
+    /// Frees whole chunks before `offset`, retaining about `byteCount` bytes.
     ///
-    /// A replica's own affair: no other answer changes than whence it comes. Whole chunks go;
-    /// about the last `byteCount` bytes stay.
+    /// The batches must already be stored in segments. This is local to the replica and changes no
+    /// replicated state.
     public mutating func release(before offset: Offset, keeping byteCount: Int = 0) {
         log.forget(before: offset, keeping: byteCount)
     }

@@ -1,21 +1,21 @@
 internal import MartletBytes
 public import MartletModel
 
-/// The log of one partition of a topic, as a value; copying it takes constant time.
+/// The replicated state machine of one topic partition; copying is O(1).
 ///
-/// Every replica applies the same commands in the same order and so gives the same offsets. Two
-/// things are a replica's own and change no answer but where it comes from: how much of the log is
-/// in memory (`release`), and what a copy holds.
+/// Replicas apply the same commands in order and so assign the same offsets. Only the amount of log
+/// held in memory differs between them (`release`).
 public struct Partition: Sendable {
     public internal(set) var configuration: PartitionConfiguration
 
     /// The first offset that may be read; it only rises.
     public internal(set) var logStartOffset = Offset.zero
 
-    /// One behind the last record: as what is applied is committed, the high watermark, too.
+    /// The offset after the last record; only committed entries are applied, so it is also the log
+    /// end.
     public internal(set) var highWatermark = Offset.zero
 
-    /// The group's time, as far as the log has told it; producers expire by it.
+    /// The latest group time applied from the log; it never decreases.
     public internal(set) var time = GroupTime.zero
 
     /// Whether the partition is being filled from another log, or was.
@@ -34,36 +34,34 @@ public struct Partition: Sendable {
     /// The progress of share groups, by their stored IDs.
     var shares: [ByteSlice: SharePartition] = [:]
 
-    /// When producers that have expired are looked for next.
+    /// The time of the next scan for expired producers.
     var nextProducerSweep = GroupTime.zero
 
-    /// Before it no producer is silent for long enough to give its place to another.
-    ///
-    /// Found out anew after a snapshot: it saves work, and changes nothing.
+    /// The earliest time at which a producer can be evicted; a cache that snapshots omit.
     var noRoomForProducersBefore = GroupTime.zero
 
     public init(_ configuration: PartitionConfiguration = PartitionConfiguration()) {
         self.configuration = configuration
     }
 
-    /// Everything before it is decided: no open transaction has written there; it only rises.
+    /// The offset below which all transactions are decided (KIP-98); it never decreases.
     public var lastStableOffset: Offset {
         max(logStartOffset, open.first?.firstOffset ?? highWatermark)
     }
 
-    /// From here on batches are in memory; what lies before, down to the log start, is elsewhere.
+    /// The first offset in memory; earlier batches are in segments.
     public var memoryStartOffset: Offset { log.firstOffset ?? highWatermark }
 
-    /// Of the batches in memory.
+    /// The size of the batches in memory.
     public var byteCount: Int { log.byteCount }
 
-    /// Of the batches in memory from `offset` on, and perhaps a few before.
+    /// Returns the size of the in-memory batches from `offset` on, rounded up to whole chunks.
     public func byteCount(from offset: Offset) -> Int { log.byteCount(from: offset) }
 
     /// The epoch of the last batch.
     public var latestEpoch: LeaderEpoch { epochs.latest }
 
-    /// Behind the last offset that a reader may see.
+    /// Returns the exclusive end of the offsets visible under `isolation`.
     public func end(for isolation: Isolation) -> Offset {
         switch isolation {
         case .readUncommitted: highWatermark
@@ -106,7 +104,7 @@ public struct Partition: Sendable {
         return .success(.configured)
     }
 
-    /// Time passes; producers that were silent for long are forgotten (KIP-98).
+    /// Advances the time and periodically expires idle producers (KIP-98).
     mutating func advance(to time: GroupTime) {
         self.time = max(self.time, time)
         guard self.time >= nextProducerSweep else { return }
@@ -120,7 +118,7 @@ public struct Partition: Sendable {
     }
 }
 
-/// What of a topic's configuration must be the same when a command is applied, on every replica.
+/// The topic settings that affect how commands apply, and are therefore replicated.
 public struct PartitionConfiguration: Sendable, Equatable {
     /// How long a producer may be silent before its sequence is forgotten.
     public var producerExpirationMilliseconds: Int64

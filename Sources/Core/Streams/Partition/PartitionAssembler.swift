@@ -1,18 +1,18 @@
 public import MartletBytes
 internal import MartletModel
 
-/// A partition that is put together again from the chunks of its snapshot.
+/// Rebuilds a partition from snapshot chunks.
 public struct PartitionAssembler: Sendable {
     private var header: PartitionSnapshotHeader?
     private var partition = Partition()
     private var open: [OpenTransaction] = []
 
-    /// Behind the last batch.
+    /// The offset after the last batch received.
     private var end: Offset?
 
     public init() {}
 
-    /// Takes the next chunk, its kind in the first byte; what cannot be is refused.
+    /// Adds the next chunk, or throws if it is malformed or inconsistent.
     public mutating func receive(_ chunk: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(chunk)
         let number = try reader.byte()
@@ -40,7 +40,7 @@ public struct PartitionAssembler: Sendable {
         }
     }
 
-    /// The partition, when all chunks were received.
+    /// Returns the partition, or throws if the snapshot is incomplete or inconsistent.
     public consuming func finished() throws(DecodeError) -> Partition {
         guard let header else { throw .malformed("a partition without a header") }
         guard header.batchesFrom == partition.memoryStartOffset,

@@ -10,7 +10,7 @@ public enum PartitionChunkKind: UInt8, Sendable, CaseIterable {
     case abortedTransactions = 19
     case batches = 20
 
-    /// Only where there is one.
+    /// Present only if the partition has been compacted.
     case compaction = 21
 
     /// Only for a partition that has used the object store.
@@ -21,9 +21,7 @@ public enum PartitionChunkKind: UInt8, Sendable, CaseIterable {
     case shareGroup = 24
 }
 
-/// A partition as the chunks of its snapshot, one after the other, made from a copy.
-///
-/// However large the partition, no chunk is much larger than a mebibyte, but for a batch that is.
+/// Encodes a copy of a partition as snapshot chunks of about 1 MiB; batches are never split.
 public struct PartitionChunks: Sendable {
     private let partition: Partition
     private var producers: ArraySlice<ProducerState>
@@ -34,13 +32,13 @@ public struct PartitionChunks: Sendable {
     private var place: BatchPlace
     private var stage = PartitionChunkKind.header
 
-    /// Where the batches begin that whoever writes the snapshot puts in front of ours.
+    /// The first offset of the segment batches that the caller inserts, if any.
     private let elsewhereFrom: Offset?
 
-    /// Batches that end before `start` are left out, as they lie elsewhere.
+    /// Starts a snapshot that omits batches ending before `start`.
     ///
-    /// A snapshot for somebody else has those, too: from `elsewhere` on, as `batches(_:)` between
-    /// the last chunk before `hasOnlyBatchesLeft` and the next.
+    /// To send a full snapshot to a peer, pass `elsewhere` and insert the segments' batches from
+    /// that offset with `batches(_:)` as soon as `hasOnlyBatchesLeft` is true.
     public init(
         _ partition: Partition,
         batchesFrom start: Offset = .zero,
@@ -56,7 +54,7 @@ public struct PartitionChunks: Sendable {
         place = partition.log.place(of: start)
     }
 
-    /// Stamped batches, as a segment holds them, as a chunk.
+    /// Wraps batches in segment format as a snapshot chunk.
     public static func batches(_ stamped: ByteSlice) -> ByteSlice {
         var chunk = ByteWriter(capacity: 1 + stamped.count)
         chunk.byte(PartitionChunkKind.batches.rawValue)
@@ -64,14 +62,13 @@ public struct PartitionChunks: Sendable {
         return chunk.slice
     }
 
-    /// Whether all but batches has been given out.
     public var hasOnlyBatchesLeft: Bool {
         stage != .header && stage != .compaction && producers.isEmpty && epochs.isEmpty
             && aborted.isEmpty && stage != .remoteLog && stage != .remoteSegments
             && shareGroups.isEmpty
     }
 
-    /// Nil at the end.
+    /// Returns the next chunk, or nil after the last.
     public mutating func next() -> ByteSlice? {
         var chunk = ByteWriter()
         chunk.byte(stage.rawValue)
@@ -143,7 +140,6 @@ public struct PartitionChunks: Sendable {
     }
 }
 
-/// What a snapshot says of a partition beside its lists.
 struct PartitionSnapshotHeader: Sendable, Equatable {
     var logStartOffset: Offset
     var highWatermark: Offset

@@ -1,23 +1,22 @@
 public import MartletBytes
 public import MartletModel
 
-/// What a partition's log can tell it besides plain batches.
+/// A partition's log command other than a plain append.
 public enum PartitionCommand: Sendable, Equatable {
-    /// A transaction's first batch, let in by the coordinator while the producer's last marker here
-    /// was at that offset.
+    /// Appends a transaction's first batch, verified when the producer's last marker was
+    /// `lastMarker`.
     ///
-    /// If the transaction ends in between, by another marker, the batch comes too late, and would
-    /// open a transaction that nobody ends (KIP-890).
+    /// An intervening marker rejects it, which prevents a hanging transaction (KIP-890).
     case appendGuarded(batch: ByteSlice, lastMarker: Offset?)
 
     case writeMarker(TransactionMarker)
 
-    /// Whoever asks, or retention, moves the log start; −1 is the high watermark.
+    /// Raises the log start for DeleteRecords or retention; −1 means the high watermark.
     case deleteRecords(before: Offset)
 
     case configure(PartitionConfiguration)
 
-    /// Of the records before `end` only the last of each key are to stay; tombstones stay for a while.
+    /// Advances the compaction target and expires old tombstones.
     case compact(before: Offset, tombstoneMilliseconds: Int64)
 }
 
@@ -28,15 +27,16 @@ public struct TransactionMarker: Sendable, Equatable {
     public var verdict: TransactionVerdict
     public var coordinatorEpoch: Int32
 
-    /// Milliseconds since 1970, of the leader that proposed it.
+    /// The proposing leader's time in Unix milliseconds.
     public var timestamp: Int64
 
-    /// Whether each transaction has an epoch of its own (`transaction.version` 2): then a marker of
-    /// an epoch that has one is repeated, whatever came behind it (KAFKA-17754).
+    /// Whether each transaction has its own epoch (`transaction.version` 2).
+    ///
+    /// A second marker for an epoch is then always a duplicate (KAFKA-17754).
     public var isEpochOwn: Bool
 
-    /// A count that the coordinator keeps for the producer, by which a marker that comes late ends no
-    /// later transaction; 0 of an administrator, who has none.
+    /// The coordinator's record version, which keeps a late marker from ending a later transaction;
+    /// 0 for an administrator's marker.
     public var stamp: UInt64
 
     public init(

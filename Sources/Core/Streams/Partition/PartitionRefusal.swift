@@ -1,34 +1,33 @@
 public import MartletModel
 
-/// Why a command changes nothing; each case names Kafka's code and what helps.
+/// The reason why a partition rejected a command.
 public enum PartitionRefusal: Error, Equatable, Sendable {
-    /// No batch: whoever proposed it did not check it.
+    /// The batch is invalid, which its proposer should have detected.
     case malformed(BatchError)
 
-    /// A later life of the producer was seen: INVALID_PRODUCER_EPOCH (47). It must stop.
+    /// The producer has a newer epoch: INVALID_PRODUCER_EPOCH (47).
     case producerFenced(current: ProducerEpoch)
 
     /// A batch before it is missing: OUT_OF_ORDER_SEQUENCE_NUMBER (45).
     case outOfOrderSequence(expected: Int32)
 
-    /// It was taken, longer ago than is remembered: DUPLICATE_SEQUENCE_NUMBER (46). Its offset is
-    /// not known any more.
+    /// The batch is a retry whose offset is no longer retained: DUPLICATE_SEQUENCE_NUMBER (46).
     case duplicateSequence
 
-    /// Outside a transaction, while the producer has one open: INVALID_TXN_STATE (48).
+    /// A non-transactional batch arrived during a transaction: INVALID_TXN_STATE (48).
     case transactionExpected
 
-    /// The transaction for which the batch was let in is over: INVALID_TXN_STATE (48).
+    /// The transaction ended after the batch was verified: INVALID_TXN_STATE (48).
     case transactionEnded
 
     /// A later coordinator has written here: TRANSACTION_COORDINATOR_FENCED (52).
     case coordinatorFenced(current: Int32)
 
-    /// As many producers as may be known were busy lately; retriable, later.
+    /// `Limits.producersMax` producers were recently active; the client may retry later.
     case tooManyProducers
 
-    /// As many transactions as may be remembered are open or aborted; retriable, once some have
-    /// ended or the log start has passed them.
+    /// The limit on open or aborted transactions is reached; retriable once some end or are
+    /// deleted.
     case tooManyTransactions
 
     /// An import is filling the partition: POLICY_VIOLATION (44).
@@ -41,7 +40,7 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     /// OUT_OF_ORDER_SEQUENCE_NUMBER (45).
     case importOutOfOrder
 
-    /// Behind the high watermark: OFFSET_OUT_OF_RANGE (1).
+    /// The offset is outside the permitted range: OFFSET_OUT_OF_RANGE (1).
     case offsetOutOfRange(logStart: Offset, highWatermark: Offset)
 
     /// A `RemoteLogCommand` no longer fits the partition; the leader plans again.
@@ -51,7 +50,6 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     case offsetsExhausted
 }
 
-/// What became of a command.
 public enum PartitionResponse: Sendable, Equatable {
     case appended(Appended)
     case markerWritten(MarkerWritten)
@@ -61,15 +59,15 @@ public enum PartitionResponse: Sendable, Equatable {
     case shared(Result<ShareOutcome, ShareRefusal>)
 }
 
-/// Where a batch lies.
+/// The offsets assigned to a batch; both ends are inclusive.
 public struct Appended: Sendable, Equatable {
     public let baseOffset: Offset
     public let lastOffset: Offset
 
-    /// Milliseconds since 1970, of its latest record; with LogAppendTime of them all.
+    /// The batch's largest timestamp, in Unix milliseconds.
     public let maxTimestamp: Int64
 
-    /// Whether it was there before, and was sent again.
+    /// Whether this was a retry, so that nothing was appended.
     public let isDuplicate: Bool
 
     public init(baseOffset: Offset, lastOffset: Offset, maxTimestamp: Int64, isDuplicate: Bool) {
@@ -80,11 +78,10 @@ public struct Appended: Sendable, Equatable {
     }
 }
 
-/// Where a transaction's marker lies.
 public struct MarkerWritten: Sendable, Equatable {
     public let offset: Offset
 
-    /// Whether it was there before, and the coordinator repeats itself.
+    /// Whether this was a retry, so that nothing was appended.
     public let isRepeated: Bool
 
     public init(offset: Offset, isRepeated: Bool) {

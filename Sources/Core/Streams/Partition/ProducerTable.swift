@@ -1,12 +1,10 @@
 internal import MartletModel
 
-/// The producers of a partition.
+/// A hash table of producers with deterministic order and per-bucket copy-on-write.
 ///
-/// A hash table of our own: its order is the same in every process, and after a copy a change
-/// copies one small bucket. Coordinators give out producer IDs in rows, so that their low bits
-/// spread them.
+/// Producer IDs are issued sequentially, so their low bits serve as the hash.
 struct ProducerTable: Sendable {
-    /// A power of two of them, each sorted by ID.
+    /// The buckets, each sorted by ID; their count is a power of two.
     private var buckets: [[ProducerState]] = [[]]
     private(set) var count = 0
 
@@ -28,7 +26,7 @@ struct ProducerTable: Sendable {
         body(&buckets[bucket][place])
     }
 
-    /// False if there is one of that ID.
+    /// Inserts a producer, or returns false if its ID is present.
     mutating func insert(_ state: ProducerState) -> Bool {
         if count >= buckets.count * Limits.producersPerBucket { grow() }
         let bucket = bucket(of: state.id)
@@ -49,12 +47,12 @@ struct ProducerTable: Sendable {
         }
     }
 
-    /// When that of them was last used which may be forgotten first.
+    /// The earliest `lastUsed` among producers without an open transaction.
     var oldestUse: GroupTime? {
         buckets.lazy.joined().filter { $0.transactionStart == nil }.map(\.lastUsed).min()
     }
 
-    /// All of them, by ID.
+    /// All producers, sorted by ID.
     var sorted: [ProducerState] { buckets.flatMap { $0 }.sorted { $0.id < $1.id } }
 
     private func bucket(of id: ProducerID) -> Int {
