@@ -14,6 +14,7 @@ public final class CertificateNameGate: ChannelDuplexHandler, RemovableChannelHa
     private let connection: TrackedConnection
     private let front: ConnectionFront
     private var held: [NIOAny] = []
+    private var isEndHeld = false
 
     public init(_ connection: TrackedConnection, _ front: ConnectionFront) {
         self.connection = connection
@@ -37,12 +38,21 @@ public final class CertificateNameGate: ChannelDuplexHandler, RemovableChannelHa
         }
     }
 
+    public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case ChannelEvent.inputClosed = event, !held.isEmpty {
+            isEndHeld = true
+        } else {
+            context.fireUserInboundEventTriggered(event)
+        }
+    }
+
     public func read(context: ChannelHandlerContext) { if held.isEmpty { context.read() } }
 
     private func open(_ context: ChannelHandlerContext) {
         guard context.channel.isActive else { return }
         for data in held { context.fireChannelRead(data) }
         context.fireChannelReadComplete()
+        if isEndHeld { context.fireUserInboundEventTriggered(ChannelEvent.inputClosed) }
         leave(context)
         context.channel.read()
     }

@@ -81,7 +81,8 @@ final class InMemoryChannel: Channel, ChannelCore {
             if isEnd {
                 close0(error: ChannelError.eof, mode: .all, promise: nil)
             } else {
-                schedulePump(afterChunk: true)
+                // As on a socket, a handler holds this back while its reader is behind.
+                pipeline.read()
             }
         }
     }
@@ -98,6 +99,8 @@ final class InMemoryChannel: Channel, ChannelCore {
         channel.onActivity = {}
         channel.disconnect()
     }
+
+    func read0() { schedulePump(afterChunk: true) }
 
     func write0(_ data: NIOAny, promise: EventLoopPromise<Void>?) {
         guard isActive else { return promise?.fail(ChannelError.ioOnClosedChannel) ?? () }
@@ -169,7 +172,6 @@ extension InMemoryChannel {
     func triggerUserOutboundEvent0(_ event: Any, promise: EventLoopPromise<Void>?) {
         promise?.fail(unsupported)
     }
-    func read0() {}
     func channelRead0(_ data: NIOAny) {}
     func errorCaught0(error: any Error) {}
 }

@@ -133,6 +133,34 @@ struct Listeners: Sendable {
         try accept(channel, on: listener, tls: tls, shard: home.runtime)
     }
 
+    /// Adds the handlers that list the connection and check its certificate.
+    ///
+    /// It returns `session` if its certificate identifies the user.
+    private func track(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls session: NIOSSLServerHandler?,
+        shard: ShardRuntime
+    ) throws -> NIOSSLServerHandler? {
+        let pipeline = channel.pipeline.syncOperations
+        let directory = services.authenticator.logins.connections
+        let tracker = ConnectionTracker(
+            channel,
+            service: listener.service.rawValue,
+            tls: session,
+            in: directory
+        ) {
+            shard.shard.metadata
+        }
+        try pipeline.addHandler(tracker)
+        let identifying = listener.identifiesUserByCertificate ? session : nil
+        if identifying != nil {
+            let front = shard.front(ConnectionFront.self)
+            try pipeline.addHandler(CertificateNameGate(tracker.connection, front))
+        }
+        return identifying
+    }
+
     private func accept(
         _ channel: any Channel,
         on listener: ListenerConfiguration,
@@ -150,21 +178,7 @@ struct Listeners: Sendable {
         let session = try tls.map {
             try gate.secure(channel, on: service.rawValue, with: $0.context)
         }
-        let directory = services.authenticator.logins.connections
-        let tracker = ConnectionTracker(
-            channel,
-            service: service.rawValue,
-            tls: session,
-            in: directory
-        ) {
-            shard.shard.metadata
-        }
-        try pipeline.addHandler(tracker)
-        let identifying = listener.identifiesUserByCertificate ? session : nil
-        if identifying != nil {
-            let front = shard.front(ConnectionFront.self)
-            try pipeline.addHandler(CertificateNameGate(tracker.connection, front))
-        }
+        let identifying = try track(channel, on: listener, tls: session, shard: shard)
         switch service {
         case .etcd:
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {

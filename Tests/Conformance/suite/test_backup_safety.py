@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -220,3 +221,25 @@ def test_any_node_sees_a_job_which_leaves_nothing_behind(make_cluster, s3, tmp_p
     wait_until(lambda: apis[0].get(f"backup-jobs/{job['id']}")["state"] != "running", "the restore")
     assert apis[1].get(f"backup-jobs/{job['id']}")["resources"] == ["topic copy"]
     assert "already succeeded" in ask(other, "cancel", job["id"], check=False).stderr
+
+
+@pytest.mark.long
+def test_a_stalled_store_pauses_the_snapshot_of_a_keyspace(make_cluster, s3):
+    proxy = s3.proxy()
+    cluster = make_cluster(1, flags=[*OPEN, *proxy.flags("paused")])
+    (node,) = cluster.nodes
+    with cluster.etcd() as client:
+        for number in range(72):
+            client.put(b"%d" % number, bytes(1 << 20))
+
+    def sent_mib():
+        return node.metric("etcd_network_client_grpc_sent_bytes_total") / (1 << 20)
+
+    proxy.mode = lambda verb, path: "stall" if verb == "PUT" and "/data/" in path else "pass"
+    api = AdminAPI(f"http://{node.http}")
+    job = f"backup-jobs/{api.post('backups', {})['id']}"
+    wait_until(lambda: sent_mib() > 40, "four uploads and the next chunk")
+    time.sleep(2)
+    assert sent_mib() < 60
+    proxy.mode = "pass"
+    wait_until(lambda: api.get(job)["state"] == "succeeded", "the backup")

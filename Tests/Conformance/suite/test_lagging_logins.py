@@ -1,5 +1,6 @@
 """A node that cannot tell whether its cluster has tenants serves none of their logins in `default`."""
 
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -18,6 +19,17 @@ def works(use):
         return bool(use())
     except (OSError, grpc.RpcError, redis.RedisError):
         return False
+
+
+def answers_after_half_close(node, certificate):
+    context = node.cluster.ssl_context()
+    context.load_cert_chain(*certificate)
+    plain = socket.create_connection(("localhost", node.ports["etcd-mtls"]), 30)
+    plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+    with context.wrap_socket(plain, server_hostname="localhost") as connection:
+        connection.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        socket.socket.shutdown(connection, socket.SHUT_WR)
+        return connection.recv(100).startswith(b"HTTP/1.1 200")
 
 
 def test_a_login_that_may_name_a_tenant_needs_a_quorum(make_cluster, tmp_path):
@@ -57,6 +69,8 @@ def test_a_login_that_may_name_a_tenant_needs_a_quorum(make_cluster, tmp_path):
     ambiguous = [*by_certificate("alice", r"acme\/alice"), lambda: reads(etcd), lambda: answers(api)]
     for use in ambiguous:
         wait_until(lambda use=use: works(use), "the open cluster to serve the login")
+    for file, name in [("carol", "carol"), ("dave", r"acme\/dave")]:
+        assert answers_after_half_close(node, cluster.ca.issue(file, subject=f"/CN={name}")), name
     other.kill()
     with ThreadPoolExecutor(len(ambiguous)) as pool:
         assert list(pool.map(works, ambiguous)) == [False] * len(ambiguous)

@@ -114,8 +114,8 @@ extension CoordinatorState {
     public func growth(by command: ShareGroupCommand) -> Int {
         let record = shareGroups[command.group]
         let topics = command.topics.map(\.name).filter { record?.topic($0) == nil }
-        let changed: [ShareMember] = command.members
-        return changed.reduce(Footprint.of(topics)) { sum, member in
+        let upserts: [ShareMember] = command.members
+        return upserts.reduce(Footprint.of(topics)) { sum, member in
             let old = record?.member(member.id).map { Footprint.of($0) } ?? 0
             return sum + max(0, Footprint.of(member) - old)
         }
