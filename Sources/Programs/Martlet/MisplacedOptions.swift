@@ -5,7 +5,7 @@ import MartletUserInput
 enum MisplacedOptions {
     private static let global: Set<Substring> = [
         "--context", "--endpoints", "--cacert", "--cert", "--key", "--user", "--password-file",
-        "--keyspace", "--timeout", "--output", "-o",
+        "--token-file", "--keyspace", "--timeout", "--output", "-o",
     ]
 
     /// Moves connection and output options from before the command to after it, as etcdctl allows.
