@@ -46,10 +46,18 @@ final class TieringCheck: SimulationComponent, Workload {
         guard options.streams.isTiered else { return nil }
         let referenced = Set(try checkReferences())
         let orphan = keys.flatMap {
-            store.keys(from: $0.partitions).first { !referenced.contains($0) }
+            store.keys(from: $0.partitions).first { !referenced.contains($0) && !isHeld($0) }
         }
         return orphan.map { Violation(.tiering, "the orphan \($0) is never deleted") }
             ?? outdatedManifest
+    }
+
+    /// With a grace period, garbage stays while a replica of its partition is down (ADR 62).
+    private func isHeld(_ key: String) -> Bool {
+        guard options.deletionDelayMilliseconds > 0, let group = keys?.parse(key)?.group,
+            let (topic, index) = cluster.healedMembers.first?.metadata?.partition(of: group)
+        else { return false }
+        return topic.partitions[index].replicas.contains { cluster.node($0)?.isLeftBroken == true }
     }
 
     private var outdatedManifest: Violation? {
