@@ -240,7 +240,7 @@ let table = """
                         PKI Resources Sockets NIOCore NIOPosix NIOSSL |
     """
 
-/// The other layers that a layer's modules may import. A layer without a row may import any lower one.
+/// The other layers that a layer's modules may import; without a row, all lower ones.
 let layers = [
     "Platform": "Base Wire",
     "SDK": "Base Wire Platform",
