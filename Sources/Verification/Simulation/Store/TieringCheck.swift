@@ -75,8 +75,10 @@ final class TieringCheck: SimulationComponent, Workload {
 
     private func checkDeletion(of deleted: [String]) throws(Violation) {
         try checkReferences()
-        // A fifth is allowed for the drift of the nodes' clocks.
-        let delay = UInt64(options.deletionDelayMilliseconds) * 800_000
+        // A fast clock shortens the period: by a fifth, or by the run's drift if that is more.
+        let delay =
+            UInt64(options.deletionDelayMilliseconds)
+            * (1_000_000_000_000 / (1_000_000 + max(250_000, UInt64(options.clockDrift))))
         for key in deleted {
             guard let time = lastReferenced[key], now < time + delay else { continue }
             throw Violation(.tiering, "\(key) was deleted within its grace period")
