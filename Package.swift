@@ -164,8 +164,8 @@ let table = """
                         NIOEmbedded
     EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
-                        Credentials Environment Groups KafkaWire Model SASLWire Sessions Streams
-                        Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
+                        Credentials Environment Groups KafkaWire Model SASLWire Segments Sessions
+                        Streams Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
                         SystemEnvironment
     KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
     WebAssets

@@ -12,6 +12,11 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
+    /// In this seed, a compaction ends between a fetch's disk read and its response.
+    @Test func aCompactionDoesNotRevealAbortedRecords() {
+        #expect(ClusterSimulation.run(SimulationOptions(tieringSeed: 10_029)).violation == nil)
+    }
+
     @Test func aSeedWithStreamsReplaysExactly() {
         var options = SimulationOptions(streamsSeed: 8_001)
         options.faultSeconds = 2

@@ -24,6 +24,7 @@ struct FetchAssembler {
 
     /// The records to read from disk before the fetch is answered, and an upper bound of their size.
     private(set) var diskReads: [(group: GroupID, query: RecordQuery)] = []
+    private(set) var segmentVersions: [GroupID: SegmentVersion] = [:]
     private(set) var diskReadBytes = 0
 
     /// Whether waiting is pointless: there is an error, a redirection, or more records than fit.
@@ -57,7 +58,7 @@ struct FetchAssembler {
             }
         case .unconfirmed: unconfirmed.append(group)
         case .batches(let batches): add(batches, room: room, to: &partition)
-        case .onDisk(let end):
+        case .onDisk(let end, let version):
             guard fits(1, in: room) else { break }
             let query = RecordQuery.batches(
                 from: Offset(fetch.wanted.fetchOffset),
@@ -66,6 +67,7 @@ struct FetchAssembler {
                 mayBeLeft: !options.call.client.listener.isEncrypted
             )
             diskReads.append((group, query))
+            segmentVersions[group] = version
             diskReadBytes += max(0, room)
             byteCount += max(1, room)
         case .loaded(let read):

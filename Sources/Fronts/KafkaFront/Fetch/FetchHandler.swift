@@ -357,6 +357,7 @@ final class FetchHandler: RequestHandler {
         let (client, reserved) = (operation.call.client, assembled.diskReadBytes)
         // A request can name a partition many times, and each read holds at least one batch.
         let reads = assembled.diskReads.once { $0.group }
+        operation.options.segmentVersions = assembled.segmentVersions
         context.sessions[client]?.reserve(reserved)
         let results = ResultCollector<CompletionResult>(count: reads.count) { [self] results in
             guard let session = context.sessions[client] else { return }

@@ -46,6 +46,9 @@ struct FetchOptions: Sendable {
 
     /// What has been read from disk for this pass; nil if the pass may request such reads.
     var diskReads: [GroupID: Result<RecordsFound, PartitionError>]?
+
+    /// The versions at which `diskReads` were requested.
+    var segmentVersions: [GroupID: SegmentVersion] = [:]
 }
 
 /// What the owning shard found in one partition.
@@ -63,7 +66,7 @@ struct PartitionFetchResult: Sendable {
         case batches([StoredBatch])
 
         /// The records are only on disk; the consumer may read up to `end`.
-        case onDisk(end: Offset)
+        case onDisk(end: Offset, SegmentVersion)
         case loaded(FileBytes)
     }
 
@@ -184,14 +187,17 @@ final class PartitionReader: RequestHandler {
             read = try partition.read(from: offset, bytesMax: room, isolation: options.isolation)
         } catch .notInMemory {
             let end = partition.end(for: options.isolation)
+            let version = SegmentVersion(of: group, on: context.shard)
             guard let diskReads = options.diskReads else {
-                result.content = .onDisk(end: end)
+                result.content = .onDisk(end: end, version)
                 return usedBytes += max(1, room)
             }
             guard let (bytes, offsets, remote) = try diskReads[group]?.get().fetched,
                 offsets.contains(offset), offsets.upperBound <= end,
                 // The partition forgets the aborted transactions of records that leave the disk.
-                remote != nil || offset >= partition.localStartOffset
+                remote != nil || offset >= partition.localStartOffset,
+                remote != nil || options.isolation == .readUncommitted
+                    || version.admitsRead(from: offset, begunAt: options.segmentVersions[group])
             else { return }
             result.content = .loaded(bytes)
             usedBytes += bytes.bytes.count

@@ -27,9 +27,11 @@ struct StoredRecords {
             return completion(nil)
         }
         let query = RecordQuery.batches(from: offset, bytesMax: Limits.shareReadBytes, before: end)
+        let version = SegmentVersion(of: id, on: context.shard)
         context.readRecords(query, of: id) { [unowned context] result in
             guard case .streams(.records(let found)) = result,
-                let partition = context.shard.partition(id)
+                let partition = context.shard.partition(id),
+                SegmentVersion(of: id, on: context.shard).admitsRead(from: offset, begunAt: version)
             else { return completion(nil) }
             completion(StoredRecords(found, from: offset, of: partition, isolation))
         }
