@@ -43,8 +43,6 @@ final class JobProgress: Sendable {
         }
     }
 
-    func unplan(_ resource: String) { state.withLock { $0.resources.removeAll { $0 == resource } } }
-
     func record(_ summary: BackupSummary) {
         state.withLock {
             ($0.totalBytes, $0.uploadedBytes) = (summary.bytes, summary.uploadedBytes)
