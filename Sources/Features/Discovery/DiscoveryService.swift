@@ -9,6 +9,8 @@ public import MartletTelemetry
 public struct DiscoveryService: Sendable {
     public let catalogs: ViewCache<Catalog>
     public let dns: DNSServer
+    public let hosts = HostResolver()
+    public let dnsQueries = QueryCounter()
     private let metrics = DiscoveryMetrics()
 
     /// `domain` is the DNS zone, in lower case and without the final dot.
@@ -16,7 +18,7 @@ public struct DiscoveryService: Sendable {
         let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
         self.catalogs = catalogs
         let waiting = SharedBudget(limit: Limits.queriesMax)
-        let zone = ServiceZone(domain: domain) { name in
+        let zone = ServiceZone(domain: domain, hosts: hosts) { [dnsQueries] name in
             guard let image = await node.metadata() else { return nil }
             // Anyone can send queries, so those for a tenant without a catalogue start no view.
             guard let tenant = image.tenancy[name: name], !tenant.isSuspended,
@@ -25,6 +27,7 @@ public struct DiscoveryService: Sendable {
             let holder = image.tenancy.holder(of: tenant.id)
             guard waiting.reserve(for: holder) else { return nil }
             defer { waiting.add(-1, for: holder) }
+            dnsQueries.add(for: tenant.id)
             return await catalogs.first(of: tenant.id, within: Limits.dnsLoadTime) { _ in true }?
                 .view
         }

@@ -26,6 +26,10 @@ actor DiscoveryStream {
     private var session: DiscoverySession<CatalogService>
     private var logLineCount = 0
 
+    /// The latest catalogue, if it has host names, and how often one has been applied.
+    private var named: ViewSnapshot<Catalog>?
+    private var applyCount = 0
+
     /// Wake the sender and the certificate's renewal.
     private let changes = AsyncStream.makeStream(
         of: Void.self,
@@ -96,12 +100,13 @@ actor DiscoveryStream {
     ) async throws {
         try await chargeRequest()
         // A linearizable read, so that a client that changes nodes never goes back in time.
-        apply(try await context.catalogs.current(for: caller))
+        await apply(try await context.catalogs.current(for: caller))
         try receive(first)
         try await withThrowingTaskGroup(of: Void.self) { tasks in
             tasks.addTask { try await self.receive(from: request) }
             tasks.addTask { try await self.send(to: response) }
             tasks.addTask { try await self.followCatalog() }
+            tasks.addTask { try await self.followHosts() }
             tasks.addTask { for await _ in accessChanges { try await self.checkAccess() } }
             tasks.addTask { try await self.checkPeriodically() }
             tasks.addTask { try await self.renewCertificate() }
@@ -164,13 +169,26 @@ actor DiscoveryStream {
 
     private func followCatalog() async throws {
         for await snapshot in await context.catalogs.updates(of: caller.identity.tenant) {
-            apply(snapshot)
+            await apply(snapshot)
         }
         throw GRPCStatus(.unavailable, "the node is shutting down")
     }
 
-    private func apply(_ snapshot: ViewSnapshot<Catalog>) {
-        session.setCatalog(snapshot.view.services, revision: snapshot.revision)
+    private func followHosts() async throws {
+        while true {
+            try await Task.sleep(for: Limits.hostInterval)
+            if let named { await apply(named) }
+        }
+    }
+
+    /// Endpoints must be IP addresses, for Envoy and for gRPC.
+    private func apply(_ snapshot: ViewSnapshot<Catalog>) async {
+        named = snapshot.view.hasHostNames ? snapshot : nil
+        applyCount += 1
+        let number = applyCount
+        let services = await context.hosts.services(of: snapshot.view, tenant: caller.tenantName)
+        guard number == applyCount else { return }
+        session.setCatalog(services, revision: snapshot.revision)
         changes.continuation.yield()
     }
 

@@ -25,4 +25,7 @@ enum Limits {
 
     static let certificateRetryInterval = Duration.seconds(1)
     static let authorityDays = 3_650
+
+    /// How often a stream looks for new addresses of host names.
+    static let hostInterval = Duration.seconds(2)
 }

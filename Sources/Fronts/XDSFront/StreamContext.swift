@@ -14,6 +14,7 @@ internal import NIOCore
 struct StreamContext: Sendable {
     let authenticator: Authenticator
     let catalogs: ViewCache<Catalog>
+    let hosts: HostResolver
     let probe: CatalogProbe
     let issuer: CertificateIssuer
     let metrics: XDSMetrics

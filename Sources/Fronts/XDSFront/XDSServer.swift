@@ -26,6 +26,7 @@ public final class XDSServer: Sendable {
     public init(
         authenticator: Authenticator,
         catalogs: ViewCache<Catalog>,
+        hosts: HostResolver,
         issuer: CertificateIssuer,
         memoryBytes: Int,
         log: Log,
@@ -37,6 +38,7 @@ public final class XDSServer: Sendable {
         context = StreamContext(
             authenticator: authenticator,
             catalogs: catalogs,
+            hosts: hosts,
             probe: CatalogProbe(catalogs),
             issuer: issuer,
             metrics: issuer.metrics,

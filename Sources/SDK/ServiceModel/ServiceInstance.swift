@@ -1,3 +1,5 @@
+internal import MartletBytes
+
 /// One process that serves a service.
 public struct ServiceInstance: Sendable, Hashable, Codable {
     /// The weight of an instance that does not set one.
@@ -6,7 +8,7 @@ public struct ServiceInstance: Sendable, Hashable, Codable {
     /// The instance's name within its service: 1 to 63 characters from a-z, 0-9 and `-`.
     public var id: String
 
-    /// An IPv4 or IPv6 address; host names are not allowed.
+    /// An IPv4 or IPv6 address, or a host name.
     public var address: String
 
     /// The port, from 1 to 65,535.
@@ -28,7 +30,7 @@ public struct ServiceInstance: Sendable, Hashable, Codable {
     ///
     /// - Parameters:
     ///   - id: Its name within the service; by default one made of the address and port.
-    ///   - address: An IPv4 or IPv6 address.
+    ///   - address: An IPv4 or IPv6 address, or a host name.
     ///   - port: The port.
     ///   - zone: The availability zone.
     ///   - weight: Its relative share of the traffic.
@@ -43,15 +45,24 @@ public struct ServiceInstance: Sendable, Hashable, Codable {
         labels: [String: String] = [:],
         draining: Bool = false
     ) {
-        let host = address.lowercased().map { $0 == "." || $0 == ":" ? "-" : $0 }
-        // A name cannot start with a hyphen, and `0::1` is the same address as `::1`.
-        self.id = id ?? "\(host.first == "-" ? "0" : "")\(String(host))-\(port)"
+        self.id = id ?? Self.defaultID(address.lowercased(), port)
         self.address = address
         self.port = port
         self.zone = zone
         self.weight = weight
         self.labels = labels
         self.draining = draining
+    }
+
+    private static func defaultID(_ address: String, _ port: Int) -> String {
+        let host = String(address.map { ".:_".contains($0) ? "-" : $0 })
+        // A name cannot start with a hyphen, and `0::1` is the same address as `::1`.
+        let stem = (host.first == "-" ? "0" : "") + host
+        guard stem.count > 57 || address.contains(where: { "-_".contains($0) }) else {
+            return "\(stem)-\(port)"
+        }
+        // The hash tells a-b.c from a.b-c, and names that differ only after the cut.
+        return "\(stem.prefix(43))-\(String(FNV1a.hash(of: ByteSlice(address)), radix: 36))-\(port)"
     }
 
     /// The address and port, such as `10.0.0.7:8080` or `[fd00::7]:8080`.

@@ -204,7 +204,7 @@ def test_invalid_input_changes_nothing(api, acme):
     for body in ({"timeout_ms": 0}, {"timeout": 5}, {"split": [{"labels": {}, "weight": 0}]}):
         assert api.status("PUT", "services/strict/policy", body) == 400
     assert api.status("PUT", "services/strict/policy", {}, if_revision=revision - 1) == 409
-    for fields in ({"address": "web.example.com"}, {"port": 0}, {"ttl_seconds": 1}, {"labels": {"a": ""}}):
+    for fields in ({"address": "web:80"}, {"port": 0}, {"ttl_seconds": 1}, {"labels": {"a": "\n"}}):
         assert api.status("PUT", "services/strict/instances/a", {"address": "::1", "port": 1} | fields) == 400
     failed = service(acme, "policy", "set", "strict", "-f", "-", input="dns: true\ntimeout: 5\n", check=False)
     assert "standard input:2: unknown field 'timeout'" in failed.stderr
@@ -254,6 +254,24 @@ def test_a_registration_follows_its_check_and_command(api, app, tmp_path):
         assert "another process has registered" in process.log
     assert instances(api, "app-run")["a"]["port"] == 81
     assert service(app, *arguments, "--", "sh", "-c", "exit 7", check=False).returncode == 7
+
+
+def test_a_named_host_with_labels_and_signals(api, app, node, tmp_path):
+    api.put("services/app-named/policy", {"dns": True})
+    names = ["USR1", "USR2", "QUIT", "HUP", "WINCH"]
+    script = "".join(f"trap 'echo got {name}' {name}; " for name in names)
+    script += "echo trapping; for _ in $(seq 6000); do sleep 0.05; done"
+    arguments = ["run", "app-named", "--address", "LocalHost:80", "--forward-sighup"]
+    arguments += ["--label", r"version=1.2+b/7,team=Zoë\, a=b,empty="]
+    with running(app, tmp_path / "log", *arguments, "--", "sh", "-c", script) as process:
+        wait_until(lambda: "trapping" in process.log, "the command")
+        for name in names:
+            process.send_signal(signal.Signals[f"SIG{name}"])
+            wait_until(lambda name=name: f"got {name}" in process.log, name)
+        wait_until(lambda: dig(node, "app-named.acme").answer == [("A", "127.0.0.1")], "the address")
+        assert dig(node, "app-named.acme", "SRV").answer == [("SRV", "0 100 80 localhost.")]
+        labels = instances(api, "app-named")["localhost-80"]["labels"]
+        assert labels == {"version": "1.2+b/7", "team": "Zoë, a=b", "empty": ""}
 
 
 def test_prometheus_scrapes_registered_instances(prometheus, app):

@@ -58,15 +58,16 @@ def test_clients_follow_the_policy(mesh, reader, kind):
     client = mesh.grpc(reader) if kind == "grpc" else mesh.envoy(reader)
     a = mesh.backend(backend, service, "a", labels={"version": "v1"}, zone="east")
     mesh.backend(backend, service, "b", labels={"version": "v1"}, zone="west")
-    mesh.backend(backend, service, "canary", labels={"version": "v2"})
+    v2 = "2.0+é, a=b|100%"
+    mesh.backend(backend, service, "canary", labels={"version": v2}, address="localhost")
     wait_for(client, service, {"a", "b", "canary"})
 
     hang = "/test.Backend/Hang" if kind == "grpc" else "/Hang"
     routes = [
-        {"headers": {"x-canary": "1"}, "split": [version("v2")]},
+        {"headers": {"x-canary": "1"}, "split": [version(v2)]},
         {"path_prefix": hang, "timeout_ms": 50},
     ]
-    mesh.policy(service, split=[version("v1", 90), version("v2", 10)], routes=routes)
+    mesh.policy(service, split=[version("v1", 90), version(v2, 10)], routes=routes)
     wait_for(client, service, {"canary"}, headers={"x-canary": "1"})
     wait_for(client, service, {"a", "b", "canary"})
     outcomes = client.requests(service, 600)

@@ -27,7 +27,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "", "web", "10.0.0", "10.0.0.256", "10.0.0.7:80", "[::1]", "fe80::1%1", "10.0.0.7\0",
+        "", "a..b", "-a", "web:80", "0x7f", "10.0.0", "10.0.0.256", "10.0.0.7:80", "[::1]",
+        "fe80::1%1", "10.0.0.7\0",
         "0.0.0.0", "::",
     ])
     func anUnusableAddressIsRejected(_ address: String) {
@@ -43,7 +44,7 @@ import Testing
         (#"{"split":[{"labels":{},"weight":1},{"labels":{},"weight":1}]}"#, "split"),
         (#"{"split":[{"labels":{},"weight":-1}]}"#, "split.0.weight"),
         (#"{"split":[{"labels":{"Version":"1"},"weight":1}]}"#, "each name in split.0.labels"),
-        (#"{"split":[{"labels":{"version":"a|b"},"weight":1}]}"#, "split.0.labels.version"),
+        (#"{"split":[{"labels":{"version":"a\nb"},"weight":1}]}"#, "split.0.labels.version"),
         (#"{"routes":[{}]}"#, "routes.0"),
         (#"{"routes":[{"path_prefix":"api"}]}"#, "routes.0.path_prefix"),
         (#"{"routes":[{"path_prefix":"/","split":[]}]}"#, "routes.0.split"),

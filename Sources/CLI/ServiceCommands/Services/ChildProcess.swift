@@ -9,6 +9,10 @@ import Glibc
 
 /// A program that this process has started, with the same environment and standard streams.
 final class ChildProcess: Sendable {
+    /// The signals whose meaning is up to a program, with Linux's real-time ones.
+    static let applicationSignals =
+        [SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH] + [Int32](34...64)
+
     private let pid: pid_t
     private let hasOwnGroup: Bool
 
@@ -26,7 +30,9 @@ final class ChildProcess: Sendable {
         var signals = sigset_t()
         sigemptyset(&signals)
         posix_spawnattr_setsigmask(&attributes, &signals)
-        for number in [SIGINT, SIGTERM, SIGHUP, SIGPIPE] { sigaddset(&signals, number) }
+        for number in [SIGINT, SIGTERM, SIGHUP, SIGPIPE] + Self.applicationSignals {
+            sigaddset(&signals, number)
+        }
         posix_spawnattr_setsigdefault(&attributes, &signals)
         let group = hasOwnGroup ? POSIX_SPAWN_SETPGROUP : 0
         posix_spawnattr_setflags(

@@ -7,7 +7,7 @@ struct InstanceOptions: ParsableArguments {
     @Argument(help: "The service's name: 1 to 63 characters of a-z, 0-9 and -.")
     var service: String
 
-    @Option(help: ArgumentHelp("Where clients reach the instance.", valueName: "ip:port"))
+    @Option(help: ArgumentHelp("Where clients reach the instance.", valueName: "host:port"))
     var address: String
 
     @Option(help: "The instance's ID. (default: made of the address)")
@@ -19,7 +19,12 @@ struct InstanceOptions: ParsableArguments {
     @Option(help: "The instance's relative share of the traffic, from 1 to 10000.")
     var weight = ServiceInstance.defaultWeight
 
-    @Option(help: ArgumentHelp("A label, such as version=v2. Repeatable.", valueName: "name=value"))
+    @Option(
+        help: ArgumentHelp(
+            "A label, such as version=v2; \\, is a comma in a value. Repeatable.",
+            valueName: "name=value"
+        )
+    )
     var label: [String] = []
 
     @Option(
@@ -36,12 +41,16 @@ struct InstanceOptions: ParsableArguments {
     func instance() throws(CLIError) -> ServiceInstance {
         let address = try Address.parse(address, option: "--address")
         var labels: [String: String] = [:]
-        for text in label.flatMap({ $0.split(separator: ",") }) {
-            let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
+        // No argument contains NUL, so it can stand for an escaped comma.
+        let pairs = label.flatMap { $0.replacing("\\,", with: "\0").split(separator: ",") }
+        for text in pairs.map({ String($0).replacing("\0", with: ",") }) {
+            let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                .map(String.init)
             guard parts.count == 2, labels.updateValue(parts[1], forKey: parts[0]) == nil else {
                 throw CLIError(
                     failure: "invalid value '\(text)' for --label",
-                    cause: "expected NAME=VALUE, with each name once",
+                    cause:
+                        "expected NAME=VALUE, with each name once and \\, for a comma in a value",
                     fix: "--label version=v2"
                 )
             }

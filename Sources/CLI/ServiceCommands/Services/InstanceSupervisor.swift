@@ -23,16 +23,27 @@ struct InstanceSupervisor: Sendable {
     let timeToLive: Duration
     let check: HealthCheck?
     let drainTime: Duration
+    let forwardsHangup: Bool
 
     /// Runs `command`, which may be empty, and returns its exit status.
     ///
     /// If the instance cannot be registered for a lasting reason, it stops the command and throws.
     func run(_ command: [ByteArgument], with discovery: DiscoveryClient) async throws -> Int32 {
         let (events, continuation) = AsyncStream.makeStream(of: Event.self)
-        let trap = SignalTrap([SIGINT, SIGTERM, SIGHUP]) { _ in continuation.yield(.signalled) }
-        defer { withExtendedLifetime(trap) {} }
+        let forwarded = ChildProcess.applicationSignals + (forwardsHangup ? [SIGHUP] : [])
+        let stopping = [SIGINT, SIGTERM, SIGHUP].filter { !forwarded.contains($0) }
+        // The traps come first, so that no signal ends this process and leaves the command running.
+        let (signals, received) = AsyncStream.makeStream(of: Int32.self)
+        var traps = [SignalTrap(stopping) { _ in continuation.yield(.signalled) }]
+        for number in forwarded where !command.isEmpty {
+            traps.append(SignalTrap([number]) { _ in received.yield(number) })
+        }
+        defer { withExtendedLifetime(traps) { received.finish() } }
         let child = command.isEmpty ? nil : try ChildProcess(command)
-        if let child { Task { continuation.yield(.exited(status: await child.wait())) } }
+        if let child {
+            Task { continuation.yield(.exited(status: await child.wait())) }
+            Task { for await number in signals { child.send(number) } }
+        }
         let registering = Task {
             do {
                 try await keepRegistered(with: discovery)

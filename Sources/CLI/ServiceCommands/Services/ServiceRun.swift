@@ -12,7 +12,7 @@ struct ServiceRun: AsyncParsableCommand {
         discussion: """
             Without a command, it runs until it is stopped. On SIGTERM, SIGINT or SIGHUP it \
             deregisters, waits for --drain-time, and sends SIGTERM to the command. It exits with \
-            the command's status.
+            the command's status. Signals such as SIGUSR1 and SIGQUIT are passed on.
               martlet service run web --address 10.0.0.7:8000 --check-http /health -- ./web-server
               martlet service run db --address 10.0.0.8:5432 --check pg_isready
             """
@@ -50,6 +50,9 @@ struct ServiceRun: AsyncParsableCommand {
     )
     var drainTime = "2s"
 
+    @Flag(help: "Pass SIGHUP on to the command, which reloads on it, instead of stopping.")
+    var forwardSighup = false
+
     @OptionGroup(title: "Connection") var http: HTTPOptions
 
     @Argument(parsing: .postTerminator, help: "The command to run, after --.")
@@ -58,6 +61,9 @@ struct ServiceRun: AsyncParsableCommand {
     func validate() throws {
         guard [checkTcp, checkHttp != nil, check != nil].count(where: \.self) <= 1 else {
             throw ValidationError("Give only one of --check-tcp, --check-http and --check.")
+        }
+        if forwardSighup, command.isEmpty {
+            throw ValidationError("--forward-sighup needs a command after --.")
         }
         guard checkFailures >= 1 else {
             throw ValidationError("--check-failures must be at least 1.")
@@ -76,7 +82,8 @@ struct ServiceRun: AsyncParsableCommand {
             instance: instance,
             timeToLive: try given.timeToLive(),
             check: try healthCheck(of: Endpoint(host: instance.address, port: instance.port)),
-            drainTime: try InstanceOptions.duration(drainTime, for: "--drain-time", atLeast: "0s")
+            drainTime: try InstanceOptions.duration(drainTime, for: "--drain-time", atLeast: "0s"),
+            forwardsHangup: forwardSighup
         )
         let status = try await http.withServices {
             try await supervisor.run(command, with: $0.discovery)

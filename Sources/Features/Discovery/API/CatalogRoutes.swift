@@ -73,6 +73,11 @@ struct CatalogRoutes: APIRoutes {
             bytesMax: Limits.instanceBytesMax
         )
         let instance = try Validation.validated(body.instance(id: request.path("id")))
+        try Validation.requireSupport(
+            address: instance.address,
+            labels: [instance.labels],
+            at: caller.metadata.level
+        )
         try Validation.check(body.ttlSeconds, in: InstanceRegistration.ttlSeconds, "ttl_seconds")
         if let session = body.session { try Validation.checkValue(session, "session") }
         try await store.register(
@@ -120,6 +125,8 @@ struct CatalogRoutes: APIRoutes {
         let expected = try request.integer("if_revision", in: 0...APILimits.integerMax)
         let policy = try await request.body(ServicePolicy.self, bytesMax: Limits.policyBytesMax)
         try Validation.check(policy)
+        let subsets = policy.split + policy.routes.flatMap { $0.split ?? [] }
+        try Validation.requireSupport(labels: subsets.map(\.labels), at: caller.metadata.level)
         let revision = try await store.setPolicy(policy, ifAt: expected)
         caller.audit("SetServicePolicy", "service \(store.service)", .succeeded)
         return try .json(["revision": revision])

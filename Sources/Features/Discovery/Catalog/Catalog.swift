@@ -10,6 +10,8 @@ public struct Catalog: KeyspaceView {
 
     public init() {}
 
+    public var hasHostNames: Bool { services.values.contains { !$0.hostNames.isEmpty } }
+
     var instanceCount: Int { services.values.reduce(0) { $0 + $1.records.count } }
 
     public mutating func put(_ entry: KeyValue) {
@@ -48,6 +50,9 @@ public struct CatalogService: Sendable, Equatable {
     /// By instance ID.
     private(set) var records: [String: InstanceRecord] = [:]
 
+    /// The host names of the instances that have one, by instance ID.
+    private(set) var hostNames: [String: String] = [:]
+
     /// The highest `modRevision` of `records`.
     private var instanceRevision: Int64 = 0
 
@@ -70,7 +75,7 @@ public struct CatalogService: Sendable, Equatable {
     ///
     /// A process that restarts under a new ID shares them with its predecessor until that expires.
     public var endpoints: [ServiceInstance] {
-        endpointRecords.map(\.instance).sorted { $0.id < $1.id }
+        endpointRecords.map(\.instance).sorted { ($0.id, $0.address) < ($1.id, $1.address) }
     }
 
     /// The records of `endpoints`, in no particular order.
@@ -79,6 +84,22 @@ public struct CatalogService: Sendable, Equatable {
             ($0.createRevision, $0.instance.id) > ($1.createRevision, $1.instance.id) ? $0 : $1
         }
         return Array(byAddress.values)
+    }
+
+    /// The service with IP addresses in place of its host names.
+    func resolved(by addresses: [String: [IPAddress]]) -> CatalogService {
+        var service = self
+        service.hostNames = [:]
+        for (id, host) in hostNames {
+            // Many servers on a host with both families listen on IPv4 only.
+            let all = addresses[host] ?? []
+            let preferred = all.filter { $0.bytes.count == 4 }
+            let named = service.records.removeValue(forKey: id)
+            for record in named?.resolved(to: preferred.isEmpty ? all : preferred) ?? [] {
+                service.records["\(id)/\(record.instance.address)"] = record
+            }
+        }
+        return service
     }
 
     var summary: ServiceSummary {
@@ -94,6 +115,7 @@ public struct CatalogService: Sendable, Equatable {
     fileprivate mutating func set(_ record: InstanceRecord?, for id: String) {
         let old = records[id]
         records[id] = record
+        hostNames[id] = record?.hostName
         if let record {
             instanceRevision = max(instanceRevision, record.modRevision)
         } else if old?.modRevision == instanceRevision {

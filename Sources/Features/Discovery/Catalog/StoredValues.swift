@@ -13,8 +13,10 @@ struct InstanceRecord: Sendable, Equatable {
         var session: String?
     }
 
-    let value: Value
-    let address: IPAddress
+    private(set) var value: Value
+
+    /// Nil if the instance has a host name.
+    private(set) var address: IPAddress?
     let lease: Int64
     let createRevision: Int64
     let modRevision: Int64
@@ -24,15 +26,27 @@ struct InstanceRecord: Sendable, Equatable {
     /// Returns nil for an entry that no registration could have written.
     init?(_ entry: KeyValue, id: String) {
         guard entry.lease != 0, var value = StoredJSON.decode(Value.self, from: entry.value),
-            value.instance.id == id, let instance = try? Validation.validated(value.instance),
-            let address = IPAddress(instance.address)
+            value.instance.id == id, let instance = try? Validation.validated(value.instance)
         else { return nil }
         value.instance = instance
         self.value = value
-        self.address = address
+        address = IPAddress(instance.address)
         lease = entry.lease
         createRevision = entry.createRevision
         modRevision = entry.modRevision
+    }
+
+    var hostName: String? { address == nil ? instance.address : nil }
+
+    /// The instance at each of its host's addresses, which share its weight.
+    func resolved(to addresses: [IPAddress]) -> [InstanceRecord] {
+        addresses.map { address in
+            var record = self
+            record.address = address
+            record.value.instance.address = address.text
+            record.value.instance.weight = max(1, instance.weight / addresses.count)
+            return record
+        }
     }
 
     /// Whether a request with this session may act on the instance; one without a session always may.

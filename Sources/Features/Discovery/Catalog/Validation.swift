@@ -1,5 +1,6 @@
 internal import MartletAPIKit
 internal import MartletController
+internal import MartletModel
 internal import MartletServiceModel
 
 /// The rules for instances and policies, which keep them usable in DNS, Prometheus and xDS.
@@ -14,10 +15,7 @@ enum Validation {
     }
 
     static func checkValue(_ text: String, _ field: String) throws(APIError) {
-        let isValid = text.allSatisfy {
-            $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0))
-        }
-        try require(isValid && (1...63).contains(text.count), field, "have " + valueRule)
+        try require(isSimple(text), field, "have " + valueRule)
     }
 
     static func check(_ number: Int?, in range: ClosedRange<Int>, _ field: String) throws(APIError)
@@ -28,22 +26,54 @@ enum Validation {
 
     /// Returns the instance with its address in canonical form.
     static func validated(_ given: ServiceInstance) throws(APIError) -> ServiceInstance {
-        guard let address = IPAddress(given.address) else {
-            throw invalid("address", "be an IPv4 or IPv6 address without a port, not a host name")
-        }
-        try require(
-            !address.isUnspecified,
-            "address",
-            "be one that clients can connect to, not \(address.text)"
-        )
+        let address = try canonical(address: given.address)
         try check(given.port, in: 1...65_535, "port")
         try checkName(given.id, "the instance ID")
         try check(given.weight, in: 1...Limits.weightMax, "weight")
         if !given.zone.isEmpty { try checkValue(given.zone, "zone") }
         try check(labels: given.labels, "labels")
         var instance = given
-        instance.address = address.text
+        instance.address = address
         return instance
+    }
+
+    /// Nodes of earlier levels take host names, and label values unlike a zone's, for damaged entries.
+    static func requireSupport(
+        address: String? = nil,
+        labels: [[String: String]],
+        at level: FeatureLevel?
+    ) throws(APIError) {
+        guard level ?? .first < .isolation else { return }
+        let until =
+            " until the cluster is upgraded to feature level \(FeatureLevel.isolation.number)"
+        if let address {
+            try require(IPAddress(address) != nil, "address", "be an IP address" + until)
+        }
+        try require(
+            labels.flatMap(\.values).allSatisfy(isSimple),
+            "label values",
+            "have " + valueRule + until
+        )
+    }
+
+    private static func canonical(address given: String) throws(APIError) -> String {
+        if let address = IPAddress(given) {
+            let rule = "be one that clients can connect to, not \(address.text)"
+            try require(!address.isUnspecified, "address", rule)
+            return address.text
+        }
+        let name = given.hasSuffix(".") ? given.dropLast() : given[...]
+        let labels = name.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
+        let last = labels.last?.lowercased() ?? ""
+        // Resolvers read names such as 10.7 and 0x7f as IPv4 addresses.
+        let isNumeric = last.allSatisfy(\.isNumber) || last.hasPrefix("0x")
+        let isValid = labels.allSatisfy { isSimple($0) && !$0.hasPrefix("-") && !$0.hasSuffix("-") }
+        try require(
+            isValid && !isNumeric && name.utf8.count <= Limits.hostNameBytesMax,
+            "address",
+            "be an IP address or a host name, without a port"
+        )
+        return given.lowercased()
     }
 
     static func check(_ policy: ServicePolicy) throws(APIError) {
@@ -78,7 +108,14 @@ enum Validation {
                 "each name in \(field)",
                 "have 1 to 63 characters from a-z, 0-9 and _, and start with a letter"
             )
-            try checkValue(value, "\(field).\(name)")
+            let hasControls = value.unicodeScalars.map(\.properties).contains {
+                $0.generalCategory == .control || $0.isBidiControl
+            }
+            try require(
+                !hasControls && value.utf8.count <= Limits.labelBytesMax,
+                "\(field).\(name)",
+                "have at most \(Limits.labelBytesMax) bytes and no control characters"
+            )
         }
     }
 
@@ -156,6 +193,11 @@ enum Validation {
 
     private static func check(count: Int, atMost limit: Int, _ field: String) throws(APIError) {
         try require(count <= limit, field, "have at most \(limit) entries")
+    }
+
+    private static func isSimple(_ text: String) -> Bool {
+        (1...63).contains(text.count)
+            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) }
     }
 
     private static func isPrintable(_ text: String) -> Bool {

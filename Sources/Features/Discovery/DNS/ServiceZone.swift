@@ -11,11 +11,17 @@ struct ServiceZone: Sendable {
 
     private let domain: [String]
     private let apex: DNSName
+    private let hosts: HostResolver
     private let catalog: @Sendable (_ tenant: String) async -> Catalog?
 
     /// `catalog` returns nil if the node cannot tell what the tenant has.
-    init(domain: String, catalog: @escaping @Sendable (String) async -> Catalog?) {
+    init(
+        domain: String,
+        hosts: HostResolver = HostResolver(),
+        catalog: @escaping @Sendable (String) async -> Catalog?
+    ) {
         self.domain = domain.split(separator: ".").map(String.init)
+        self.hosts = hosts
         self.catalog = catalog
         apex = DNSName(self.domain)
     }
@@ -36,10 +42,22 @@ struct ServiceZone: Sendable {
         guard let service = catalog.services[name], service.policy.dns,
             let records = Self.select(Array(labels.dropLast(2)), of: service, for: question.type)
         else { return negative(.nameError) }
-        let response =
-            question.type == .srv
-            ? locations(of: records.prefix(answersMax), question.name, [name, tenant] + domain)
-            : addresses(of: records, question, answersMax)
+        var response = DNSResponse(.noError)
+        if question.type == .srv {
+            response = locations(
+                of: records.prefix(answersMax),
+                question.name,
+                [name, tenant] + domain
+            )
+        } else if [.a, .aaaa, .any].contains(question.type) {
+            let names = Set(records.compactMap(\.hostName))
+            let known = names.isEmpty ? [:] : await hosts.addresses(of: names, tenant: tenant)
+            let found: [IPAddress] = records.flatMap { record in
+                record.address.map { [$0] } ?? known[record.instance.address]?.shuffled() ?? []
+            }
+            guard !found.isEmpty || names.isEmpty else { return DNSResponse(.serverFailure) }
+            response = addresses(found, question, answersMax)
+        }
         return response.answers.isEmpty ? negative(.noError) : response
     }
 
@@ -66,7 +84,7 @@ struct ServiceZone: Sendable {
 
     /// ANY gets a single record set (RFC 8482).
     private func addresses(
-        of instances: [InstanceRecord],
+        _ found: [IPAddress],
         _ question: DNSQuery.Question,
         _ answersMax: Int
     ) -> DNSResponse {
@@ -74,11 +92,10 @@ struct ServiceZone: Sendable {
             switch question.type {
             case .a: 4
             case .aaaa: 16
-            case .any: instances.first?.address.bytes.count
-            default: nil
+            default: found.first?.bytes.count
             }
         var seen: Set<[UInt8]> = []
-        let distinct = instances.map(\.address.bytes).filter {
+        let distinct = found.map(\.bytes).filter {
             $0.count == byteCount && seen.insert($0).inserted
         }
         let answers = distinct.prefix(answersMax).map { record(question.name, .address($0)) }
@@ -92,12 +109,14 @@ struct ServiceZone: Sendable {
     ) -> DNSResponse {
         var response = DNSResponse(.noError)
         for found in instances {
-            let target = DNSName([found.instance.id] + serviceLabels)
+            let host = found.hostName?.split(separator: ".").map(String.init)
+            let target = DNSName(host ?? [found.instance.id] + serviceLabels)
             let (weight, port) = (UInt16(found.instance.weight), UInt16(found.instance.port))
             response.answers.append(
                 record(owner, .service(weight: weight, port: port, target: target))
             )
-            response.additionals.append(record(target, .address(found.address.bytes)))
+            guard let address = found.address else { continue }
+            response.additionals.append(record(target, .address(address.bytes)))
         }
         return response
     }

@@ -40,9 +40,9 @@ struct Subset: Equatable {
         service = ResourceName.service(of: clusterName)
         var labels: [String: String] = [:]
         for pair in clusterName.dropFirst(service.count + 1).split(separator: ",") {
-            let parts = pair.split(separator: "=")
+            let parts = pair.split(separator: "=", omittingEmptySubsequences: false)
             guard parts.count == 2 else { return nil }
-            labels[String(parts[0])] = String(parts[1])
+            labels[String(parts[0])] = Self.unescaped(parts[1])
         }
         self.labels = labels
         guard ClientProfile.isServiceName(service), self.clusterName == clusterName else {
@@ -51,7 +51,28 @@ struct Subset: Equatable {
     }
 
     var clusterName: String {
-        let pairs = labels.sorted(by: <).map { "\($0.key)=\($0.value)" }
+        let pairs = labels.sorted(by: <).map { "\($0.key)=\(Self.escaped($0.value))" }
         return labels.isEmpty ? service : "\(service)|\(pairs.joined(separator: ","))"
+    }
+
+    /// Percent-encodes all but letters, digits and `._-`.
+    private static func escaped(_ value: String) -> String {
+        value.utf8.map { byte -> String in
+            switch Unicode.Scalar(byte) {
+            case "a"..."z", "A"..."Z", "0"..."9", ".", "_", "-": String(Unicode.Scalar(byte))
+            default: (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+            }
+        }.joined()
+    }
+
+    /// A malformed escape gives a value that is not encoded as `text`.
+    private static func unescaped(_ text: Substring) -> String {
+        let parts = text.split(separator: "%", omittingEmptySubsequences: false)
+        var bytes = Array(parts[0].utf8)
+        for part in parts.dropFirst() {
+            bytes.append(UInt8(part.prefix(2), radix: 16) ?? 0)
+            bytes += part.dropFirst(2).utf8
+        }
+        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -23,6 +23,7 @@ extension NodeConfiguration {
         return XDSServer(
             authenticator: services.authenticator,
             catalogs: services.discovery.catalogs,
+            hosts: services.discovery.hosts,
             issuer: services.certificates,
             memoryBytes: serviceBufferBytes,
             log: log,
