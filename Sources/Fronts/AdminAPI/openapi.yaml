@@ -531,6 +531,8 @@ paths:
                   truncated: {type: boolean}
                   records_read: {type: integer}
                   keys_read: {type: integer}
+                  undecoded_values: {type: integer, description: Keys and values that stayed bytes because the schema in their header is unknown or does not match.}
+                  expired_offsets: {type: integer, description: Offsets that retention deleted before the query reached them.}
                   bytes_read: {type: integer}
                   duration_ms: {type: integer}
         default: {$ref: "#/components/responses/Error"}
@@ -825,7 +827,7 @@ paths:
     parameters: [{name: key, in: query, required: true, schema: {type: string}}, {$ref: "#/components/parameters/encoding"}]
     get:
       operationId: getCachedKey
-      summary: Reads a string or a hash, through to the keyspace if its prefix is backed.
+      summary: Reads a key of database 0, through to the keyspace if its prefix is backed.
       tags: [cache]
       responses:
         "200":
@@ -837,10 +839,11 @@ paths:
                 required: [key, type]
                 properties:
                   key: {$ref: "#/components/schemas/Bytes"}
-                  type: {enum: [string, hash]}
+                  type: {enum: [string, hash, set, zset, list]}
                   ttl_ms: {type: integer}
                   value: {$ref: "#/components/schemas/Bytes"}
                   fields:
+                    description: Fields and values, members and empty values, members and scores, or indexes and elements.
                     type: array
                     items: {type: object, required: [name, value], properties: {name: {$ref: "#/components/schemas/Bytes"}, value: {$ref: "#/components/schemas/Bytes"}}}
         default: {$ref: "#/components/responses/Error"}
@@ -899,6 +902,7 @@ paths:
                 mode: {enum: [write-through, write-back]}
                 keyspace: {type: string}
                 delay_ms: {type: integer, minimum: 10, maximum: 60000, description: "For write-back only; 1000 by default."}
+                compact: {type: boolean, description: Lets the cache compact the history of the whole keyspace.}
       responses:
         "200":
           description: The prefix.
@@ -1053,7 +1057,7 @@ paths:
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /connections:
-    parameters: [{$ref: "#/components/parameters/tenant"}]
+    parameters: [{$ref: "#/components/parameters/tenant"}, {name: keyspace, in: query, description: Selects the etcd users of this keyspace instead., schema: {type: string, minLength: 1}}]
     get:
       operationId: listConnections
       summary: Lists the connections of a tenant's users, at most 1,000 per node.
@@ -1241,7 +1245,7 @@ paths:
               additionalProperties: false
               required: [address, port]
               properties:
-                address: {type: string, description: An IPv4 or IPv6 address., examples: [10.0.0.7]}
+                address: {type: string, description: An IP address or a host name., examples: [10.0.0.7]}
                 port: {type: integer, minimum: 1, maximum: 65535}
                 zone: {type: string, pattern: "^[A-Za-z0-9._-]{0,63}$"}
                 weight: {type: integer, minimum: 1, maximum: 10000, default: 100}
@@ -1750,13 +1754,14 @@ components:
         mode: {enum: [write-through, write-back]}
         keyspace: {type: string}
         delay_ms: {type: integer}
+        compact: {type: boolean}
     ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
     ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
     ServiceLabels:
       type: object
       description: Names have up to 63 characters from a-z, 0-9 and _, and start with a letter.
       maxProperties: 16
-      additionalProperties: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$"}
+      additionalProperties: {type: string, maxLength: 256, description: Up to 256 bytes without control characters.}
     ServiceInstance:
       type: object
       required: [id, address, port, zone, weight, labels, draining]

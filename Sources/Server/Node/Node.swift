@@ -1,4 +1,5 @@
 internal import MartletBackupService
+internal import MartletCacheFront
 internal import MartletDiagnostics
 internal import MartletEnvironment
 internal import MartletGroups
@@ -181,12 +182,21 @@ public final class Node: Sendable {
 
     /// Stops accepting connections, transfers leadership, finishes requests, syncs and closes.
     ///
-    /// The node's memory and its directory's lock are left to the exit of the process.
-    public func stop(handsOver: Bool) async {
+    /// The node's memory and its directory's lock are left to the exit of the process. It returns false
+    /// if acknowledged writes of the cache could not be flushed.
+    public func stop(handsOver: Bool) async -> Bool {
+        let lostEarlier = host.services.cache.lostWriteCount
         await Listeners.close(listeners)
         await host.drain(transfersLeadership: handsOver)
         await host.stop(freesShards: false)
+        let lost = host.services.cache.lostWriteCount - lostEarlier
+        if lost > 0 {
+            let message =
+                "unflushed write-back keys are lost: their keyspace is full or unavailable"
+            log.tell(LogRecord(.error, message, [LogRecord.Field("keys", .number(lost))]))
+        }
         log.tell(LogRecord(.info, "stopped"))
+        return lost == 0
     }
 
     /// Stops a node whose process goes on, after which another can use its ports and directory.

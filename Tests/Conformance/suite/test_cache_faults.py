@@ -22,13 +22,12 @@ from harness.cache import (
     add_listeners,
     cache_cli,
     client,
-    compare,
     connect,
-    random_commands,
     settle,
     valkey,
     with_cache,
 )
+from harness.cache_commands import clear, compare, random_commands
 from harness.console import Console, chromium
 from harness.wan import Link
 
@@ -66,7 +65,8 @@ def test_random_commands_get_valkeys_replies(tenants, tmp_path, seed):
     ):
         for prefix, count in ((None, 5000), (b"through:%d:" % seed, 500), (b"back:%d:" % seed, 500)):
             for connection in (ours, theirs):
-                connection.pipeline([["HELLO", 2 + seed % 2], ["FLUSHALL"]])
+                connection.call("HELLO", 2 + seed % 2)
+                clear(connection)
             compare(ours, theirs, random_commands(seed, count, prefix), batch=1 + seed * 37 % 300)
 
 

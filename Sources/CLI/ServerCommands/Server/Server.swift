@@ -62,22 +62,26 @@ enum Server {
                 for node in nodes { node.reloadCertificates() }
             case .stop:
                 // When a whole cluster stops, no node is left to take over leadership.
-                return await stop(nodes, handsOver: nodes.count == 1)
+                guard await stop(nodes, handsOver: nodes.count == 1) else { throw ExitCode.failure }
+                return
             case .node(.storageFailed(let reason)):
                 // No graceful shutdown: data that is in memory but not on disk must not be served.
                 Output.printError(NodeEnding.storageFailed(reason).error)
                 exit(1)
             case .node(let ending):
-                await stop(nodes, handsOver: false)
+                _ = await stop(nodes, handsOver: false)
                 Output.printError(ending.error)
                 throw ending == .outdated ? ExitCode.failure : ExitCode.removed
             }
         }
     }
 
-    private static func stop(_ nodes: [Node], handsOver: Bool) async {
+    /// Returns false if a node has lost data, which it has logged.
+    private static func stop(_ nodes: [Node], handsOver: Bool) async -> Bool {
         ServiceManager.notify(.stopping, log: nodes.first?.log)
-        for node in nodes { await node.stop(handsOver: handsOver) }
+        var isClean = true
+        for node in nodes { isClean = await node.stop(handsOver: handsOver) && isClean }
+        return isClean
     }
 }
 

@@ -9,11 +9,12 @@ struct CachePrefixes: AsyncParsableCommand {
         let mode: String
         let keyspace: String
         let delayMs: Int64?
+        let compact: Bool?
 
         var output: OutputValue {
             [
                 "prefix": .optional(prefix), "mode": .text(mode), "keyspace": .text(keyspace),
-                "delay_ms": .integer(delayMs),
+                "delay_ms": .integer(delayMs), "compact": .flag(compact == true),
             ]
         }
     }
@@ -39,11 +40,14 @@ struct CachePrefixes: AsyncParsableCommand {
                 try await $0.call(ServiceRequest("cache.prefixes", .get, ["cache", "prefixes"]))
             }
             let rows = page.items.map {
-                [$0.prefix ?? "", $0.mode, $0.keyspace, $0.delayMs.map { "\($0)ms" } ?? "-"]
+                [
+                    $0.prefix ?? "", $0.mode, $0.keyspace, $0.delayMs.map { "\($0)ms" } ?? "-",
+                    $0.compact == true ? "yes" : "no",
+                ]
             }
             output.show(
                 ["prefixes": .list(page.items.map(\.output))],
-                table: [["PREFIX", "MODE", "KEYSPACE", "DELAY"]] + rows
+                table: [["PREFIX", "MODE", "KEYSPACE", "DELAY", "COMPACT"]] + rows
             )
         }
     }
@@ -81,12 +85,18 @@ struct CachePrefixes: AsyncParsableCommand {
         )
         var delay: Int64?
 
+        @Flag(
+            help:
+                "Let the cache discard the history of the whole keyspace, which etcd clients then cannot read."
+        )
+        var compact = false
+
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func validate() throws {
-            if mode == .volatile, keyspace != nil {
-                throw ValidationError("a volatile prefix has no --keyspace")
+            if mode == .volatile, keyspace != nil || compact {
+                throw ValidationError("a volatile prefix has no --keyspace or --compact")
             }
             if mode != .writeBack, delay != nil {
                 throw ValidationError("only write-back has a --delay")
@@ -106,11 +116,21 @@ struct CachePrefixes: AsyncParsableCommand {
                 let result: OutputValue = ["prefix": .text(prefix), "mode": .text(mode.rawValue)]
                 return output.show(result, message: "prefix \(prefix) is volatile")
             }
-            let wanted = Rule(mode: mode.rawValue, keyspace: keyspace ?? "default", delayMs: delay)
+            let wanted = Rule(
+                mode: mode.rawValue,
+                keyspace: keyspace ?? "default",
+                delayMs: delay,
+                compact: compact ? true : nil
+            )
             let rule: Rule = try await http.withServices { try await $0.call(request.with(wanted)) }
             output.show(
                 rule.output,
                 message: "prefix \(prefix) is \(rule.mode) to keyspace \(rule.keyspace)"
+            )
+            guard !compact else { return }
+            Output.note(
+                "overwritten values take room until the keyspace is compacted: "
+                    + "add --compact unless etcd clients need its history"
             )
         }
     }

@@ -7,6 +7,7 @@ internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletNodeClient
 internal import MartletSessions
 internal import MartletSystemKeyspaces
@@ -17,6 +18,7 @@ struct PrefixRoutes: Sendable {
         let mode: PrefixRule.Mode
         let keyspace: String
         let delayMs: Int?
+        let compact: Bool?
     }
 
     private static let defaultDelayMilliseconds = 1_000
@@ -40,7 +42,8 @@ struct PrefixRoutes: Sendable {
                 prefix: prefix,
                 mode: change.mode,
                 keyspace: change.keyspace,
-                delayMs: change.delayMs ?? delay
+                delayMs: change.delayMs ?? delay,
+                compact: change.compact == true ? true : nil
             )
             try await authorize(rule, for: caller)
             try await store(rule, at: prefix, for: caller)
@@ -66,8 +69,12 @@ struct PrefixRoutes: Sendable {
     private func authorize(_ rule: PrefixRule, for caller: Caller) async throws {
         try caller.require(.alter, .cluster, as: "the cache's prefixes")
         if let problem = rule.problem { throw APIError(.invalidRequest, problem) }
-        for operation in [ACLOperation.read, .write] {
+        for operation in [ACLOperation.read, .write] + (rule.compacts ? [.alter] : []) {
             try caller.require(operation, .keyspace(rule.keyspace), as: "keyspace \(rule.keyspace)")
+        }
+        guard !rule.compacts || caller.metadata.level ?? .first >= .isolation else {
+            let level = FeatureLevel.isolation.number
+            throw APIError(.conflict, "compact needs feature level \(level): finish the upgrade")
         }
         // This fails if the keyspace does not exist, or has users of its own that would exclude the cache.
         _ = try await caller.client.withEtcd(keyspace: rule.keyspace) {

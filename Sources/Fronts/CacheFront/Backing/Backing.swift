@@ -1,9 +1,11 @@
 internal import MartletBytes
 internal import MartletCacheStore
+internal import MartletClientCore
 internal import MartletController
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletRESPWire
+internal import MartletSessions
 internal import Synchronization
 
 /// A batch that needs its prefix's keyspace.
@@ -15,6 +17,9 @@ struct BackingJob: Sendable {
 
     /// Whether the job was in a transaction that the keyspace rejected, so that it must run alone.
     var isSuspect = false
+
+    /// Write-through keys of other nodes, which have locked them and dropped them from their caches.
+    var foreignKeys: Set<ByteSlice> = []
 
     init(
         _ batch: Batch,
@@ -32,10 +37,11 @@ struct BackingJob: Sendable {
 
     /// Keeps the first units, at least one, that fit the limits; the sender sends the others again.
     mutating func trim(toOperations operationsMax: Int, bytes bytesMax: Int) {
-        var (units, count, bytes) = (0, 0, 0)
+        var (units, count, keys, bytes) = (0, 0, 0, 0)
         for size in batch.units {
             bytes += operations[count..<count + size].reduce(0) { $0 + $1.request.byteCount }
-            guard units == 0 || count + size <= operationsMax && bytes <= bytesMax else { break }
+            keys += operations[count..<count + size].reduce(0) { $0 + $1.keys.count }
+            guard units == 0 || keys <= operationsMax && bytes <= bytesMax else { break }
             (units, count) = (units + 1, count + size)
         }
         batch.units.removeSubrange(units...)
@@ -59,6 +65,7 @@ final class Backing: Sendable {
     let rule: PrefixRule
     let prefix: ByteSlice
     let tenant: TenantID
+    let storedKeys: StoredKeys
     private let node: CacheNode
     private let local: LocalNode
     private let state = Mutex(State())
@@ -71,6 +78,26 @@ final class Backing: Sendable {
         self.tenant = tenant
         self.node = node
         self.local = local
+        storedKeys = StoredKeys(on: node)
+    }
+
+    /// The keys of one transaction; the fence takes one more operation.
+    var operationsMax: Int { max(1, node.settings.transactionOperationsMax - 1) }
+
+    /// Runs `body` with a connection to the rule's keyspace.
+    func connect(_ body: (KeyspaceCalls, Identity) async throws -> Void) async throws {
+        let identity = await KeyspaceCalls.identity(in: tenant, on: local)
+        let client = local.client(as: identity, from: SessionPeer(host: "", isLoopback: false))
+        try await client.withEtcd(
+            keyspace: rule.keyspace,
+            timeoutSeconds: KeyspaceCalls.timeoutSeconds
+        ) {
+            try await body(KeyspaceCalls(client: $0), identity)
+        }
+    }
+
+    func unflushedWrites() async -> [ByteSlice: WriteBuffer.Write] {
+        await state.withLock { $0.running?.worker }?.buffer.writes ?? [:]
     }
 
     /// Whether the watch is current enough for cached values to be served.
@@ -110,6 +137,14 @@ final class Backing: Sendable {
         }
     }
 
+    /// Gives the other nodes, which flush when a member leaves, time to do so while this one still votes.
+    static func awaitPeerFlushes(_ backings: [Backing]) async {
+        guard let node = backings.first(where: { $0.rule.mode == .writeBack })?.node,
+            node.state.withLock({ !$0.leases.ownership.members.isEmpty })
+        else { return }
+        try? await Task.sleep(for: .seconds(1))
+    }
+
     /// Flushes, unless the task is cancelled, and stops.
     func close() async {
         state.withLock { $0.isAccepting = false }
@@ -125,6 +160,7 @@ final class Backing: Sendable {
         } onCancel: {
             task?.cancel()
         }
+        await storedKeys.close()
     }
 
     /// Makes the worker look for work.
@@ -156,7 +192,7 @@ final class Backing: Sendable {
             var (count, bytes) = (0, 0)
             for var job in state.jobs {
                 job.trim(toOperations: job.isSuspect ? 0 : operationsMax, bytes: bytesMax)
-                count += job.operations.count
+                count += job.operations.reduce(0) { $0 + $1.keys.count }
                 bytes += job.batch.body.count
                 let fits = count <= operationsMax && bytes <= bytesMax
                 guard taken.isEmpty || fits && !job.isSuspect && !taken[0].isSuspect else { break }
@@ -177,4 +213,9 @@ final class Backing: Sendable {
         }
         if !isAccepted { for job in jobs { job.completion(.rejected) } }
     }
+}
+
+extension CacheNode {
+    /// The acknowledged writes of write-back prefixes that this node has given up since it started.
+    public var lostWriteCount: UInt64 { state.withLock { $0.counters.lostWrites } }
 }

@@ -5,7 +5,11 @@ internal import MartletController
 /// The jobs that share one read and one write of their keyspace.
 struct BackingRound {
     let jobs: [BackingJob]
+    private let mode: PrefixRule.Mode
     private(set) var keys: [ByteSlice: CacheKey] = [:]
+
+    /// The keys without the jobs' foreign ones.
+    private(set) var ownKeys: [ByteSlice: CacheKey] = [:]
     private(set) var keysToRead: [ByteSlice] = []
 
     /// The keys whose values the writes may depend on.
@@ -17,20 +21,23 @@ struct BackingRound {
 
     init(_ jobs: [BackingJob], rule: PrefixRule) {
         self.jobs = jobs
+        mode = rule.mode
         var (read, compared) = (Set<ByteSlice>(), Set<ByteSlice>())
         for job in jobs {
             let hasWrites = job.hasWrites
             for operation in job.operations {
-                guard let key = operation.key, key.bytes.count <= CacheKey.bytesMax else {
-                    continue
-                }
-                keys[key.bytes] = key
-                if !operation.isWrite { readCount += 1 }
                 // A delayed write needs the key's revision, to tell later changes from earlier ones.
-                guard rule.mode == .writeBack || !operation.command.isBlindWrite(operation.request)
-                else { continue }
-                read.insert(key.bytes)
-                if hasWrites { compared.insert(key.bytes) }
+                let isBlind =
+                    mode == .writeThrough && operation.command.isBlindWrite(operation.request)
+                for key in operation.keys where key.bytes.count <= CacheKey.bytesMax {
+                    let isOwn = !job.foreignKeys.contains(key.bytes)
+                    keys[key.bytes] = key
+                    if isOwn { ownKeys[key.bytes] = key }
+                    if !operation.isWrite { readCount += 1 }
+                    if isBlind, isOwn { continue }
+                    read.insert(key.bytes)
+                    if hasWrites { compared.insert(key.bytes) }
+                }
             }
         }
         (keysToRead, keysToCompare) = (Array(read), Array(compared))
@@ -39,22 +46,40 @@ struct BackingRound {
     /// Executes the jobs on the keys' values, and returns their results and what has changed.
     func execute(
         on values: [ByteSlice: Store.Value],
+        _ readings: [ByteSlice: KeyspaceCalls.Reading],
         entryBytesMax: Int,
-        now: Int64
+        node: CacheNode
     ) -> (results: [BatchResult], writes: [KeyspaceCalls.Write]) {
-        let tenant = jobs[0].batch.tenant
+        let (tenant, start) = (jobs[0].batch.tenant, node.now())
+        let now = start.milliseconds
+        defer { node.chargeTime(since: start.instant, to: tenant) }
         // An etcd client may have written a larger entry, which would count as deleted if it did not fit.
         var largest = entryBytesMax
         for (key, value) in values { largest = max(largest, key.count + value.bytes.count) }
         let scratch = Store(
             limitBytes: .max,
             entryBytesMax: largest,
-            policy: EvictionPolicy(.lru, seed: 0)
+            policy: EvictionPolicy(.lru, seed: .random(in: 0...UInt64.max))
         )
         for (bytes, key) in keys {
             if let value = values[bytes] { scratch.put(value, at: key, of: tenant, now: now) }
         }
-        let results = jobs.map { scratch.execute($0.operations, of: $0.batch, now: now) }
+        for operation in jobs.lazy.flatMap(\.operations)
+        where operation.command == .keyversion || operation.command == .checkversion {
+            guard let key = operation.key, let reading = readings[key.bytes] else { continue }
+            // A flush changes the revision without changing the key.
+            let revision = mode == .writeBack ? 0 : reading.modRevision
+            scratch.setVersion(of: key, revision: revision, tenant: tenant, now: now)
+        }
+        let results = jobs.map {
+            scratch.execute(
+                $0.operations,
+                of: $0.batch,
+                now: now,
+                scripts: node.scripts,
+                isBacked: true
+            )
+        }
         var writes: [KeyspaceCalls.Write] = []
         for (bytes, key) in keys {
             let former = values[bytes].flatMap {

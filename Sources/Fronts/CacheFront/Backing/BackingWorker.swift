@@ -24,17 +24,21 @@ actor BackingWorker {
     private let backing: Backing
     private let node: CacheNode
     private let local: LocalNode
+    private let upkeep: KeyspaceUpkeep
     private let operationsMax: Int
     private let bytesMax: Int
 
     /// Nil if the fence must be raised before the next call.
-    private var fence: Int64?
+    private var fence: KeyspaceCalls.Fence?
 
     /// The tenure of each partition when this node last raised the fence.
     private var fencedTenures: [UInt64?] = []
     private var coherence = Coherence()
-    private var buffer = WriteBuffer() { didSet { backing.unflushedCount = buffer.writes.count } }
+    private(set) var buffer = WriteBuffer() {
+        didSet { backing.unflushedCount = buffer.writes.count }
+    }
     private var flushAt: Instant?
+    private var memberCount = 0
 
     /// What writes are answered while flushing fails; more of them would only be lost as well.
     private var flushFailure: (any Error)?
@@ -44,16 +48,17 @@ actor BackingWorker {
         self.backing = backing
         self.node = node
         self.local = local
-        // The fence takes one operation, and a key appears in a comparison as well as in its write.
-        operationsMax = max(1, node.settings.transactionOperationsMax - 1)
+        upkeep = KeyspaceUpkeep(backing, on: node, via: local)
+        operationsMax = backing.operationsMax
+        // A key appears in a comparison as well as in its write.
         bytesMax = node.settings.transactionBytesMax / 3
     }
 
     func run() async {
-        let watcher = Task { await followKeyspace() }
+        let background = [Task { await followKeyspace() }, Task { await upkeep.run() }]
         while await backing.waitForWork() {
             var isConnected = false
-            try? await connect { calls, _ in
+            try? await backing.connect { calls, _ in
                 isConnected = true
                 repeat { try await step(calls) } while await backing.waitForWork()
             }
@@ -63,8 +68,8 @@ actor BackingWorker {
             }
             if flushAt != nil { scheduleFlush(in: Self.retryNanoseconds) }
         }
-        watcher.cancel()
-        await watcher.value
+        for task in background { task.cancel() }
+        for task in background { await task.value }
         let lostCount = UInt64(buffer.writes.count)
         node.state.withLock { $0.counters.lostWrites += lostCount }
     }
@@ -77,13 +82,6 @@ actor BackingWorker {
         scheduleFlush(in: 0)
         while buffer.hasWrites(upTo: sequence), node.now().instant < deadline, !Task.isCancelled {
             try? await Task.sleep(for: .milliseconds(5))
-        }
-    }
-
-    private func connect(_ body: (KeyspaceCalls, Identity) async throws -> Void) async throws {
-        let identity = await KeyspaceCalls.identity(in: backing.tenant, on: local)
-        try await KeyspaceCalls.connect(to: backing.rule.keyspace, as: identity, via: local) {
-            try await body($0, identity)
         }
     }
 
@@ -104,9 +102,12 @@ actor BackingWorker {
         if let failure { throw failure }
     }
 
+    /// Deletions can still be flushed then, and are accepted.
+    private var isKeyspaceFull: Bool { (flushFailure as? ClientError)?.isNoSpace == true }
+
     /// Answers a job that cannot run, and returns whether it can.
     private func admit(_ job: BackingJob) -> Bool {
-        let failure = job.hasWrites ? flushFailure : nil
+        let failure = job.hasWrites && !isKeyspaceFull ? flushFailure : nil
         guard failure != nil || node.now().instant >= job.deadline else { return true }
         let rejection = (failure as? ClientError)?.rejection
         job.completion(rejection.map { .failure($0, count: job.operations.count) } ?? .rejected)
@@ -149,7 +150,7 @@ actor BackingWorker {
     ) async throws -> [BatchResult]? {
         let rejected = round.jobs.map { _ in BatchResult.rejected }
         let tenures = currentTenures()
-        guard round.keys.values.allSatisfy({ tenures[$0.partition] != nil }) else {
+        guard round.ownKeys.values.allSatisfy({ tenures[$0.partition] != nil }) else {
             return rejected
         }
         if fence == nil || !isFenced(round, by: tenures) {
@@ -167,15 +168,22 @@ actor BackingWorker {
             .merging(buffered: buffer, among: readings.keys)
         let outcome = round.execute(
             on: before,
+            readings,
             entryBytesMax: entryBytesMax,
-            now: node.now().milliseconds
+            node: node
         )
+        try await upkeep.requireRoom(for: outcome.writes, after: buffer, calls)
         var committed: Int64?
         if backing.rule.mode == .writeBack {
+            // A handover or a stop may have drained the buffer during the wait.
+            guard isFenced(round, by: currentTenures()) else { return rejected }
             try delay(outcome.writes, of: round, readings)
+        } else if !fence.allows(outcome.writes) {
+            self.fence = try await calls.raiseFence(for: outcome.writes)
+            return nil
         } else if !outcome.writes.isEmpty {
             let conditions = round.keysToCompare.map { ($0, readings[$0]?.modRevision ?? 0) }
-            try await grantLeases(for: outcome.writes, calls)
+            try await grantLeases(for: outcome.writes, fence: fence, calls)
             round.isCommitting = true
             committed = try await commit(outcome.writes, if: conditions, fence: fence, calls)
             round.isCommitting = false
@@ -204,7 +212,7 @@ actor BackingWorker {
 
     private func isFenced(_ round: BackingRound, by tenures: [UInt64?]) -> Bool {
         !fencedTenures.isEmpty
-            && round.keys.values.allSatisfy {
+            && round.ownKeys.values.allSatisfy {
                 tenures[$0.partition] != nil && tenures[$0.partition] == fencedTenures[$0.partition]
             }
     }
@@ -215,7 +223,7 @@ actor BackingWorker {
         _ calls: KeyspaceCalls
     ) async throws -> [ByteSlice: KeyspaceCalls.Reading] {
         let (readings, latest) = try await calls.read(keys, now: node.now().milliseconds)
-        fence = latest == 0 ? nil : latest
+        fence = latest
         let now = node.now().milliseconds
         for (key, reading) in readings where reading.modRevision == 0 {
             buffer.noteAbsence(of: key, at: now)
@@ -228,11 +236,14 @@ actor BackingWorker {
         return readings
     }
 
-    private func grantLeases(for writes: [KeyspaceCalls.Write], _ calls: KeyspaceCalls) async throws
-    {
+    private func grantLeases(
+        for writes: [KeyspaceCalls.Write],
+        fence: KeyspaceCalls.Fence,
+        _ calls: KeyspaceCalls
+    ) async throws {
         let now = node.now().milliseconds
         // A lease whose deadline has passed may be gone.
-        let missing = Set(writes.compactMap { $0.value?.expiresAt }).filter {
+        let missing = Set(writes.compactMap { $0.value?.expiresAt }.map(fence.deadline)).filter {
             $0 != 0 && ($0 <= now || !grantedDeadlines.contains($0))
         }
         guard !missing.isEmpty else { return }
@@ -244,7 +255,7 @@ actor BackingWorker {
     private func commit(
         _ writes: [KeyspaceCalls.Write],
         if conditions: [KeyspaceCalls.Condition],
-        fence: Int64,
+        fence: KeyspaceCalls.Fence,
         _ calls: KeyspaceCalls
     ) async throws -> Int64? {
         do {
@@ -253,8 +264,14 @@ actor BackingWorker {
             if let revision, writes.contains(where: { $0.value != nil }) {
                 coherence.noteOwnWrite(at: revision)
             }
+            if let revision { await upkeep.noteWrites(writes.count, at: revision) }
             return revision
         } catch {
+            // A sweep has revoked a lease since this node granted it.
+            if case .refused(_, "etcdserver: requested lease not found") = error {
+                grantedDeadlines = []
+                return nil
+            }
             if error.rejection == nil { self.fence = nil }
             throw error
         }
@@ -265,10 +282,12 @@ actor BackingWorker {
         let (now, tenant, tenures) = (node.now(), backing.tenant, fencedTenures)
         let readCount = UInt64(round.readCount)
         let entries = values.compactMap { bytes, value, revision in
-            round.keys[bytes].map { ($0, coherence.mayCache(bytes, asOf: revision) ? value : nil) }
+            round.ownKeys[bytes].map {
+                ($0, coherence.mayCache(bytes, asOf: revision) ? value : nil)
+            }
         }
         node.state.withLock { state in
-            state.counters.readThrough += readCount
+            state.store.noteMisses(readCount, of: tenant)
             for (key, value) in entries {
                 let isOwner = state.tenure(of: key.partition, at: now) == tenures[key.partition]
                 state.store.put(isOwner ? value : nil, at: key, of: tenant, now: now.milliseconds)
@@ -297,6 +316,7 @@ extension BackingWorker {
         _ readings: [ByteSlice: KeyspaceCalls.Reading]
     ) throws(ClientError) {
         for (key, value) in writes {
+            guard value == nil || !isKeyspaceFull else { throw .noRoom }
             let valueBytes = value?.bytes.count ?? 0
             // The key is in a comparison too.
             guard 2 * key.count + valueBytes <= entryBytesMax else {
@@ -323,6 +343,12 @@ extension BackingWorker {
         }
     }
 
+    /// The node that is leaving may take the keyspace's majority with it.
+    private func flushIfMemberLeft() {
+        let count = node.state.withLock { $0.leases.ownership.members.count }
+        if count < exchange(&memberCount, with: count), flushAt != nil { scheduleFlush(in: 0) }
+    }
+
     private func scheduleFlush(in nanoseconds: UInt64) {
         flushAt = node.now().instant + nanoseconds
         guard nanoseconds > 0 else { return backing.signal() }
@@ -333,7 +359,10 @@ extension BackingWorker {
     }
 
     private func flush(_ calls: KeyspaceCalls) async throws {
-        for keys in buffer.groups(operationsMax: operationsMax, bytesMax: bytesMax) {
+        let groups = buffer.groups(operationsMax: operationsMax, bytesMax: bytesMax)
+        let deletions =
+            isKeyspaceFull ? groups.map { $0.filter { buffer.writes[$0]?.value == nil } } : []
+        for keys in deletions + groups {
             var attempts = 0
             while try await !flush(keys, calls) {
                 attempts += 1
@@ -346,17 +375,20 @@ extension BackingWorker {
     /// Returns false after a conflict.
     private func flush(_ keys: [ByteSlice], _ calls: KeyspaceCalls) async throws -> Bool {
         try discardOrphans(among: keys)
-        if fence == nil, keys.contains(where: { buffer.writes[$0] != nil }) {
-            fence = try await calls.raiseFence()
+        let planned: [KeyspaceCalls.Write] = keys.compactMap { key in
+            buffer.writes[key].map { (key, $0.value) }
         }
-        try await grantLeases(for: keys.map { ($0, buffer.writes[$0]?.value) }, calls)
+        guard !planned.isEmpty else { return true }
+        if fence?.allows(planned) != true { fence = try await calls.raiseFence(for: planned) }
+        guard let fence else { return false }
+        try await grantLeases(for: planned, fence: fence, calls)
         // The fence was read first, so a later owner's raise comes after it.
         try discardOrphans(among: keys)
         let pending = keys.compactMap { key in buffer.writes[key].map { (key: key, write: $0) } }
         guard !pending.isEmpty else { return true }
         let writes = pending.map { ($0.key, $0.write.value) }
         let conditions = pending.map { ($0.key, $0.write.base.modRevision) }
-        guard let fence, try await commit(writes, if: conditions, fence: fence, calls) != nil else {
+        guard try await commit(writes, if: conditions, fence: fence, calls) != nil else {
             return false
         }
         for key in keys { buffer.remove(key) }
@@ -386,7 +418,7 @@ extension BackingWorker {
 extension BackingWorker {
     private func followKeyspace() async {
         while !Task.isCancelled {
-            try? await connect { try await watch($0, as: $1) }
+            try? await backing.connect { try await watch($0, as: $1) }
             backing.setCoherent(until: .zero)
             if coherence.watchEnded() { await node.purge([backing.prefix], of: backing.tenant) }
             try? await Task.sleep(for: .nanoseconds(Self.retryNanoseconds))
@@ -395,10 +427,10 @@ extension BackingWorker {
 
     /// Returns or throws when events may have been missed.
     private func watch(_ calls: KeyspaceCalls, as identity: Identity) async throws {
-        // UTF-8 has no byte 0xff, so the last one can be increased.
-        var end = backing.prefix.array
-        end[end.count - 1] += 1
-        let request = WatchCreateRequest(key: backing.prefix, rangeEnd: ByteSlice(end))
+        let request = WatchCreateRequest(
+            key: backing.prefix,
+            rangeEnd: KeyspaceCalls.end(of: backing.prefix)
+        )
         var watch = EtcdWatch(request, idleInterval: .nanoseconds(Self.probeNanoseconds / 2))
         var probe: (at: Instant, revision: Int64) = (node.now().instant, 0)
         while true {
@@ -408,6 +440,7 @@ extension BackingWorker {
             case .idle: break
             case .compacted: return
             }
+            flushIfMemberLeft()
             // A replica that is cut off keeps a watch open without sending anything.
             if watch.revision >= probe.revision {
                 backing.setCoherent(until: probe.at + Self.coherentNanoseconds)

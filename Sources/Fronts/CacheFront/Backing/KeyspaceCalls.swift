@@ -29,25 +29,52 @@ struct KeyspaceCalls: Sendable {
         var revision: Int64
     }
 
+    struct Fence: Sendable {
+        /// Zero while the key is absent, which allows deletions only.
+        let revision: Int64
+
+        /// The deadlines of the leases that a `LeaseSweep` has retired.
+        private let retired: Set<Int64>
+
+        fileprivate init(_ response: TxnResponse) throws(ClientError) {
+            guard case .responseRange(let range)? = response.responses.last?.response else {
+                throw .invalidResponse("a read is missing")
+            }
+            revision = range.kvs.first { $0.key == KeyspaceCalls.fenceKey }?.modRevision ?? 0
+            retired = Set(range.kvs.map { ExpiryLease.deadline(of: $0.lease) }).subtracting([0])
+        }
+
+        func allows(_ writes: [Write]) -> Bool {
+            revision != 0 || writes.allSatisfy { $0.value == nil }
+        }
+
+        /// The deadline of the lease for a key with this expiry.
+        func deadline(for expiresAt: Int64) -> Int64 {
+            var deadline = expiresAt
+            while retired.contains(deadline) { deadline += ExpiryLease.stepMilliseconds }
+            return deadline
+        }
+    }
+
     typealias Write = (key: ByteSlice, value: Store.Value?)
     typealias Condition = (key: ByteSlice, modRevision: Int64)
 
     static let fenceKey: ByteSlice = "__martlet_cache_fence"
-    private static let timeoutSeconds: Int64 = 4
+    static let timeoutSeconds: Int64 = 4
+
+    /// The fence, and the markers of retired leases under it.
+    private static let readFence = RequestOp(
+        request: .requestRange(RangeRequest(key: fenceKey, rangeEnd: end(of: fenceKey)))
+    )
 
     let client: EtcdClient
 
-    /// Runs `body` with a connection to the rule's keyspace.
-    static func connect(
-        to keyspace: String,
-        as identity: Identity,
-        via node: LocalNode,
-        _ body: (KeyspaceCalls) async throws -> Void
-    ) async throws {
-        let client = node.client(as: identity, from: SessionPeer(host: "", isLoopback: false))
-        try await client.withEtcd(keyspace: keyspace, timeoutSeconds: timeoutSeconds) {
-            try await body(KeyspaceCalls(client: $0))
-        }
+    /// The first key after those with a prefix, which must have a byte other than 0xff.
+    static func end(of prefix: ByteSlice) -> ByteSlice {
+        var end = prefix.array
+        while end.last == 0xff { end.removeLast() }
+        end[end.count - 1] += 1
+        return ByteSlice(end)
     }
 
     /// The identity for a tenant's keyspaces.
@@ -59,10 +86,36 @@ struct KeyspaceCalls: Sendable {
         return isSecured || tenant != .default ? .maintenance(in: tenant) : .anonymous
     }
 
-    /// Returns the new fence.
-    func raiseFence() async throws(ClientError) -> Int64 {
-        let response: PutResponse = try await client.call(.put, PutRequest(key: Self.fenceKey))
-        return response.header?.revision ?? 0
+    /// Returns a new fence that allows `writes`.
+    ///
+    /// A full keyspace rejects every put, but deleting the key stops earlier writes as well. Only
+    /// deletions can follow, each of which depends on the revision of its own key.
+    func raiseFence(for writes: [Write] = []) async throws(ClientError) -> Fence {
+        do throws(ClientError) {
+            return try await changeFence(.requestPut(PutRequest(key: Self.fenceKey)))
+        } catch {
+            guard error.isNoSpace, writes.allSatisfy({ $0.value == nil }) else { throw error }
+            return try await changeFence(
+                .requestDeleteRange(DeleteRangeRequest(key: Self.fenceKey))
+            )
+        }
+    }
+
+    private func changeFence(_ change: RequestOp.Request) async throws(ClientError) -> Fence {
+        let request = TxnRequest(success: [RequestOp(request: change), Self.readFence])
+        let response: TxnResponse = try await client.call(.txn, request)
+        return try Fence(response)
+    }
+
+    /// Returns once the space is free.
+    func compact(upTo revision: Int64) async throws(ClientError) {
+        do throws(ClientError) {
+            let request = CompactionRequest(revision: revision, physical: true)
+            let _: CompactionResponse = try await client.call(.compact, request)
+        } catch {
+            // OutOfRange: another client has compacted further.
+            guard case .refused(11, _) = error else { throw error }
+        }
     }
 
     func currentRevision() async throws(ClientError) -> Int64 {
@@ -71,21 +124,22 @@ struct KeyspaceCalls: Sendable {
         return response.header?.revision ?? 0
     }
 
-    /// Reads keys and the fence in one transaction; the fence is zero if its key has been deleted.
+    /// Reads keys and the fence in one transaction.
     func read(
         _ keys: [ByteSlice],
         now: Int64
-    ) async throws(ClientError) -> (readings: [ByteSlice: Reading], fence: Int64) {
-        let all = keys + [Self.fenceKey]
+    ) async throws(ClientError) -> (readings: [ByteSlice: Reading], fence: Fence) {
         let request = TxnRequest(
-            success: all.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) }
+            success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) } + [
+                Self.readFence
+            ]
         )
         let response: TxnResponse = try await client.call(.txn, request)
-        guard response.responses.count == all.count else {
+        guard response.responses.count == keys.count + 1 else {
             throw .invalidResponse("a read is missing")
         }
         var readings: [ByteSlice: Reading] = [:]
-        for (key, answer) in zip(all, response.responses) {
+        for (key, answer) in zip(keys, response.responses) {
             var reading = Reading(revision: response.header?.revision ?? 0)
             if case .responseRange(let range) = answer.response, let entry = range.kvs.first {
                 let expiresAt = ExpiryLease.deadline(of: entry.lease)
@@ -96,24 +150,23 @@ struct KeyspaceCalls: Sendable {
             }
             readings[key] = reading
         }
-        let fence = readings.removeValue(forKey: Self.fenceKey)?.modRevision ?? 0
-        return (readings, fence)
+        return (readings, try Fence(response))
     }
 
     /// Returns the revision of the writes, or nil if the fence or a key has changed.
     func commit(
         _ writes: [Write],
         if conditions: [Condition],
-        fence: Int64
+        fence: Fence
     ) async throws(ClientError) -> Int64? {
-        let compares = (conditions + [(Self.fenceKey, fence)]).map {
+        let compares = (conditions + [(Self.fenceKey, fence.revision)]).map {
             Compare(target: .mod, key: $0.key, targetUnion: .modRevision($0.modRevision))
         }
         let operations = writes.map { key, value in
             guard let value else {
                 return RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
             }
-            let lease = ExpiryLease.id(for: value.expiresAt)
+            let lease = ExpiryLease.id(for: fence.deadline(for: value.expiresAt))
             return RequestOp(
                 request: .requestPut(PutRequest(key: key, value: value.bytes, lease: lease))
             )
@@ -150,7 +203,7 @@ struct KeyspaceCalls: Sendable {
 /// The lease that expires a backed key; its ID holds the deadline, which a read therefore gets with the key.
 enum ExpiryLease {
     /// Keys that expire within the same half second share a lease.
-    private static let stepMilliseconds: Int64 = 500
+    static let stepMilliseconds: Int64 = 500
 
     /// The year 2200, which is within the longest time to live of a lease.
     private static let deadlineMax: Int64 = 7_258_118_400_000
@@ -173,6 +226,21 @@ enum ExpiryLease {
 }
 
 extension ClientError {
+    private static let noRoomText =
+        "OOM the prefix's keyspace is nearly full: delete keys and compact it, "
+        + "or set the prefix with --compact"
+
+    /// The cache's own refusal to use the rest of a keyspace's quota.
+    static var noRoom: ClientError { .refused(code: 8, noRoomText) }
+
+    var isNoSpace: Bool {
+        if case .refused(_, "etcdserver: mvcc: database space exceeded") = self {
+            true
+        } else {
+            false
+        }
+    }
+
     /// The error reply, if the keyspace has certainly not executed the call and would reject it again.
     var rejection: CommandError? {
         // InvalidArgument, NotFound, PermissionDenied, ResourceExhausted, FailedPrecondition, OutOfRange
@@ -181,6 +249,7 @@ extension ClientError {
         else {
             return nil
         }
+        guard message != Self.noRoomText else { return CommandError(message) }
         return CommandError("ERR the prefix's keyspace rejected the command: \(message)")
     }
 }

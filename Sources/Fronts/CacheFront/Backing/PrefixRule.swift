@@ -23,6 +23,11 @@ struct PrefixRule: Sendable, Equatable, Codable {
     /// For write-back, the time from a write to the start of its flush.
     var delayMs: Int?
 
+    /// Whether the cache may compact the history of the whole keyspace.
+    var compact: Bool?
+
+    var compacts: Bool { compact == true }
+
     /// Why the rule cannot be used, or nil if it can.
     var problem: String? {
         guard (1...Limits.prefixBytes).contains(prefix.utf8.count) else {
@@ -87,6 +92,7 @@ final class TenantRules: Sendable {
         for rule in backings.map(\.rule) {
             for text in [rule.prefix, rule.keyspace] { writer.lengthPrefixed(ByteSlice(text)) }
             writer.varint(UInt64(rule.delayMs ?? 0))
+            if rule.compacts { writer.byte(0) }
         }
         fingerprint = FNV1a.hash(of: writer.slice)
     }

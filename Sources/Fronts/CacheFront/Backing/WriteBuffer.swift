@@ -22,7 +22,7 @@ struct WriteBuffer {
 
     private(set) var writes: [ByteSlice: Write] = [:]
     private(set) var lastSequence: UInt64 = 0
-    private var byteCount = 0
+    private(set) var byteCount = 0
 
     var isFull: Bool { writes.count >= Limits.unflushedKeys || byteCount >= Limits.unflushedBytes }
 

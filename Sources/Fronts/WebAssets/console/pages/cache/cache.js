@@ -59,6 +59,7 @@ function prefixSection(prefixes, isAdmin) {
       column("Mode", ({ mode }) => mode),
       column("Keyspace", ({ keyspace }) => keyspaceLink(keyspace)),
       numberColumn("Delay", ({ delay_ms }) => delay_ms && duration(delay_ms)),
+      column("History", ({ compact }) => compact ? "compact" : "keep"),
       controlsColumn(({ prefix }) => isAdmin &&
         iconButton("trash", `Make ${prefix} volatile`, () => unback(prefix, prefixes.refresh))),
     ],
@@ -72,6 +73,7 @@ function back(onChange) {
   const prefix = textInput({ required: true });
   const keyspace = textInput({ required: true, value: "default" });
   const delay = integerInput({ min: 10, max: 60_000, value: 1000 });
+  const retention = select(["keep", "compact"], {});
   const isDelayed = () => mode.value === "write-back";
   const mode = select(["write-through", "write-back"], {
     onchange: () => showField(delay, isDelayed()),
@@ -84,12 +86,14 @@ function back(onChange) {
       field("Mode", mode),
       field("Keyspace", keyspace, "Users of the prefix need ACLs on this keyspace too."),
       field("Delay", delay, "In milliseconds. A node that fails loses this much."),
+      field("History", retention, "Compacting frees overwritten values, also of etcd clients."),
     ],
     async submit() {
       const rule = await api.put("/cache/prefix", {
         mode: mode.value,
         keyspace: keyspace.value.trim(),
         delay_ms: isDelayed() ? integerValue(delay) : undefined,
+        compact: retention.value === "compact" || undefined,
       }, { prefix: prefix.value });
       onChange();
       return `${rule.prefix} is ${rule.mode}`;

@@ -1,0 +1,133 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletClientCore
+internal import MartletController
+internal import MartletRESPWire
+internal import Synchronization
+
+/// Replaces the cached keys of backed prefixes by their stored keys, in the replies of `SCAN` and `KEYS`.
+///
+/// A scan visits a partition's volatile keys first, and then its stored ones in the order of their
+/// checksums, which is the same in every listing.
+struct BackedListing: Sendable {
+    /// One `partscan` or `partkeys`.
+    private struct Query: Sendable {
+        let index: Int
+        let partition: Int
+        let pattern: ByteSlice
+
+        /// Nil for `partkeys`.
+        var scan: (position: Int64, count: Int)?
+
+        init?(_ operation: Operation, at index: Int) {
+            let (request, isScan) = (operation.request, operation.command == .partscan)
+            guard isScan || operation.command == .partkeys, operation.database == 0,
+                !isScan || ["any", "string"].contains(request.keyword(5))
+            else { return nil }
+            self.index = index
+            partition = operation.partition
+            pattern = request[isScan ? 4 : 2]
+            if isScan { scan = (request[2].integer ?? 0, max(1, Int(request[3].integer ?? 0))) }
+        }
+    }
+
+    /// A stored key's position is this plus its checksum; those of volatile keys are lower.
+    private static let storedStart: Int64 = 1 << 32
+
+    private let queries: [Query]
+    private let replies: [ByteSlice]
+    private let routing: Routing
+
+    /// Returns nil if the result is complete as it is.
+    init?(_ operations: [Operation], of batch: Batch, _ result: BatchResult, on node: CacheNode) {
+        guard case .replies(let lengths, let bytes) = result,
+            operations.contains(where: { $0.command == .partscan || $0.command == .partkeys }),
+            let routing = node.state.withLock({ $0.routing(for: batch.tenant) })
+        else { return nil }
+        var end = 0
+        let replies: [ByteSlice] = lengths.map { length in
+            end += length
+            return bytes[end - length..<end]
+        }
+        let queries = zip(operations, replies.indices).compactMap { Query($0, at: $1) }.filter {
+            query in
+            replies[query.index].hasPrefix("*")
+                && routing.rules.backings.contains { $0.commonPrefix(with: query.pattern) != nil }
+        }
+        guard !queries.isEmpty else { return nil }
+        self.queries = queries
+        self.replies = replies
+        self.routing = routing
+    }
+
+    func complete(_ completion: @escaping @Sendable (BatchResult) -> Void) {
+        Task { completion(await amendedResult()) }
+    }
+
+    /// The batch's other operations have been executed, so a failure is a reply and not a rejection.
+    private func amendedResult() async -> BatchResult {
+        var (replies, byteCount) = (replies, 0)
+        for (pattern, queries) in Dictionary(grouping: queries, by: \.pattern) {
+            do {
+                let started = Set(queries.filter { $0.scan?.position ?? 0 == 0 }.map(\.partition))
+                var listings: [StoredKeys.Listing] = []
+                for backing in routing.rules.backings
+                where backing.commonPrefix(with: pattern) != nil {
+                    listings.append(
+                        try await backing.storedKeys.listing(
+                            of: backing,
+                            matching: pattern,
+                            starting: started,
+                            by: routing.ownership
+                        )
+                    )
+                }
+                for query in queries {
+                    let stored = listings.flatMap { $0[query.partition] ?? [] }
+                    replies[query.index] = reply(to: query, stored: stored)
+                    byteCount += replies[query.index].count
+                    guard byteCount <= Batch.replyBytesMax else { throw CommandError.replyTooLarge }
+                }
+            } catch {
+                let failure =
+                    error as? CommandError ?? (error as? ClientError)?.rejection ?? .noOwner
+                for query in queries {
+                    replies[query.index] = RESPWriter.encode { $0.error(failure) }
+                }
+            }
+        }
+        return .replies(lengths: replies.map(\.count), bytes: ByteSlice(replies.flatMap(\.array)))
+    }
+
+    private func reply(to query: Query, stored: [ByteSlice]) -> ByteSlice {
+        func volatile(in list: [Reply]) -> [ByteSlice] {
+            list.compactMap(\.bytes).filter { routing.rules.backing(of: $0) == nil }
+        }
+        let parts = replies[query.index].decoded.elements
+        guard let scan = query.scan else {
+            return RESPWriter.encode { $0.bulks(volatile(in: parts) + stored) }
+        }
+        var (next, examined, keys) = (Int64(0), Int64(0), [ByteSlice]())
+        if scan.position < Self.storedStart, parts.count == 3 {
+            (next, examined) = (parts[0].integer ?? 0, parts[1].integer ?? 0)
+            keys = volatile(in: parts[2].elements)
+        }
+        if next == 0 {
+            let positions = stored.map { Self.storedStart + Int64(CRC32C.of($0)) }
+            // Each page goes through all of the partition's keys, so there are only a few pages.
+            let size = max(scan.count, stored.count / 8)
+            next = Set(positions).filter { $0 >= scan.position }.sorted().dropFirst(size).first ?? 0
+            for (key, position) in zip(stored, positions)
+            where position >= scan.position && (next == 0 || position < next) {
+                keys.append(key)
+                examined += 1
+            }
+        }
+        return RESPWriter.encode {
+            $0.array(3)
+            $0.integer(next)
+            $0.integer(examined)
+            $0.bulks(keys)
+        }
+    }
+}

@@ -1,0 +1,109 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
+
+/// Keeps one node's writes to a backed prefix from filling the keyspace with values, history or leases.
+actor KeyspaceUpkeep {
+    /// Also the least history that a compaction keeps while there is room.
+    private static let interval = Duration.seconds(5)
+
+    /// The writes after which leases are swept, or more if a sweep is costly.
+    private static let sweepWritesMin = 32
+
+    /// The intervals after which a single write is enough: ten minutes.
+    private static let sweepIntervalsMax = 120
+
+    /// What a revision takes beyond its key and value, with a lease.
+    private static let revisionBytes = 320
+    private static let allowanceNanoseconds: UInt64 = 1_000_000_000
+
+    private let backing: Backing
+    private let node: CacheNode
+    private let local: LocalNode
+
+    /// What may be written before the keyspace is measured again.
+    private var allowance = (bytes: 0, until: Instant.zero)
+    private var writtenRevision: Int64 = 0
+    private var compactedRevision: Int64 = 0
+    private var sinceSweep = (writes: 0, intervals: 0)
+    private var sweepCost = 0
+
+    init(_ backing: Backing, on node: CacheNode, via local: LocalNode) {
+        self.backing = backing
+        self.node = node
+        self.local = local
+    }
+
+    func noteWrites(_ count: Int, at revision: Int64) {
+        sinceSweep.writes += count
+        writtenRevision = revision
+    }
+
+    /// Throws unless the writes, after those in `buffer`, leave an eighth of the quota to etcd clients.
+    func requireRoom(
+        for writes: [KeyspaceCalls.Write],
+        after buffer: WriteBuffer,
+        _ calls: KeyspaceCalls
+    ) async throws {
+        var needed = 0
+        for case (let key, let value?) in writes {
+            needed += key.count + value.bytes.count + Self.revisionBytes
+        }
+        guard needed > 0 else { return }
+        if needed > allowance.bytes || node.now().instant >= allowance.until {
+            allowance.bytes = 0
+            let unflushed = buffer.byteCount + buffer.writes.count * Self.revisionBytes
+            var room = try await measureRoom(calls) - unflushed
+            if room < needed, backing.rule.compacts {
+                try await calls.compact(upTo: calls.currentRevision())
+                room = try await measureRoom(calls) - unflushed
+            }
+            guard room >= needed else { throw ClientError.noRoom }
+            // Other nodes and prefixes use the same room.
+            allowance = (room / 32, node.now().instant + Self.allowanceNanoseconds)
+        }
+        allowance.bytes -= needed
+    }
+
+    /// Runs until it is cancelled; what fails is tried again after the next interval.
+    func run() async {
+        while case let aged = writtenRevision, (try? await Task.sleep(for: Self.interval)) != nil {
+            if backing.rule.compacts, aged != compactedRevision {
+                try? await backing.connect { calls, _ in
+                    try await calls.compact(upTo: aged)
+                    compactedRevision = aged
+                }
+            }
+            sinceSweep.intervals += 1
+            let isOverdue = sinceSweep.intervals >= Self.sweepIntervalsMax
+            // Nodes of earlier levels do not avoid retired leases.
+            guard sinceSweep.writes >= (isOverdue ? 1 : max(Self.sweepWritesMin, sweepCost)),
+                let level = await local.metadata()?.level, level >= .isolation
+            else { continue }
+            try? await backing.connect { calls, _ in try await sweepLeases(calls) }
+        }
+    }
+
+    private func sweepLeases(_ calls: KeyspaceCalls) async throws {
+        let covered = sinceSweep.writes
+        let sweep = LeaseSweep(client: calls.client, operationsMax: backing.operationsMax)
+        guard let cost = try await sweep.run(now: node.now().milliseconds) else { return }
+        sweepCost = cost
+        sinceSweep = (sinceSweep.writes - covered, 0)
+    }
+
+    /// The bytes that the cache may add.
+    private func measureRoom(_ calls: KeyspaceCalls) async throws -> Int {
+        let status: StatusResponse = try await calls.client.call(.status, StatusRequest())
+        guard !status.errors.contains(where: { $0.contains("NOSPACE") }) else { return 0 }
+        let storage = await local.metadata()?.tenancy[backing.tenant]?.quotas[.storageBytes]
+        let own = status.dbSizeQuota > 0 ? Int(status.dbSizeQuota) : Int.max
+        let quota = min(own, Int(clamping: storage ?? UInt64.max))
+        return quota - quota / 8 - Int(status.dbSize)
+    }
+}
