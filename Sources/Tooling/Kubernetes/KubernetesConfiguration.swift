@@ -50,7 +50,7 @@ public struct KubernetesConfiguration: Sendable {
         let text = String(decoding: try read(path), as: UTF8.self)
         let file: JSONValue
         do {
-            file = JSONValue(try YAMLNode.parse(text))
+            file = JSONValue(try YAMLNode.parse(text), numbersAsText: true)
         } catch {
             throw Failure(description: "\(path):\(error.line): \(error.reason)")
         }

@@ -1,16 +1,17 @@
 public import MartletJSON
 
 extension JSONValue {
-    /// Converts YAML, in which only scalars without quotes can be integers or booleans.
-    public init(_ node: YAMLNode) {
+    /// Converts YAML; `numbersAsText` is for a file without numeric fields, where `007` is a name.
+    public init(_ node: YAMLNode, numbersAsText: Bool = false) {
+        let convert = { (child: YAMLNode) in JSONValue(child, numbersAsText: numbersAsText) }
         switch node.content {
         case .null: self = .null
-        case .sequence(let items): self = .array(items.map { JSONValue($0) })
+        case .sequence(let items): self = .array(items.map(convert))
         case .mapping(let entries):
-            self = .object(entries.map { Member($0.key, JSONValue($0.value)) })
+            self = .object(entries.map { Member($0.key, convert($0.value)) })
         case .scalar(let text):
-            let typed = Int64(text).map { JSONValue.integer($0) } ?? Bool(text).map(JSONValue.bool)
-            self = (node.isPlain ? typed : nil) ?? .string(text)
+            let number = numbersAsText ? nil : node.number
+            self = number.map(JSONValue.number) ?? node.boolean.map(JSONValue.bool) ?? .string(text)
         }
     }
 }

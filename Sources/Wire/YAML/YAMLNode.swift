@@ -1,6 +1,6 @@
 /// A value in a YAML document.
 ///
-/// Scalars stay text, so `no` and `0755` mean what the caller decides.
+/// Scalars keep their text, so a name can be `no` or `0755`. docs/reference/yaml.md has the rules.
 public struct YAMLNode: Sendable, Equatable {
     public enum Content: Sendable, Equatable {
         /// An absent value, `~` or `null`.
@@ -30,8 +30,8 @@ public struct YAMLNode: Sendable, Equatable {
     ///
     /// Empty text is `null`.
     ///
-    /// - Throws: `YAMLError` for invalid syntax, duplicate keys, aliases, several documents, or more
-    ///   than `depthMax` levels of nesting.
+    /// - Throws: `YAMLError` for invalid syntax, duplicate keys, several documents, aliases that add
+    ///   too much, or more than `depthMax` levels of nesting.
     public static func parse(_ text: String, depthMax: Int = 16) throws(YAMLError) -> YAMLNode {
         var events = try YAMLEvent.read(text, depthMax: depthMax)[...]
         guard !events.isEmpty else { return YAMLNode(content: .null, line: 1) }
@@ -64,6 +64,7 @@ public struct YAMLNode: Sendable, Equatable {
 
     private static func entries(_ children: [YAMLNode]) throws(YAMLError) -> [Entry] {
         var entries: [Entry] = []
+        var merged: [Entry] = []
         var keys: Set<String> = []
         for index in stride(from: 0, to: children.count, by: 2) {
             let line = children[index].line
@@ -73,9 +74,25 @@ public struct YAMLNode: Sendable, Equatable {
             guard keys.insert(key).inserted else {
                 throw YAMLError(line: line, reason: "duplicate key '\(key)'")
             }
-            entries.append(Entry(key: key, line: line, value: children[index + 1]))
+            if key == "<<", children[index].isPlain, let more = children[index + 1].entriesToMerge {
+                merged = more
+            } else {
+                entries.append(Entry(key: key, line: line, value: children[index + 1]))
+            }
         }
-        return entries
+        // The mapping's own keys take precedence, and then those of the first merged mapping.
+        return entries + merged.filter { keys.insert($0.key).inserted }
+    }
+
+    /// The entries of a mapping or of a list of mappings; nil for any other value.
+    private var entriesToMerge: [Entry]? {
+        let sources = if case .sequence(let items) = content { items } else { [self] }
+        var all: [Entry] = []
+        for source in sources {
+            guard case .mapping(let entries) = source.content else { return nil }
+            all += entries
+        }
+        return all
     }
 }
 

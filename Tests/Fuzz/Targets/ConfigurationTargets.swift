@@ -53,7 +53,9 @@ extension FuzzTarget {
         // The limit on a file's size is the file system's; long lines find nothing new.
         guard input.count <= 4_096 else { return }
         // libyaml allocates about 70 KiB of buffers, however short the text is.
-        let measure = ByteSlice(input.array + [UInt8](repeating: 0, count: 256))
+        // What aliases add has a fixed limit too.
+        let allowance = input.array.contains(UInt8(ascii: "*")) ? 256 << 10 : 256
+        let measure = ByteSlice(input.array + [UInt8](repeating: 0, count: allowance))
         for flags in [["--config", "f"], ["--config", "f", "--dev"]] {
             do throws(CLIError) {
                 let node = try run.decoding(of: measure) { () throws(CLIError) in

@@ -25,7 +25,7 @@ import Testing
 
     @Test(arguments: [
         ("a: 1\nb: 2\na: 3", 3, "duplicate key 'a'"),
-        ("a: &x 1\nb: *x", 2, "aliases are not supported"),
+        ("a: *x\nb: &x 1", 1, "no anchor &x"),
         ("a: 1\n---\nb: 2", 3, "expected one document"),
         ("a:\n\tb: 1", 2, "cannot start any token"),
         ("a: 1\nb: \u{1}", 2, "control characters"),

@@ -67,7 +67,7 @@ struct ManifestFile {
     private func quotas(_ field: YAMLField) throws(CLIError) -> QuotaLimits {
         var limits: QuotaLimits = [:]
         for (name, value) in try field.entries() {
-            let text = try value.text()
+            let text = try value.argument()
             let limit: QuotaLimit
             do throws(CLIError) {
                 limit = try QuotaArgument.limit("\(name)=\(text)")
@@ -108,7 +108,7 @@ struct ManifestFile {
         )
         if let settings = try field["settings"]?.entries() {
             topic.settings = [:]
-            for (name, value) in settings { topic.settings?[name] = try value.text() }
+            for (name, value) in settings { topic.settings?[name] = try value.argument() }
         }
         try field.check(topic.validate)
         return topic

@@ -19,9 +19,7 @@ enum FlagFile {
             guard let text = String(validating: bytes, as: UTF8.self) else {
                 throw FlagFormatError(at: "", "the text is not UTF-8")
             }
-            return try FlagDefinition(
-                document: value(of: YAMLNode.parse(text, depthMax: FlagLimits.depthMax))
-            )
+            return try definition(YAMLNode.parse(text, depthMax: FlagLimits.depthMax), path: path)
         } catch {
             throw CommandFailure(
                 failure: "\(path == "-" ? "standard input" : path) is not a valid flag definition",
@@ -55,18 +53,51 @@ enum FlagFile {
         return isUTF16 ? Array(TextFile.decode(bytes).utf8) : bytes
     }
 
-    /// Follows YAML 1.2, in which `on` and `off`, the usual names of variants, are strings.
-    private static func value(of node: YAMLNode) -> FlagValue {
+    /// Earlier releases read only JSON's notation as numbers, and a file that needs that stays valid.
+    private static func definition(_ root: YAMLNode, path: String) throws -> FlagDefinition {
+        var respelled: [(line: Int, text: String, number: String)] = []
+        let document = value(of: root) { line, text, number in
+            if text != number { respelled.append((line, text, number)) }
+            return true
+        }
+        do {
+            let definition = try FlagDefinition(document: document)
+            // These may be postal codes, phone numbers or hashes.
+            for (line, text, number) in respelled where !text.contains(".") {
+                Output.warn(
+                    "\(path):\(line): \(text) is the number \(number); quote it if it is text"
+                )
+            }
+            return definition
+        } catch {
+            let former = value(of: root) { _, text, number in text == number }
+            guard let definition = try? FlagDefinition(document: former) else { throw error }
+            for (line, text, _) in respelled {
+                Output.warn(
+                    "\(path):\(line): \(text) is read as text, because the file is invalid with "
+                        + "YAML's numbers (\(error)); quote the values that are text"
+                )
+            }
+            return definition
+        }
+    }
+
+    private static func value(
+        of node: YAMLNode,
+        isNumber: (_ line: Int, _ text: String, _ number: String) -> Bool
+    ) -> FlagValue {
         switch node.content {
         case .null: return .null
-        case .sequence(let items): return .array(items.map(value))
+        case .sequence(let items): return .array(items.map { value(of: $0, isNumber: isNumber) })
         case .mapping(let entries):
-            return .object(
-                Dictionary(entries.map { ($0.key, value(of: $0.value)) }) { _, last in last }
-            )
+            let pairs = entries.map { ($0.key, value(of: $0.value, isNumber: isNumber)) }
+            return .object(Dictionary(pairs) { _, last in last })
         case .scalar(let text):
-            let json = ["True", "TRUE", "False", "FALSE"].contains(text) ? text.lowercased() : text
-            return (node.isPlain ? try? FlagValue(parsing: Array(json.utf8)) : nil) ?? .string(text)
+            if let flag = node.boolean { return .bool(flag) }
+            guard let number = node.number, isNumber(node.line, text, number) else {
+                return .string(text)
+            }
+            return (try? FlagValue(parsing: Array(number.utf8))) ?? .string(text)
         }
     }
 }

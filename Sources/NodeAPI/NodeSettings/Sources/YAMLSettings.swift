@@ -48,7 +48,8 @@ enum YAMLSettings {
             default:
                 let name = entry.key == "listeners" ? Setting.listener.name : key(entry.key)
                 for text in try texts(of: entry, name: name, at: origin) {
-                    let value = SettingValue(text: text, spelling: name, origin: origin)
+                    var value = SettingValue(text: text, spelling: name, origin: origin)
+                    value.yamlInteger = entry.value.integer
                     entries.append(FileSource.Entry(key: name, origin: origin, value: value))
                 }
             }

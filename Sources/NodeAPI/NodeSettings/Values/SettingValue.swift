@@ -26,6 +26,9 @@ public struct SettingValue: Sendable, Equatable {
     /// What the last release read from the same line of a file, if that differs from `text`.
     var releasedText: String?
 
+    /// The whole number that `text` stands for in a YAML file, which may write it as `0x10` or `1e3`.
+    var yamlInteger: Int?
+
     /// For example `--etcd`, `MARTLET_ETCD` or `etcd (martlet.yaml:3)`.
     public var label: String {
         guard case .file = origin else { return spelling }
@@ -85,7 +88,7 @@ public struct SettingValue: Sendable, Equatable {
     }
 
     func integer(in range: ClosedRange<Int>, example: Int) throws(CLIError) -> Int {
-        guard let number = Int(text), range.contains(number) else {
+        guard let number = yamlInteger ?? Int(text), range.contains(number) else {
             throw invalid(
                 "number",
                 expected: "a whole number from \(range.lowerBound) to \(range.upperBound)",
@@ -96,7 +99,9 @@ public struct SettingValue: Sendable, Equatable {
     }
 
     func bytes(in range: ClosedRange<Int>?, example: String) throws(CLIError) -> Int {
-        if let bytes = ByteSize.bytes(in: text), range?.contains(bytes) ?? true { return bytes }
+        if let bytes = yamlInteger ?? ByteSize.bytes(in: text), range?.contains(bytes) ?? true {
+            return bytes
+        }
         let bounds = range.map { ", from \($0.lowerBound) to \($0.upperBound) bytes" } ?? ""
         throw invalid(
             "size",
@@ -120,8 +125,8 @@ public struct SettingValue: Sendable, Equatable {
 
     /// Parses a number of milliseconds, as etcd takes it, or a duration with a unit.
     func milliseconds(in range: ClosedRange<Int>, example: Int) throws(CLIError) -> Int {
-        let number = Int(text) ?? Interval.nanoseconds(in: text).map { Int($0 / 1_000_000) }
-        guard let number, range.contains(number) else {
+        let withUnit = Interval.nanoseconds(in: text).map { Int($0 / 1_000_000) }
+        guard let number = yamlInteger ?? Int(text) ?? withUnit, range.contains(number) else {
             throw invalid(
                 "duration",
                 expected: "\(range.lowerBound) to \(range.upperBound) milliseconds",

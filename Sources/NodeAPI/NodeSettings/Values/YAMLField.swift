@@ -133,6 +133,12 @@ public struct YAMLField {
         return text
     }
 
+    /// The text for a parser of command-line values, with `0x10` and `1e3` in decimal digits.
+    public func argument() throws(CLIError) -> String {
+        let text = try text()
+        return text.contains(where: \.isLetter) ? node.integer?.description ?? text : text
+    }
+
     /// The value without the spaces that quoting can leave, and without digit separators.
     public func word() throws(CLIError) -> String {
         try text().split(whereSeparator: \.isWhitespace).joined(separator: " ")
@@ -158,7 +164,7 @@ public struct YAMLField {
     }
 
     public func integer(in range: ClosedRange<Int>) throws(CLIError) -> Int {
-        guard let number = Int(try word()), range.contains(number) else {
+        guard let number = Int(try word()) ?? node.integer, range.contains(number) else {
             throw invalid(
                 "expected a whole number from \(range.lowerBound) to \(range.upperBound)",
                 fix: "write digits only, such as 10000 or 10_000"
@@ -168,7 +174,9 @@ public struct YAMLField {
     }
 
     public func number(in range: ClosedRange<Double>) throws(CLIError) -> Double {
-        guard let number = Double(try word()), range.contains(number) else {
+        guard let number = Double(try word()) ?? node.integer.map({ Double($0) }),
+            range.contains(number)
+        else {
             throw invalid(
                 "expected a number from \(Self.text(range.lowerBound)) to "
                     + Self.text(range.upperBound),
@@ -189,7 +197,8 @@ public struct YAMLField {
     }
 
     public func bytes(in range: ClosedRange<Int>) throws(CLIError) -> Int {
-        guard let bytes = ByteSize.bytes(in: try word()), range.contains(bytes) else {
+        guard let bytes = ByteSize.bytes(in: try word()) ?? node.integer, range.contains(bytes)
+        else {
             throw invalid(
                 "expected a size from \(range.lowerBound) to \(range.upperBound) bytes",
                 fix: "write a whole number with an optional unit, such as 512, 4KiB or 1MB"
