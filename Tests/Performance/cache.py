@@ -1,4 +1,4 @@
-"""Compare the cache with Valkey under valkey-benchmark: volatile commands, write-through and memory.
+"""Compare the cache with Valkey under valkey-benchmark: volatile commands, scripts, write-through and memory.
 
     PYTHONPATH=Tests/Conformance/suite .build-venv/bin/python Tests/Performance/cache.py
 
@@ -24,6 +24,9 @@ from harness.cache import UNAVAILABLE, VALKEY_BENCHMARK, add_listeners, connect,
 
 CORES = sorted(os.sched_getaffinity(0))
 KEYS = 100_000
+RATE_LIMIT = """local count = redis.call('INCR', KEYS[1])
+if count == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end
+return {count <= tonumber(ARGV[2]) and 1 or 0, redis.call('PTTL', KEYS[1])}"""
 
 
 @dataclass
@@ -33,10 +36,14 @@ class Server:
 
     def benchmark(self, test: str, requests: int, *flags: object) -> tuple[float, float]:
         """Return the requests per second, and per second of the server's CPU time."""
+        load = ["-t", test]
+        if test == "evalsha":
+            sha = connect("127.0.0.1", self.port).script_load(RATE_LIMIT)
+            load = ["EVALSHA", sha, "1", "rate:__rand_int__", "60", "100"]
         start = cpu_seconds(self.pid)
-        command = [VALKEY_BENCHMARK, "-h", "127.0.0.1", "-p", self.port, "-t", test, "-n", requests, "--csv"]
-        output = run("taskset", "-c", CORES[-1], *command, *flags, timeout=1800).stdout
-        row = next(row for row in csv.reader(output.splitlines()) if row[0] == test.upper())
+        command = [VALKEY_BENCHMARK, "-h", "127.0.0.1", "-p", self.port, "-n", requests, "--csv"]
+        output = run("taskset", "-c", CORES[-1], *command, *flags, *load, timeout=1800).stdout
+        row = next(row for row in csv.reader(output.splitlines()) if row[0].startswith(test.upper()))
         return float(row[1]), requests / max(cpu_seconds(self.pid) - start, 0.01)
 
     def memory(self, field: str) -> int:
@@ -105,6 +112,7 @@ def main() -> None:
     parser.add_argument("--requests", type=int, default=500_000, help="per run without pipelining")
     parser.add_argument("--megabytes", type=int, default=256, help="the memory limit")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only-script", action="store_true", help="measure only the rate-limit script")
     arguments = parser.parse_args()
     requests, rounds = arguments.requests, arguments.rounds
     print(f"Requests of 50 clients on {KEYS:,} keys with 100-byte values, median of {rounds} rounds\n")
@@ -113,6 +121,11 @@ def main() -> None:
         + "|---" * 7
         + "|"
     )
+    with servers(256) as both:
+        for pipeline in (16, 1):
+            compare(both, "rate-limit", rounds, "evalsha", requests, pipeline)
+    if arguments.only_script:
+        return
     with servers(256) as both:
         for pipeline, factor in ((16, 8), (1, 1)):
             for test in ("set", "get"):

@@ -17,6 +17,10 @@ struct Tidy {
             "Sources/Engine/Sessions/SharedBudget.swift", "@unchecked Sendable",
             "a buffer of atomics, which Array cannot hold"
         ),
+        (
+            "Sources/Features/CacheScripts/Sandbox.swift", "@unchecked Sendable",
+            "a Lua state, which calls a caller's closure while the engine's lock is held"
+        ),
     ]
 
     // What each layer may import from outside, besides FoundationEssentials and its declared packages.

@@ -53,7 +53,7 @@ public struct FuzzTarget: Sendable {
         + storageTargets
         + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
-        + backupTargets + dnsTargets + cacheTargets
+        + backupTargets + dnsTargets + cacheTargets + scriptTargets
         + forwardingTargets + peerMethodTargets + tunnelTargets + meteringTargets + metricsTargets
         + tracingTargets
         + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets

@@ -1,0 +1,124 @@
+// The limits on memory and CPU time.
+//
+// Time is measured, not estimated from instructions, because one instruction can compare megabytes or
+// walk a chain of hash collisions. It is checked at every allocation, every call, and between instructions.
+#include <stdatomic.h>
+
+#include "sandbox.h"
+
+enum {
+    CHECK_NANOSECONDS = 1000000,
+
+    /// The most that is charged by the wall clock, which also runs while the thread is preempted.
+    WALL_NANOSECONDS_MAX = 5000000,
+
+    /// What the instructions between two checks may read, if each reads the largest allocation.
+    UNCHECKED_BYTES = 1 << 20,
+
+    /// An allocation of this size arms the watchdog.
+    WATCHED_BYTES = 64 << 10,
+
+    /// Our header, and malloc's header and padding.
+    BLOCK_OVERHEAD = sizeof(Block) + 16,
+};
+
+static int64_t now(clockid_t clock) {
+    struct timespec time;
+    clock_gettime(clock, &time);
+    return (int64_t)time.tv_sec * 1000000000 + time.tv_nsec;
+}
+
+int64_t sandbox_elapsed(const martlet_lua *sandbox) {
+    if (sandbox->time.uses_cpu_clock) return now(CLOCK_THREAD_CPUTIME_ID) - sandbox->time.cpu_origin;
+    int64_t wall = now(CLOCK_MONOTONIC) - sandbox->time.start;
+    return wall < WALL_NANOSECONDS_MAX ? wall : WALL_NANOSECONDS_MAX;
+}
+
+// Reading the CPU clock takes a system call, so a short script never does.
+static bool may_continue(martlet_lua *sandbox) {
+    if (sandbox_is_stopped(sandbox)) return false;
+    if (!sandbox->job) return true;
+    int64_t coarse = now(CLOCK_MONOTONIC_COARSE);
+    if (coarse < sandbox->time.next_check) return true;
+    sandbox->time.next_check = coarse + CHECK_NANOSECONDS;
+    int64_t elapsed = sandbox_elapsed(sandbox);
+    if (!sandbox->time.uses_cpu_clock) {
+        sandbox->time.cpu_origin = now(CLOCK_THREAD_CPUTIME_ID) - elapsed;
+        sandbox->time.uses_cpu_clock = true;
+    }
+    if (elapsed < sandbox->job->nanoseconds) return true;
+    sandbox->status = martlet_lua_out_of_time;
+    return false;
+}
+
+void sandbox_check(lua_State *L) {
+    // The allocator now fails. Unlike lua_error, a memory error calls no error handler.
+    if (!may_continue(sandbox_of(L))) lua_newuserdata(L, 1);
+}
+
+static void schedule_collection(martlet_lua *sandbox) {
+    sandbox->memory.collect_at = sandbox->memory.used + (sandbox->memory.max - sandbox->memory.used) / 3;
+}
+
+static void hook(lua_State *L, lua_Debug *event) {
+    (void)event;
+    sandbox_check(L);
+    // Lua 5.1 cannot collect when an allocation fails, so garbage has to go before that.
+    martlet_lua *sandbox = sandbox_of(L);
+    if (sandbox->memory.used > sandbox->memory.collect_at) {
+        lua_gc(L, LUA_GCCOLLECT, 0);
+        schedule_collection(sandbox);
+    }
+}
+
+static void set_hook(martlet_lua *sandbox) {
+    lua_sethook(sandbox->state, hook, LUA_MASKCALL | LUA_MASKCOUNT, sandbox->check_interval);
+}
+
+void sandbox_start_limits(martlet_lua *sandbox) {
+    sandbox->time.start = now(CLOCK_MONOTONIC);
+    sandbox->time.next_check = now(CLOCK_MONOTONIC_COARSE) + CHECK_NANOSECONDS;
+    sandbox->time.uses_cpu_clock = false;
+    schedule_collection(sandbox);
+    set_hook(sandbox);
+}
+
+static void *reallocate(martlet_lua *sandbox, Block *block, size_t old_size, size_t size) {
+    size_t others = sandbox->memory.used - (block ? old_size + BLOCK_OVERHEAD : 0);
+    if (size == 0) {
+        if (!block) return NULL;
+        block->previous->next = block->next;
+        block->next->previous = block->previous;
+        free(block);
+        sandbox->memory.used = others;
+        return NULL;
+    }
+    if (size > old_size && !may_continue(sandbox)) return NULL;
+    bool fits = size <= sandbox->memory.max && others + size + BLOCK_OVERHEAD <= sandbox->memory.max;
+    bool is_new = !block, is_allowed = fits && (size < WATCHED_BYTES || sandbox_arm_watchdog(sandbox));
+    Block *moved = is_allowed ? realloc(block, sizeof(Block) + size) : NULL;
+    if (!moved) {
+        sandbox->status = martlet_lua_out_of_memory;
+        return NULL;
+    }
+    if (is_new) *moved = (Block){&sandbox->memory.blocks, sandbox->memory.blocks.next};
+    moved->previous->next = moved;
+    moved->next->previous = moved;
+    sandbox->memory.used = others + size + BLOCK_OVERHEAD;
+    if (size * sandbox->check_interval > UNCHECKED_BYTES && sandbox->state) {
+        sandbox->check_interval = size < UNCHECKED_BYTES ? (int)(UNCHECKED_BYTES / size) : 1;
+        set_hook(sandbox);
+    }
+    return moved + 1;
+}
+
+void *sandbox_allocate(void *context, void *bytes, size_t old_size, size_t size) {
+    martlet_lua *sandbox = context;
+    sig_atomic_t may_interrupt = sandbox->watchdog.may_interrupt;
+    sandbox->watchdog.may_interrupt = false;
+    atomic_signal_fence(memory_order_seq_cst);
+    void *result = reallocate(sandbox, bytes ? (Block *)bytes - 1 : NULL, old_size, size);
+    atomic_signal_fence(memory_order_seq_cst);
+    sandbox->watchdog.may_interrupt = may_interrupt;
+    return result;
+}

@@ -1,0 +1,143 @@
+public import MartletBytes
+public import MartletController
+internal import MartletModel
+public import MartletRESPWire
+internal import Synchronization
+
+/// The CPU time that remains for the scripts of one command or transaction, and for the commands they call.
+public struct ScriptBudget: Sendable {
+    public static let milliseconds: Int64 = 100
+
+    private let total: Int64
+    var nanoseconds: Int64
+
+    public init(milliseconds: Int64 = ScriptBudget.milliseconds) {
+        total = milliseconds * 1_000_000
+        nanoseconds = total
+    }
+
+    public var spentNanoseconds: UInt64 { UInt64(clamping: total - nanoseconds) }
+}
+
+public enum ScriptOutcome: Sendable {
+    case returned
+
+    /// The script raised an error.
+    case failed
+
+    /// The script reached the limit on time or memory, at a point that it could not foresee.
+    case stopped
+}
+
+/// Caches and runs the Lua scripts of a node's tenants, one at a time.
+public final class ScriptEngine: Sendable {
+    /// Executes a script's command and writes exactly one reply; it must not use the engine.
+    public typealias Executor = (Request, inout RESPWriter) -> Void
+
+    /// What all tenants may hold between runs, beyond which the least recently active loses its scripts.
+    private static let heldBytesMax = 32 << 20
+
+    private struct State: Sendable {
+        var tenants: [TenantID: TenantScripts] = [:]
+        var heldBytes = 0
+        var calls: UInt64 = 0
+
+        mutating func remove(_ tenant: TenantID) {
+            heldBytes -= tenants.removeValue(forKey: tenant)?.heldBytes ?? 0
+        }
+
+        mutating func use<Value>(
+            _ tenant: TenantID,
+            _ body: (inout TenantScripts) -> Value
+        ) -> Value {
+            calls += 1
+            let (value, growth) = tenants[tenant, default: TenantScripts()].use(at: calls, body)
+            heldBytes += growth
+            while heldBytes > ScriptEngine.heldBytesMax,
+                let oldest = tenants.min(by: { $0.value.lastUse < $1.value.lastUse })
+            {
+                remove(oldest.key)
+            }
+            return value
+        }
+    }
+
+    private let state = Mutex(State())
+
+    public init() {}
+
+    /// Compiles and caches a script, unless it is cached already.
+    public func load(
+        _ source: ByteSlice,
+        for tenant: TenantID,
+        budget: inout ScriptBudget
+    ) throws(ScriptError) -> Script {
+        let result = use(tenant) { scripts -> Result<Script, ScriptError> in
+            do throws(ScriptError) {
+                return .success(try scripts.load(source, budget: &budget))
+            } catch {
+                return .failure(error)
+            }
+        }
+        return try result.get()
+    }
+
+    public func load(_ source: ByteSlice, for tenant: TenantID) throws(ScriptError) -> Script {
+        var budget = ScriptBudget()
+        return try load(source, for: tenant, budget: &budget)
+    }
+
+    /// The cached script with this SHA-1, whose digits may be in either case.
+    public func script(sha: ByteSlice, of tenant: TenantID) -> Script? {
+        guard sha.count == 40 else { return nil }
+        return use(tenant) {
+            $0.script(sha: sha) ?? $0.script(sha: ByteSlice(sha.text.lowercased()))
+        }
+    }
+
+    public func flush(_ tenant: TenantID) { state.withLock { $0.remove(tenant) } }
+
+    public func usage(of tenant: TenantID) -> (scripts: Int, bytes: Int) {
+        state.withLock { ($0.tenants[tenant]?.count ?? 0, $0.tenants[tenant]?.heldBytes ?? 0) }
+    }
+
+    /// Runs a script, which need not be cached, and writes exactly one reply.
+    ///
+    /// `KEYS` holds the request's arguments at `keys`, and `ARGV` those that follow.
+    @discardableResult
+    public func run(
+        _ script: Script,
+        _ request: Request,
+        keys: Range<Int>,
+        for tenant: TenantID,
+        budget: inout ScriptBudget,
+        reply: inout RESPWriter,
+        execute: Executor
+    ) -> ScriptOutcome {
+        use(tenant) { scripts -> ScriptOutcome in
+            do throws(ScriptError) {
+                let sandbox = try scripts.openSandbox(within: budget)
+                let result = try sandbox.run(
+                    script,
+                    request,
+                    keys: keys,
+                    version: reply.version,
+                    budget: &budget,
+                    execute: execute
+                )
+                reply.encoded(result)
+                return .returned
+            } catch {
+                reply.error(error.text)
+                return error == .outOfTime || error == .outOfMemory ? .stopped : .failed
+            }
+        }
+    }
+
+    private func use<Value: Sendable>(
+        _ tenant: TenantID,
+        _ body: (inout TenantScripts) -> Value
+    ) -> Value {
+        state.withLock { $0.use(tenant, body) }
+    }
+}

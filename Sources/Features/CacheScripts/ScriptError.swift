@@ -1,0 +1,28 @@
+/// An error reply about a script; where Redis 7.2 has the same error, the text is the same.
+public struct ScriptError: Error, Sendable, Equatable {
+    /// A code such as `ERR`, and then the message.
+    public let text: String
+
+    init(_ text: String) { self.text = text }
+
+    public static let noScript = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
+    public static let notBusy = ScriptError("NOTBUSY No scripts in execution right now.")
+    public static let unknownCommand = ScriptError("ERR Unknown Redis command called from script")
+    public static let arity = ScriptError(
+        "ERR Wrong number of args calling Redis command from script"
+    )
+    public static let notAllowed = ScriptError("ERR This Redis command is not allowed from script")
+    public static let writeInReadOnly = ScriptError(
+        "ERR Write commands are not allowed from read-only scripts."
+    )
+
+    static let tooLarge = ScriptError(
+        "ERR a script has at most \(Script.bytesMax) bytes: pass data as arguments"
+    )
+    static let outOfTime = ScriptError(
+        "ERR the script exceeded the limit of \(ScriptBudget.milliseconds) ms of CPU time: do less in one call or transaction"
+    )
+    static let outOfMemory = ScriptError(
+        "ERR the script exceeded the limit of \(Sandbox.bytesMax >> 20) MiB of memory: handle less data in one call"
+    )
+}
