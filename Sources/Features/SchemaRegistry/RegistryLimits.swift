@@ -12,6 +12,9 @@ enum RegistryLimits {
     static let schemas = 20_000
     static let schemaBytes = 64 << 20
 
+    /// One schema's metadata as JSON, which is stored under the same key as its text.
+    static let metadataBytes = 64 << 10
+
     /// A request's body, which holds a schema with JSON escapes.
     static let bodyBytes = 4 << 20
 

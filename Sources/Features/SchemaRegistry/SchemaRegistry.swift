@@ -3,6 +3,7 @@ internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletNodeClient
 internal import MartletSessions
 public import MartletSystemKeyspaces
@@ -80,6 +81,12 @@ public final class SchemaRegistry: APIRoutes {
 
     /// Returns false, and writes nothing, if the registry has changed since the plan was made.
     private func commit(_ change: RegistryChange, for caller: Caller) async throws -> Bool {
+        if let feature = change.newFeature, (caller.metadata.level ?? .first) < .isolation {
+            throw RegistryError(
+                .notPermitted,
+                "\(feature) needs feature level \(FeatureLevel.isolation.number): finish the upgrade"
+            )
+        }
         do {
             let isCommitted = try await views.keyspace.commit(
                 change.transaction,

@@ -20,6 +20,7 @@
 #include <google/protobuf/wrappers.pb.h>
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <memory>
 #include <set>
@@ -47,23 +48,20 @@ constexpr size_t kMaxPairs = 1'000'000;
 // Bytes of custom options times the fields of the widest message, which bounds their memory.
 constexpr size_t kMaxOptionCost = 32'000'000;
 
+constexpr char kNoEditions[] = "editions are not supported: use proto2 or proto3 syntax";
+
 void require(bool condition, const std::string &message) {
     if (!condition) throw std::runtime_error(message);
 }
 
-// Keeps the first error of the parser or of the descriptor pool.
-struct FirstError : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
+// Keeps the first error of the parser.
+struct FirstError : pb::io::ErrorCollector {
     std::string text;
 
     void AddError(int line, int column, const std::string &message) override {
         if (!text.empty()) return;
         text = "line " + std::to_string(line + 1) + ", column " + std::to_string(column + 1) + ": " +
                message;
-    }
-
-    void AddError(const std::string &file, const std::string &element, const pb::Message *,
-                  ErrorLocation, const std::string &message) override {
-        if (text.empty()) text = element == file ? message : element + ": " + message;
     }
 };
 
@@ -132,7 +130,8 @@ pb::MutableRepeatedFieldRef<pb::UninterpretedOption> uninterpreted(pb::Message &
 }
 
 // Drops the standard options that this version of libprotobuf does not know, such as `debug_redact`.
-void dropNewerOptions(pb::Message &options) {
+// It also takes `inf` and `nan` only for enum constants, so they get their numeric values too.
+void adaptNewerOptions(pb::Message &options) {
     auto list = uninterpreted(options);
     std::vector<pb::UninterpretedOption> kept;
     for (int index = 0; index < list.size(); index++) {
@@ -146,6 +145,8 @@ void dropNewerOptions(pb::Message &options) {
         const auto &name = option.name(0);
         if (name.is_extension() || options.GetDescriptor()->FindFieldByName(name.name_part())) {
             kept.push_back(option);
+            if (option.identifier_value() == "inf") kept.back().set_double_value(INFINITY);
+            if (option.identifier_value() == "nan") kept.back().set_double_value(NAN);
         }
     }
     list.CopyFrom(kept);
@@ -193,7 +194,7 @@ void prepareForLinking(pb::FileDescriptorSet &set, pb::FileDescriptorProto &file
     }
     size_t optionBytes = 0;
     forEachOptions(file, [&](pb::Message &options) {
-        dropNewerOptions(options);
+        adaptNewerOptions(options);
         size_t count = uninterpreted(options).size();
         cost.pairs += count * count;
         optionBytes += options.ByteSizeLong();
@@ -237,9 +238,31 @@ void uninterpretOptions(pb::FileDescriptorProto &file, const pb::DescriptorPool 
     });
 }
 
+// Replaces the option value `-inf`, which this version's parser rejects, by a literal that overflows.
+std::string adaptNewerSyntax(const uint8_t *text, size_t size) {
+    pb::io::ArrayInputStream input(text, int(size));
+    FirstError error;
+    pb::io::Tokenizer tokenizer(&input, &error);
+    std::string adapted;
+    bool isNegativeValue = false, isChanged = false;
+    while (tokenizer.Next()) {
+        const auto &token = tokenizer.current(), &previous = tokenizer.previous();
+        if (adapted.empty()) require(token.text != "edition", kNoEditions);
+        // Tokens keep their places for error messages.
+        adapted.append(token.line - previous.line, '\n');
+        adapted.append(token.column - (token.line == previous.line ? previous.end_column : 0), ' ');
+        bool isInfinity = isNegativeValue && token.text == "inf";
+        adapted += isInfinity ? "1e999" : token.text;
+        isChanged |= isInfinity;
+        isNegativeValue = previous.text == "=" && token.text == "-";
+    }
+    return isChanged && error.text.empty() ? adapted : std::string(text, text + size);
+}
+
 std::string parse(const uint8_t *text, size_t size) {
     checkTokens(text, size, pb::io::Tokenizer::CPP_COMMENT_STYLE);
-    pb::io::ArrayInputStream input(text, int(size));
+    std::string adapted = adaptNewerSyntax(text, size);
+    pb::io::ArrayInputStream input(adapted.data(), int(adapted.size()));
     FirstError error;
     pb::io::Tokenizer tokenizer(&input, &error);
     pb::compiler::Parser parser;
@@ -252,31 +275,102 @@ std::string parse(const uint8_t *text, size_t size) {
     return file.SerializeAsString();
 }
 
+void listFields(pb::DescriptorProto &type, std::vector<pb::FieldDescriptorProto *> &fields) {
+    for (auto &field : *type.mutable_field()) fields.push_back(&field);
+    for (auto &field : *type.mutable_extension()) fields.push_back(&field);
+    for (auto &nested : *type.mutable_nested_type()) listFields(nested, fields);
+}
+
+// All fields and extensions of a file, in an order that linking keeps.
+std::vector<pb::FieldDescriptorProto *> fieldsOf(pb::FileDescriptorProto &file) {
+    std::vector<pb::FieldDescriptorProto *> fields;
+    for (auto &field : *file.mutable_extension()) fields.push_back(&field);
+    for (auto &type : *file.mutable_message_type()) listFields(type, fields);
+    return fields;
+}
+
+// Builds files in a pool. This version of libprotobuf rejects proto3 fields whose names differ only in
+// case or underscores, which current protoc accepts. A file that has passed every other check of proto3
+// is therefore built again as proto2, and so is one that uses the enums of such a file.
+class Linker : pb::DescriptorPool::ErrorCollector {
+public:
+    const pb::DescriptorPool &pool() const { return *pool_; }
+
+    const pb::FileDescriptor &add(const pb::FileDescriptorProto &file) {
+        if (const auto *linked = build(file)) return *linked;
+        pb::FileDescriptorProto relaxed = file;
+        relaxed.clear_syntax();
+        for (auto *field : fieldsOf(relaxed)) field->clear_proto3_optional();
+        const auto *linked = build(relaxed);
+        require(linked != nullptr, "the file cannot be linked");
+        relaxed_.insert(linked);
+        return *linked;
+    }
+
+    // Adds a file, and returns its linked form with its own syntax.
+    pb::FileDescriptorProto link(pb::FileDescriptorProto &file) {
+        const auto &linked = add(file);
+        pb::FileDescriptorProto output;
+        linked.CopyTo(&output);
+        if (!relaxed_.count(&linked)) return output;
+        output.set_syntax(file.syntax());
+        auto before = fieldsOf(file), after = fieldsOf(output);
+        for (size_t index = 0; index < before.size(); index++) {
+            if (before[index]->proto3_optional()) after.at(index)->set_proto3_optional(true);
+        }
+        return output;
+    }
+
+private:
+    std::unique_ptr<pb::DescriptorPool> pool_ = std::make_unique<pb::DescriptorPool>();
+    std::set<const pb::FileDescriptor *> relaxed_;
+    std::string firstError_;
+
+    // Returns null if the file has only the errors that proto2 avoids, and throws for any other.
+    const pb::FileDescriptor *build(const pb::FileDescriptorProto &file) {
+        const pb::FileDescriptor *linked = nullptr;
+        try {
+            linked = pool_->BuildFileCollectingErrors(file, this);
+        } catch (...) {
+            // The destructor of a pool that was interrupted fails an assertion, which would abort.
+            static_cast<void>(pool_.release());
+            throw;
+        }
+        require(firstError_.empty(), firstError_);
+        return linked;
+    }
+
+    void AddError(const std::string &file, const std::string &element, const pb::Message *,
+                  ErrorLocation, const std::string &message) override {
+        if (!firstError_.empty() || isAvoidedByProto2(message)) return;
+        firstError_ = element == file ? message : element + ": " + message;
+    }
+
+    bool isAvoidedByProto2(const std::string &error) const {
+        if (error.rfind("The JSON camel-case name of field", 0) == 0) return true;
+        const std::string prefix = "Enum type \"";
+        size_t end = error.find("\" is not a proto3 enum");
+        if (error.rfind(prefix, 0) != 0 || end == std::string::npos) return false;
+        const auto *type = pool_->FindEnumTypeByName(error.substr(prefix.size(), end - prefix.size()));
+        return type != nullptr && relaxed_.count(type->file());
+    }
+};
+
 std::string linkLast(const uint8_t *bytes, size_t size) {
     pb::FileDescriptorSet set;
     require(set.ParseFromArray(bytes, int(size)) && set.file_size() > 0, "invalid FileDescriptorProto");
     pb::FileDescriptorProto &file = *set.mutable_file(set.file_size() - 1);
+    require(file.syntax() != "editions", kNoEditions);
     file.clear_source_code_info();
     // A missing weak import would be replaced by a placeholder instead of being reported.
     file.clear_weak_dependency();
     prepareForLinking(set, file);
-    auto pool = std::make_unique<pb::DescriptorPool>();
-    const pb::FileDescriptor *linked = nullptr;
-    for (const auto &each : set.file()) {
-        FirstError error;
-        try {
-            linked = pool->BuildFileCollectingErrors(each, &error);
-        } catch (...) {
-            // The destructor of a pool that was interrupted fails an assertion, which would abort.
-            static_cast<void>(pool.release());
-            throw;
-        }
-        require(linked != nullptr, error.text);
-    }
+    Linker linker;
+    for (int index = 0; index < set.file_size() - 1; index++) linker.add(set.file(index));
     pb::FileDescriptorSet output;
-    linked->CopyTo(output.add_file());
-    linked->CopyTo(output.add_file());
-    uninterpretOptions(*output.mutable_file(1), *pool);
+    *output.add_file() = linker.link(file);
+    output.add_file()->CopyFrom(output.file(0));
+    uninterpretOptions(*output.mutable_file(1), linker.pool());
     return output.SerializePartialAsString();
 }
 

@@ -78,8 +78,10 @@ public final class Schema: Sendable {
 
     /// Applies the checks that Confluent's registry makes for new schemas but not for imported ones.
     ///
-    /// They reject Avro schemas with invalid namespaces or with defaults of the wrong type.
+    /// They reject Avro schemas with invalid namespaces or with defaults of the wrong type. It also
+    /// rejects a Protobuf descriptor whose message indexes no .proto text can have.
     public func validateAsNew() throws(SchemaError) {
+        if case .protobuf(let schema) = model { try schema.checkSubmittedIndexes() }
         guard case .avro(let schema) = model else { return }
         for node in schema.nodes[schema.firstOwnNode...] {
             let namespace = node.name?.namespace ?? ""
@@ -96,6 +98,27 @@ public final class Schema: Sendable {
     /// The base64 `FileDescriptorProto` for `format=serialized`, or nil for Avro and JSON Schema.
     public var serialized: String? {
         if case .protobuf(let schema) = model { Base64.encode(schema.descriptor).text } else { nil }
+    }
+
+    /// Whether it was given as a Protobuf descriptor instead of as text.
+    public var isDescriptor: Bool {
+        if case .protobuf(let schema) = model { schema.submittedIndexes != nil } else { false }
+    }
+
+    /// Whether it may use Protobuf syntax that protoc 3.21, and so an earlier release, rejects.
+    public var needsCurrentProtoc: Bool {
+        guard case .protobuf(let schema) = model else { return false }
+        let bytes = Array(canonical.utf8)
+        return schema.proto3Field(sharing: { $0.lowercased().filter { $0 != "_" } }) != nil
+            || [") = inf", ") = -inf", ") = nan"].contains {
+                bytes.firstRange(of: Array($0.utf8)) != nil
+            }
+    }
+
+    /// The Avro text with its references written out; nil for other formats, or if it nests too deeply.
+    public func resolved(normalized: Bool) -> String? {
+        guard case .avro(let schema) = model else { return nil }
+        return AvroPrinter.resolvedText(of: schema, normalized: normalized)
     }
 
     /// The full name of the Avro type or of the first Protobuf message, or the JSON Schema's title.

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import MartletBytes
 import MartletClient
 import MartletJSON
 import MartletNodeSettings
@@ -12,13 +13,14 @@ struct SchemaArchive: Equatable {
         var schemaType: SchemaDefinition.Format?
         let schema: String
         var references: [SchemaDefinition.Reference]?
+        var metadata: JSONValue?
         var deleted: Bool?
 
         var definition: SchemaDefinition {
             SchemaDefinition(schemaType ?? .avro, schema, references: references ?? [])
         }
 
-        fileprivate var key: String { "\(version) \(subject)" }
+        var key: ByteSlice { ByteSlice("\(version) \(subject)") }
     }
 
     /// The settings of a subject, or of the registry.
@@ -26,9 +28,14 @@ struct SchemaArchive: Equatable {
         var subject: String?
         var compatibility: SchemaCompatibility?
         var normalize: Bool?
+        var validateNewSchemas: Bool?
 
         var config: SchemaConfig {
-            SchemaConfig(compatibility: compatibility, normalize: normalize)
+            SchemaConfig(
+                compatibility: compatibility,
+                normalize: normalize,
+                validateNewSchemas: validateNewSchemas
+            )
         }
     }
 
@@ -80,13 +87,16 @@ struct SchemaArchive: Equatable {
             } else if seen.insert(index).inserted {
                 stack.append((index, true))
                 for reference in versions[index].references ?? [] {
-                    guard let other = indexes["\(reference.version) \(reference.subject)"] else {
-                        continue
-                    }
+                    guard let other = indexes[reference.key] else { continue }
                     stack.append((other, false))
                 }
             }
         }
         return ordered
     }
+}
+
+extension SchemaDefinition.Reference {
+    /// The `key` of the archive's version that it names.
+    var key: ByteSlice { ByteSlice("\(version) \(subject)") }
 }

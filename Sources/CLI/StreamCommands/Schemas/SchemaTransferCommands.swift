@@ -54,14 +54,15 @@ struct SchemaExport: AsyncParsableCommand {
                     .init(
                         subject: subject,
                         compatibility: config.compatibility,
-                        normalize: config.normalize
+                        normalize: config.normalize,
+                        validateNewSchemas: config.validateNewSchemas
                     )
                 )
             }
             guard let subject else { continue }
             let history = try await schemas.history(of: subject)
-            if history.contains(where: \.version.hasDataContract) {
-                Output.warn("the metadata and rules of subject \(subject) are not exported")
+            if history.contains(where: \.version.hasRules) {
+                Output.warn("the rules of subject \(subject) are not exported")
             }
             archive.versions += history.map { found, isDeleted in
                 SchemaArchive.Version(
@@ -71,6 +72,7 @@ struct SchemaExport: AsyncParsableCommand {
                     schemaType: found.definition.format,
                     schema: found.definition.text,
                     references: found.definition.references,
+                    metadata: found.metadata,
                     deleted: isDeleted
                 )
             }
@@ -86,14 +88,12 @@ struct SchemaImport: AsyncParsableCommand {
         abstract: "Register the schemas of an export under their original IDs and versions.",
         discussion: """
             It needs a tenant admin, and keeps the registry in import mode while it runs. Existing \
-            schemas are never replaced, and repeating an import adds only what is new.
+            schemas are never replaced, and repeating an import adds only what is new. What the \
+            registry rejects is skipped and listed, and the exit code is then 1.
             """
     )
 
     private static let importMode = "IMPORT"
-
-    /// Confluent's error code for deleting a version that is soft-deleted already.
-    private static let alreadyDeleted = 40406
 
     @Argument(
         help: "The output of 'martlet schema export', or - for standard input.",
@@ -106,27 +106,41 @@ struct SchemaImport: AsyncParsableCommand {
 
     func run() async throws {
         let archive = try read()
-        try await http.withServices { client in
+        let importer = try await http.withServices { client -> SchemaImporter in
             let schemas = client.schemas
+            var importer = SchemaImporter(schemas: schemas)
             let former = try await schemas.mode(of: nil, inherited: true)
             try await schemas.setMode(Self.importMode, of: nil, force: true)
             do {
                 try await Progress.during("importing schemas") {
-                    try await write(archive, to: schemas)
+                    try await importer.write(archive)
                 }
             } catch {
                 await restore(former, of: schemas)
                 throw error
             }
             await restore(former, of: schemas)
+            return importer
         }
         let (versions, subjects) = (
-            archive.versions.count, Set(archive.versions.map(\.subject)).count
+            importer.imported.count, Set(importer.imported.map(\.subject)).count
         )
+        var summary: OutputValue = ["subjects": .integer(subjects), "versions": .integer(versions)]
+        if !importer.skipped.isEmpty {
+            let list = OutputValue.list(importer.skipped)
+            summary = summary.appending([OutputValue.Field(name: "skipped", value: list)])
+        }
         output.show(
-            ["subjects": .integer(subjects), "versions": .integer(versions)],
+            summary,
             message: "imported \(Count.of(versions, "version")) of \(Count.of(subjects, "subject"))"
         )
+        guard importer.skipped.isEmpty else {
+            throw CommandFailure(
+                failure: "cannot import \(Count.of(importer.skipped.count, "line"))",
+                cause: "the warnings above give the reasons",
+                fix: "correct or remove those lines, and import again; what was imported stays"
+            )
+        }
     }
 
     private func read() throws(CLIError) -> SchemaArchive {
@@ -149,46 +163,6 @@ struct SchemaImport: AsyncParsableCommand {
             )
         }
         return archive
-    }
-
-    private func write(_ archive: SchemaArchive, to schemas: SchemaRegistryClient) async throws {
-        let versions = archive.versionsInDependencyOrder
-        for (index, entry) in versions.enumerated() {
-            try await explaining(entry) {
-                let message = SchemaMessage(entry.definition, id: entry.id, version: entry.version)
-                try await schemas.register(message, under: entry.subject)
-            }
-            Progress.update("imported \(index + 1) of \(Count.of(versions.count, "version"))")
-        }
-        // A version can be deleted only after those that reference it.
-        for entry in versions.reversed() where entry.deleted == true {
-            try await explaining(entry) {
-                try await schemas.delete(entry.subject, version: entry.version)
-            }
-        }
-        for entry in archive.settings {
-            try await schemas.setConfig(entry.config, of: entry.subject)
-        }
-    }
-
-    private func explaining(
-        _ entry: SchemaArchive.Version,
-        _ body: () async throws -> Void
-    ) async throws {
-        do {
-            try await body()
-        } catch {
-            guard let failure = error as? MartletError else { throw error }
-            if failure.registryCode == Self.alreadyDeleted { return }
-            guard failure.code == .invalidArgument else { throw error }
-            throw CommandFailure(
-                failure:
-                    "cannot import version \(entry.version) of \(entry.subject), with ID \(entry.id)",
-                cause: failure.message,
-                fix:
-                    "resolve the conflict or remove the line, and import again; what was imported stays"
-            )
-        }
     }
 
     private func restore(_ mode: String?, of schemas: SchemaRegistryClient) async {

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletSchemas
 
 /// A request to add a schema to a subject.
 struct Registration {
@@ -18,7 +19,13 @@ struct Registration {
     ) async throws(RegistryError) -> Plan<SubjectRecord.Version> {
         try subject.validate()
         let view = snapshot.view
-        let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
+        let candidate = try Candidate(
+            schema,
+            for: subject,
+            normalize: normalize,
+            isImport: id != nil,
+            in: snapshot
+        )
         // In any mode, so that producers can start and an interrupted import can be repeated.
         if let existing = try await existing(candidate, in: view) { return Plan(value: existing) }
         try view.requireWritable(subject)
@@ -37,7 +44,12 @@ struct Registration {
         )
         change.subject = (subject, record)
         change.registry.lastID = max(change.registry.lastID, new.id)
-        if view.schemas[new.id] == nil { change.added = (new.id, candidate.stored) }
+        if view.schemas[new.id] == nil {
+            let stored = id == nil ? candidate.appended(as: new.version) : candidate.stored
+            change.added = (new.id, stored)
+            if candidate.schema.needsCurrentProtoc { change.newFeature = "This Protobuf syntax" }
+            if stored.metadata != nil { change.newFeature = "Metadata" }
+        }
         try checkLimits(of: change, in: view)
         return Plan(value: new, change: change)
     }
@@ -47,13 +59,15 @@ struct Registration {
         in view: RegistryView
     ) async throws(RegistryError) -> SubjectRecord.Version? {
         guard let version else {
-            let found = try await candidate.match(includingDeleted: false)
+            let found = try await candidate.match(among: view[subject].live)
             return id == nil || id == found?.id ? found : nil
         }
         // Repeating an import must not restore a version that has been deleted since.
-        return view[subject].versions(includingDeleted: id != nil).first {
-            $0.version == version && $0.id == id ?? $0.id && candidate.isEquivalent(to: $0.id)
+        let named = view[subject].versions(includingDeleted: id != nil).filter {
+            $0.version == version && $0.id == id ?? $0.id
         }
+        if let same = named.first, candidate.isEquivalent(to: same.id) { return same }
+        return try await candidate.match(among: id == nil ? named : [])
     }
 
     private func appended(
@@ -79,7 +93,7 @@ struct Registration {
                     + "\"\(subject)\", details: [\(conflicts.joined(separator: ", "))]"
             )
         }
-        if let shared = view.ids(of: candidate.stored).first {
+        if let shared = view.ids(of: candidate.appended(as: next)).first {
             return SubjectRecord.Version(version: next, id: shared)
         }
         let highest = max(view.registry.lastID, view.schemas.keys.max() ?? 0)

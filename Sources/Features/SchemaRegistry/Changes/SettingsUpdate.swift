@@ -8,21 +8,25 @@ struct SettingsUpdate {
     func planConfig(
         compatibility: CompatibilityLevel?,
         normalize: Bool?,
+        validateNewSchemas: Bool? = nil,
         in view: RegistryView
     ) throws(RegistryError) -> RegistryChange? {
         try view.requireWritable(subject)
         var settings = view.settings(of: subject)
         settings.compatibility = compatibility ?? settings.compatibility
         settings.normalize = normalize ?? settings.normalize
+        settings.validateNewSchemas = validateNewSchemas ?? settings.validateNewSchemas
         let level = settings.compatibility.map { " compatibility \($0.rawValue)" } ?? ""
-        return try change(to: settings, "AlterSchemaConfig", detail: level, in: view)
+        var planned = try change(to: settings, "AlterSchemaConfig", detail: level, in: view)
+        if validateNewSchemas != nil { planned?.newFeature = "validateNewSchemas" }
+        return planned
     }
 
     func planConfigRemoval(in view: RegistryView) throws(RegistryError) -> RegistryChange? {
         var settings = view.settings(of: subject)
         if let subject, !settings.hasConfig { throw .subjectNotFound(subject) }
         try view.requireWritable(subject)
-        (settings.compatibility, settings.normalize) = (nil, nil)
+        settings = RegistrySettings(mode: settings.mode)
         return try change(to: settings, "DeleteSchemaConfig", detail: "", in: view)
     }
 

@@ -5,7 +5,7 @@ internal import MartletController
 internal import MartletJSON
 internal import MartletSchemas
 
-// The parameters of Confluent's API. Unknown ones are ignored, because every client version sends others.
+// The paths, parameters and bodies of Confluent's API.
 extension APIRequest {
     private static let mediaTypes = [
         "application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json",
@@ -39,8 +39,10 @@ extension APIRequest {
         }
     }
 
-    /// `subjectPrefix`, without the wildcard for all contexts that Java clients send.
-    var subjectPrefix: String { String((self["subjectPrefix"] ?? "").trimmingPrefix(":*:")) }
+    /// `subjectPrefix`, without the default context or the wildcard for all that Java clients send.
+    var subjectPrefix: String {
+        String((self["subjectPrefix"] ?? "").trimmingPrefix(":*:").trimmingPrefix(":.:"))
+    }
 
     /// Whether a boolean parameter is set.
     ///
@@ -120,6 +122,9 @@ struct SchemaBody: Decodable {
     let version: Int32?
     let metadata: JSONValue?
     let ruleSet: JSONValue?
+    let schemaTagsToAdd: JSONValue?
+    let schemaTagsToRemove: JSONValue?
+    let propagateSchemaTags: JSONValue?
 
     /// Checks the fields, and that the caller may read what the schema references.
     func submitted(by access: SubjectAccess) throws(RegistryError) -> StoredSchema {
@@ -127,7 +132,12 @@ struct SchemaBody: Decodable {
         guard ruleSet?.isBlank ?? true else {
             throw RegistryError(.invalidRuleSet, "Rule sets are not supported")
         }
-        guard metadata?.isBlank ?? true else { throw .invalidSchema("metadata is not supported") }
+        let tagEdits = [schemaTagsToAdd, schemaTagsToRemove, propagateSchemaTags]
+        guard tagEdits.allSatisfy({ $0?.isBlank ?? true }) else {
+            throw .invalidSchema(
+                "editing tags is not supported: put them in the schema or its metadata"
+            )
+        }
         guard let format = SchemaFormat(rawValue: schemaType ?? "AVRO") else {
             throw .invalidSchema("schemaType must be AVRO, PROTOBUF or JSON")
         }
@@ -153,7 +163,11 @@ struct SchemaBody: Decodable {
             )
         }
         for reference in references { try access.require(.read, reference.subject) }
-        return StoredSchema(format: format, text: schema, references: references)
+        var stored = StoredSchema(format: format, text: schema, references: references)
+        if let metadata, metadata.members != nil || !metadata.isBlank {
+            stored.metadata = try SchemaMetadata(parsing: metadata)
+        }
+        return stored
     }
 }
 

@@ -15,15 +15,24 @@ struct SchemaResponse: Encodable {
     let schemaType: SchemaFormat?
     let schema: String
     let references: [SchemaReference]?
+    let metadata: SchemaMetadata?
     var maxId: Int32?
 
-    /// With the `format` serialized, a Protobuf schema is a descriptor in base64.
-    init(_ id: Int32, in snapshot: RegistrySnapshot, format: String?) throws(RegistryError) {
+    init(_ id: Int32, in snapshot: RegistrySnapshot, format: SchemaTextFormat) throws(RegistryError)
+    {
         let stored = try snapshot.view.schema(id).schema
         schemaType = stored.format == .avro ? nil : stored.format
         references = stored.references.isEmpty ? nil : stored.references
-        if stored.format == .protobuf, format?.lowercased() == "serialized" {
+        metadata = stored.metadata
+        if stored.format == .protobuf, format == .serialized {
             schema = try snapshot.parsed(id).serialized ?? stored.text
+        } else if stored.format == .avro, format == .resolved {
+            guard let resolved = try snapshot.parsed(id).resolved(normalized: false) else {
+                throw .invalidSchema(
+                    "with its references written out, it has more than \(SchemaLimits.nesting) levels"
+                )
+            }
+            schema = resolved
         } else {
             schema = stored.text
         }
@@ -33,11 +42,22 @@ struct SchemaResponse: Encodable {
         _ found: SubjectRecord.Version,
         of subject: SubjectName,
         in snapshot: RegistrySnapshot,
-        format: String?
+        format: SchemaTextFormat
     ) throws(RegistryError) {
         try self.init(found.id, in: snapshot, format: format)
         self.subject = subject
         (version, id, deleted) = (found.version, found.id, found.deleted ? true : nil)
+    }
+}
+
+extension SchemaTextFormat {
+    /// Makes a response, on the threads of the caller's tenant if it may have to parse the schema.
+    func response(
+        for caller: Caller,
+        _ make: (SchemaTextFormat) throws -> SchemaResponse
+    ) async throws -> SchemaResponse {
+        guard self != .stored else { return try make(self) }
+        return try await caller.compute { try make(self) }
     }
 }
 
@@ -92,7 +112,8 @@ extension RouteTable {
         _ respond: @escaping @Sendable (APIRequest, SubjectAccess) async throws -> Response
     ) {
         addAtRoot(method, path, errors: { .confluentError($0) }) {
-            try await respond($0, SubjectAccess($1))
+            try $0.checkConfluentParameters()
+            return try await respond($0, SubjectAccess($1))
         }
     }
 }

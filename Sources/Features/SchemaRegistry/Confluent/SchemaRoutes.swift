@@ -9,7 +9,10 @@ struct SchemaRoutes {
     let registry: SchemaRegistry
 
     func add(to table: inout RouteTable) {
-        table.addConfluent(.get, "contexts") { _, _ in .confluent(["."]) }
+        table.addConfluent(.get, "contexts") { request, _ in
+            let contexts = ["."].filter { $0.hasPrefix(request["contextPrefix"] ?? "") }
+            return .confluent(try request.page(of: contexts))
+        }
         table.addConfluent(.get, "schemas") { try await list($0, $1) }
         table.addConfluent(.get, "schemas/types") { _, _ in .confluent(SchemaFormat.allCases) }
         table.addConfluent(.get, "schemas/ids/{id}") { .confluent(try await read($0, $1)) }
@@ -30,7 +33,9 @@ struct SchemaRoutes {
         let id = try request.schemaID
         let snapshot = try await registry.snapshot(for: access.caller)
         _ = try access.schema(id: id, in: snapshot.view)
-        var response = try SchemaResponse(id, in: snapshot, format: request["format"])
+        var response = try await request.format.response(for: access.caller) {
+            try SchemaResponse(id, in: snapshot, format: $0)
+        }
         if try request.flag("fetchMaxId") { response.maxId = snapshot.view.registry.lastID }
         return response
     }
@@ -49,6 +54,12 @@ struct SchemaRoutes {
 
     private func list(_ request: APIRequest, _ access: SubjectAccess) async throws -> Response {
         let (deleted, latestOnly) = try (request.flag("deleted"), request.flag("latestOnly"))
+        guard try request.format == .stored, try !request.deletedOnly else {
+            throw RegistryError(
+                .badRequest,
+                "The list of schemas takes neither format nor deletedOnly"
+            )
+        }
         let prefix = request.subjectPrefix
         let snapshot = try await registry.snapshot(for: access.caller)
         let all = snapshot.view.subjects.keys
@@ -57,11 +68,13 @@ struct SchemaRoutes {
                 let versions = snapshot.view[subject].versions(includingDeleted: deleted)
                 return versions.suffix(latestOnly ? 1 : versions.count).map { (subject, $0) }
             }
-        let schemas = try request.page(of: all).map {
-            try SchemaResponse($1, of: $0, in: snapshot, format: nil)
+        let page = try request.page(of: all)
+        let schemas = try page.map {
+            try SchemaResponse($1, of: $0, in: snapshot, format: .stored)
         }
         // Many subjects can share a large schema, which the response would repeat.
-        guard schemas.reduce(0, { $0 + $1.schema.utf8.count }) <= RegistryLimits.listedBytes else {
+        let sizes = page.compactMap { snapshot.view.schemas[$1.id]?.listedBytes }
+        guard sizes.reduce(0, +) <= RegistryLimits.listedBytes else {
             throw RegistryError(
                 .notPermitted,
                 "The schemas have more than \(RegistryLimits.listedBytes) bytes: use offset and limit"

@@ -12,6 +12,7 @@ struct SettingsRoutes {
         var compatibility: CompatibilityLevel?
         var compatibilityLevel: CompatibilityLevel?
         var normalize: Bool?
+        var validateNewSchemas: Bool?
     }
 
     private struct ModeBody: Decodable {
@@ -52,7 +53,8 @@ struct SettingsRoutes {
     private static func config(of subject: SubjectName?, in view: RegistryView) -> Config {
         Config(
             compatibilityLevel: view.compatibility(of: subject),
-            normalize: view.normalizes(subject)
+            normalize: view.normalizes(subject),
+            validateNewSchemas: view.validatesNewSchemas(subject)
         )
     }
 
@@ -70,7 +72,13 @@ struct SettingsRoutes {
                 "Subject '\(subject)' does not have subject-level compatibility configured"
             )
         }
-        return .confluent(Config(compatibilityLevel: own.compatibility, normalize: own.normalize))
+        return .confluent(
+            Config(
+                compatibilityLevel: own.compatibility,
+                normalize: own.normalize,
+                validateNewSchemas: own.validateNewSchemas
+            )
+        )
     }
 
     private func writeConfig(
@@ -83,6 +91,7 @@ struct SettingsRoutes {
             let change = try update.planConfig(
                 compatibility: config.compatibility,
                 normalize: config.normalize,
+                validateNewSchemas: config.validateNewSchemas,
                 in: $0.view
             )
             return Plan(value: (), change: change)
@@ -104,13 +113,17 @@ struct SettingsRoutes {
                 }
                 config.compatibility = level
             case ("normalize", .bool(let flag)): config.normalize = flag
-            case ("normalize", _):
-                throw RegistryError(.badRequest, "normalize must be true or false")
-            case _ where value.isBlank: continue
+            case ("validateNewSchemas", .bool(let flag)): config.validateNewSchemas = flag
+            case ("normalize", _), ("validateNewSchemas", _):
+                throw RegistryError(.badRequest, "\(name) must be true or false")
+            // These values turn off a feature that the registry does not have.
+            case ("validateFields", .bool(false)), ("validateRules", .bool(false)): continue
+            case _ where value.isBlank && value != .bool(false): continue
             default:
                 throw RegistryError(
                     .notPermitted,
-                    "The setting '\(name.prefix(64))' is not supported: only compatibility and normalize are"
+                    "The setting '\(name.prefix(64))' is not supported: "
+                        + "only compatibility, normalize and validateNewSchemas are"
                 )
             }
         }

@@ -30,6 +30,7 @@ struct SubjectRoutes {
                 }
             )
         }
+        table.addConfluent(.get, "subjects/{name}/metadata") { .confluent(try await find($0, $1)) }
         table.addConfluent(.get, versions) { try await listVersions($0, $1) }
         table.addConfluent(.post, versions) { try await register($0, $1) }
         table.addConfluent(.get, version) { .confluent(try await read($0, $1)) }
@@ -67,7 +68,7 @@ struct SubjectRoutes {
         _ request: APIRequest,
         _ access: SubjectAccess
     ) async throws -> Response {
-        let (deleted, deletedOnly) = try (request.flag("deleted"), request.flag("deletedOnly"))
+        let (deleted, deletedOnly) = try (request.flag("deleted"), request.deletedOnly)
         let prefix = request.subjectPrefix
         let subjects = try await registry.snapshot(for: access.caller).view.subjects
         let names = subjects.filter { name, record in
@@ -83,7 +84,7 @@ struct SubjectRoutes {
         _ access: SubjectAccess
     ) async throws -> Response {
         let subject = try subject(of: request, for: .describe, access)
-        let (deleted, deletedOnly) = try (request.flag("deleted"), request.flag("deletedOnly"))
+        let (deleted, deletedOnly) = try (request.flag("deleted"), request.deletedOnly)
         let marksDeleted = try request.flag("deletedAsNegative")
         let versions = try await registry.snapshot(for: access.caller).view[subject]
             .versions(includingDeleted: deleted || deletedOnly)
@@ -100,7 +101,27 @@ struct SubjectRoutes {
         let (number, deleted) = try (request.version, request.flag("deleted"))
         let snapshot = try await registry.snapshot(for: access.caller)
         let found = try snapshot.view.version(number, of: subject, includingDeleted: deleted)
-        return try SchemaResponse(found, of: subject, in: snapshot, format: request["format"])
+        return try await request.format.response(for: access.caller) {
+            try SchemaResponse(found, of: subject, in: snapshot, format: $0)
+        }
+    }
+
+    /// The latest version whose metadata has all the properties of the request.
+    private func find(_ request: APIRequest, _ access: SubjectAccess) async throws -> SchemaResponse
+    {
+        let subject = try subject(of: request, for: .read, access)
+        let (properties, deleted) = try (request.properties, request.flag("deleted"))
+        return try await registry.withSnapshot(for: access.caller) { snapshot -> SchemaResponse in
+            _ = try snapshot.view.version(nil, of: subject, includingDeleted: deleted)
+            let found = snapshot.view[subject].versions(includingDeleted: deleted).last { version in
+                guard let metadata = snapshot.view.schemas[version.id]?.schema.metadata else {
+                    return false
+                }
+                return properties.allSatisfy { metadata.has($0, $1) }
+            }
+            guard let found else { throw RegistryError(.schemaNotFound, "Schema not found") }
+            return try SchemaResponse(found, of: subject, in: snapshot, format: request.format)
+        }
     }
 
     private func listReferrers(
@@ -120,6 +141,12 @@ struct SubjectRoutes {
     private func register(_ request: APIRequest, _ access: SubjectAccess) async throws -> Response {
         let subject = try subject(of: request, for: .write, access)
         let body = try await request.confluentBody(SchemaBody.self)
+        guard try !request.flag("force") else {
+            throw RegistryError(
+                .notPermitted,
+                "force is not supported: set the compatibility to NONE"
+            )
+        }
         // Java clients send -1 and 0 for an ID and a version that they do not specify.
         let registration = Registration(
             subject: subject,
@@ -141,11 +168,12 @@ struct SubjectRoutes {
         return try await registry.withSnapshot(for: access.caller) { snapshot -> Response in
             _ = try snapshot.view.version(nil, of: subject, includingDeleted: deleted)
             let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
-            guard let found = try await candidate.match(includingDeleted: deleted) else {
+            let versions = snapshot.view[subject].versions(includingDeleted: deleted)
+            guard let found = try await candidate.match(among: versions) else {
                 throw RegistryError(.schemaNotFound, "Schema not found")
             }
             return .confluent(
-                try SchemaResponse(found, of: subject, in: snapshot, format: request["format"])
+                try SchemaResponse(found, of: subject, in: snapshot, format: request.format)
             )
         }
     }

@@ -11,6 +11,9 @@ struct RegistryView: KeyspaceView {
 
         /// The revision that wrote it; an import may give the ID of a deleted schema to another.
         let revision: Int64
+
+        /// The size of its text and metadata.
+        let listedBytes: Int
     }
 
     private(set) var registry = RegistryRecord()
@@ -45,10 +48,12 @@ struct RegistryView: KeyspaceView {
         case .schema(let id):
             guard let schema = StoredSchema(decoding: entry.value) else { break }
             let fingerprint = schema.fingerprint
+            let metadataBytes = schema.metadata.map { StoredJSON.encode($0).count } ?? 0
             schemas[id] = Entry(
                 schema: schema,
                 fingerprint: fingerprint,
-                revision: entry.modRevision
+                revision: entry.modRevision,
+                listedBytes: schema.text.utf8.count + metadataBytes
             )
             schemaBytes += schema.encoded.count
             idsByFingerprint[fingerprint, default: []].insert(id)
@@ -135,6 +140,10 @@ struct RegistryView: KeyspaceView {
 
     func normalizes(_ subject: SubjectName?) -> Bool? {
         settings(of: subject).normalize ?? registry.settings.normalize
+    }
+
+    func validatesNewSchemas(_ subject: SubjectName?) -> Bool? {
+        settings(of: subject).validateNewSchemas ?? registry.settings.validateNewSchemas
     }
 
     func mode(of subject: SubjectName?) -> RegistryMode {

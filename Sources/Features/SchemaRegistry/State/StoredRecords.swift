@@ -51,10 +51,11 @@ enum RegistryMode: String, Codable, CaseIterable {
 struct RegistrySettings: Codable, Equatable {
     var compatibility: CompatibilityLevel?
     var normalize: Bool?
+    var validateNewSchemas: Bool?
     var mode: RegistryMode?
 
     /// Whether anything that `/config` shows is set.
-    var hasConfig: Bool { compatibility != nil || normalize != nil }
+    var hasConfig: Bool { self != RegistrySettings(mode: mode) }
 }
 
 /// The record that every change compares and rewrites, which makes a tenant's changes serial.
@@ -94,20 +95,26 @@ struct SchemaReference: Codable, Equatable {
     var target: SubjectVersion { SubjectVersion(subject: subject, version: version) }
 }
 
-/// A schema's text and references, which never change under its ID.
+/// A schema's text, references and metadata, which never change under its ID.
 struct StoredSchema: Equatable {
     private struct Header: Codable {
         let format: SchemaFormat
         let references: [SchemaReference]
+        let metadata: SchemaMetadata?
     }
 
     var format: SchemaFormat
     var text: String
     var references: [SchemaReference] = []
 
+    /// Empty only in a request, where nil inherits that of the latest version.
+    var metadata: SchemaMetadata?
+
     /// A line of JSON, and then the text, which JSON escapes could enlarge beyond the limit of a value.
     var encoded: ByteSlice {
-        let header = StoredJSON.encode(Header(format: format, references: references))
+        let header = StoredJSON.encode(
+            Header(format: format, references: references, metadata: metadata)
+        )
         return ByteSlice(header.array + [0x0a] + text.utf8)
     }
 
@@ -116,6 +123,7 @@ struct StoredSchema: Equatable {
     /// Compares the texts as bytes, like the fingerprint.
     static func == (one: Self, other: Self) -> Bool {
         one.format == other.format && one.references == other.references
+            && one.metadata == other.metadata
             && one.text.utf8.elementsEqual(other.text.utf8)
     }
 }
@@ -127,7 +135,12 @@ extension StoredSchema {
             let header = StoredJSON.decode(Header.self, from: value[0..<end]),
             let text = String(validating: bytes[(end + 1)...], as: UTF8.self)
         else { return nil }
-        self.init(format: header.format, text: text, references: header.references)
+        self.init(
+            format: header.format,
+            text: text,
+            references: header.references,
+            metadata: header.metadata
+        )
     }
 }
 

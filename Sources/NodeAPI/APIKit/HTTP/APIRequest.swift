@@ -18,7 +18,10 @@ public struct APIRequest: Sendable {
     private let parameters: Parameters
     private var query: [String: String] = [:]
 
-    /// Rejects query parameters other than `names`, unless that is nil.
+    /// The query's parameters in order, for a route that checks them itself.
+    public private(set) var queryItems: [(name: String, value: String)] = []
+
+    /// Rejects repeated query parameters and those other than `names`, unless that is nil.
     init(_ request: Request, _ context: HTTPContext, accepting names: [String]?) throws(APIError) {
         self.request = request
         connection = context.connection
@@ -36,7 +39,8 @@ public struct APIRequest: Sendable {
                 )
             }
             let value = try Self.decode(parts.count == 2 ? parts[1] : "", of: name)
-            guard query.updateValue(value, forKey: name) == nil else {
+            queryItems.append((name, value))
+            guard query.updateValue(value, forKey: name) == nil || names == nil else {
                 throw APIError(.invalidRequest, "the query parameter \(name) is given twice")
             }
         }

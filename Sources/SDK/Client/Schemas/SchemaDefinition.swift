@@ -1,3 +1,5 @@
+package import MartletJSON
+
 /// A schema's text, its language, and the schemas that it references.
 public struct SchemaDefinition: Sendable, Hashable {
     /// The languages of schemas.
@@ -72,8 +74,11 @@ public struct SchemaVersion: Sendable, Hashable {
     /// The schema in the form in which the registry stores it.
     public let definition: SchemaDefinition
 
-    /// Whether the source registry has metadata or rules for it, which an export leaves out.
-    package let hasDataContract: Bool
+    /// Confluent's `metadata`, which an export copies.
+    package let metadata: JSONValue?
+
+    /// Whether the source registry has rules for it, which an export leaves out.
+    package let hasRules: Bool
 }
 
 /// The rule that a new version of a subject must satisfy.

@@ -1,3 +1,5 @@
+package import MartletJSON
+
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials
 #else
@@ -16,16 +18,22 @@ package struct SchemaMessage: Codable {
     private let references: [SchemaDefinition.Reference]?
     private let id: Int32?
     private let version: Int32?
-    private var metadata: Unread?
+    private let metadata: JSONValue?
     private var ruleSet: Unread?
 
     /// Only an import names the ID and the version.
-    package init(_ definition: SchemaDefinition, id: Int32? = nil, version: Int32? = nil) {
+    package init(
+        _ definition: SchemaDefinition,
+        id: Int32? = nil,
+        version: Int32? = nil,
+        metadata: JSONValue? = nil
+    ) {
         schemaType = definition.format
         schema = definition.text
         references = definition.references
         self.id = id
         self.version = version
+        self.metadata = metadata
     }
 
     var definition: SchemaDefinition {
@@ -41,7 +49,8 @@ package struct SchemaMessage: Codable {
             version: version,
             id: id,
             definition: definition,
-            hasDataContract: metadata != nil || ruleSet != nil
+            metadata: metadata,
+            hasRules: ruleSet != nil
         )
     }
 }
@@ -50,10 +59,16 @@ package struct SchemaMessage: Codable {
 package struct SchemaConfig: Encodable, Equatable, Sendable {
     package var compatibility: SchemaCompatibility?
     package var normalize: Bool?
+    package var validateNewSchemas: Bool?
 
-    package init(compatibility: SchemaCompatibility? = nil, normalize: Bool? = nil) {
+    package init(
+        compatibility: SchemaCompatibility? = nil,
+        normalize: Bool? = nil,
+        validateNewSchemas: Bool? = nil
+    ) {
         self.compatibility = compatibility
         self.normalize = normalize
+        self.validateNewSchemas = validateNewSchemas
     }
 }
 
@@ -94,9 +109,14 @@ extension SchemaRegistryClient {
         struct Config: Decodable {
             let compatibilityLevel: SchemaCompatibility?
             let normalize: Bool?
+            let validateNewSchemas: Bool?
         }
         let config: Config? = try await setting("config", of: subject, inherited: inherited)
-        return SchemaConfig(compatibility: config?.compatibilityLevel, normalize: config?.normalize)
+        return SchemaConfig(
+            compatibility: config?.compatibilityLevel,
+            normalize: config?.normalize,
+            validateNewSchemas: config?.validateNewSchemas
+        )
     }
 
     /// Sets the values that are not nil, or removes all for a nil `config`.

@@ -11,9 +11,24 @@ struct AvroPrinter {
     private let normalizes: Bool
     private var printed: Set<Int> = []
 
+    /// Whether referenced types are defined at their first use, which can nest them without bound.
+    private var resolves = false
+
+    /// The levels of JSON around the type that is being printed.
+    private var depth = 0
+    private var isTooDeep = false
+
     static func text(of schema: AvroSchema, normalized: Bool) -> String {
         var printer = AvroPrinter(schema: schema, normalizes: normalized)
         return printer.type(schema.root, in: "").text
+    }
+
+    /// The text with its references written out; nil if that exceeds the nesting limit.
+    static func resolvedText(of schema: AvroSchema, normalized: Bool) -> String? {
+        var printer = AvroPrinter(schema: schema, normalizes: normalized)
+        printer.resolves = true
+        let value = printer.type(schema.root, in: "")
+        return printer.isTooDeep ? nil : value.text
     }
 
     private init(schema: AvroSchema, normalizes: Bool) {
@@ -23,11 +38,19 @@ struct AvroPrinter {
 
     private mutating func type(_ index: Int, in namespace: String) -> JSONValue {
         let node = schema.nodes[index]
-        if let name = node.name, index < schema.firstOwnNode || !printed.insert(index).inserted {
+        let isReference = !resolves && index < schema.firstOwnNode
+        if let name = node.name, isReference || !printed.insert(index).inserted {
             return .string(
                 name.namespace == namespace && !isKeyword(name) ? name.simple : name.full
             )
         }
+        if resolves, depth > SchemaLimits.nesting {
+            isTooDeep = true
+            return .null
+        }
+        let levels = if case .record = node.kind { 3 } else { 1 }
+        depth += levels
+        defer { depth -= levels }
         var members = head(of: node, in: namespace)
         switch node.kind {
         case .primitive(let primitive):

@@ -119,7 +119,7 @@ struct ProtobufPrinter {
         return "\(label)\(field.typeName) \(field.name)\(suffix);\n"
     }
 
-    private static func defaultJSONName(_ name: String) -> String {
+    static func defaultJSONName(_ name: String) -> String {
         let words = name.split(separator: "_", omittingEmptySubsequences: false)
         return words.prefix(1).joined()
             + words.dropFirst().map { $0.prefix(1).uppercased() + $0.dropFirst() }.joined()

@@ -15,6 +15,9 @@ final class ProtobufSchema: Sendable {
     /// The types of the file and its imports.
     let types: ProtobufTypes
 
+    /// The message indexes of the descriptor from which the text was printed; nil if text was given.
+    let submittedIndexes: [[Int]: String]?
+
     /// An import of up to this size is cheap to hash, and no stored reference has a longer name.
     private static let cheapPathBytes = 512
 
@@ -34,6 +37,7 @@ final class ProtobufSchema: Sendable {
             }
         }
         var text = input
+        var indexes: [[Int]: String]?
         // Valid .proto text is never base64. A descriptor is converted to the text that the registry
         // will store, so that the schema behaves the same when it is read back.
         if let bytes = Base64.decode(input.utf8.filter { $0 != 0x0a && $0 != 0x0d }),
@@ -45,11 +49,15 @@ final class ProtobufSchema: Sendable {
             }
             let described = try ProtobufSchema(ByteSlice(bytes), supplied: supplied)
             try described.checkGroups()
+            indexes = described.messageIndexes
             text = ProtobufPrinter.text(of: described.file, normalized: false)
             try SchemaLimits.checkSize(of: text, "the descriptor's .proto text")
         }
         let parsed = try LibProtobuf.parse(text)
-        let schema = try ProtobufSchema(parsed, supplied: supplied)
+        let schema = try ProtobufSchema(parsed, supplied: supplied, submittedIndexes: indexes)
+        if let field = schema.proto3Field(sharing: ProtobufPrinter.defaultJSONName) {
+            throw SchemaError("field \(field.quoted) has the same default JSON name as another")
+        }
         let canonical = ProtobufPrinter.text(of: try ProtobufFile(parsed), normalized: false)
         let normalized = ProtobufPrinter.text(of: schema.file, normalized: true)
         guard !normalized.isEmpty else { throw SchemaError("the schema is empty") }
@@ -61,7 +69,11 @@ final class ProtobufSchema: Sendable {
     }
 
     /// Links a `FileDescriptorProto`, taking its imports from `supplied` or else the built-in files.
-    init(_ unlinked: ByteSlice, supplied: [String: ProtobufSchema]) throws {
+    init(
+        _ unlinked: ByteSlice,
+        supplied: [String: ProtobufSchema],
+        submittedIndexes: [[Int]: String]? = nil
+    ) throws {
         let paths = try ProtobufFields(unlinked).slices(3)
         guard !paths.contains(where: { $0.count > Self.cheapPathBytes && $0.hasLongCombiningRun })
         else {
@@ -82,6 +94,7 @@ final class ProtobufSchema: Sendable {
             dependencies: imports.map { ($0.path, $0.schema.descriptor) }
         )
         self.imports = imports
+        self.submittedIndexes = submittedIndexes
         descriptor = linked.compacted
         file = try ProtobufFile(printable)
         types = ProtobufTypes(of: file, imports: imports.map(\.schema.file))
@@ -98,6 +111,32 @@ final class ProtobufSchema: Sendable {
             }
         }
         return names
+    }
+
+    /// The first field of a proto3 file whose name has the same `key` as another in its message.
+    func proto3Field(sharing key: (String) -> String) -> String? {
+        guard file.syntax == "proto3" else { return nil }
+        for message in types.messages.prefix(types.ownMessageCount) {
+            var seen: Set<String> = []
+            for field in message.fields where !seen.insert(key(field.name)).inserted {
+                return "\(message.fullName.dropFirst()).\(field.name)"
+            }
+        }
+        return nil
+    }
+
+    /// Rejects a descriptor whose messages have other indexes in its text, where groups do not count.
+    func checkSubmittedIndexes() throws(SchemaError) {
+        guard let submittedIndexes else { return }
+        let fields = types.messages.flatMap { $0.fields + $0.extensions } + file.extensions
+        let groups = Set(fields.filter { $0.type == .group }.map(\.typeName))
+        let stored = messageIndexes
+        let moved = submittedIndexes.filter { stored[$0] != $1 && !groups.contains($1) }
+        guard let name = moved.values.min() else { return }
+        throw SchemaError(
+            "records of \(String(name.dropFirst()).quoted) would be decoded as another message: "
+                + "declare groups after the messages and maps beside them"
+        )
     }
 
     /// Rejects two group fields of one type, which a descriptor can express but a .proto text cannot.

@@ -21,7 +21,7 @@ PROBES = ["health", "livez", "readyz", "version", "metrics"]
 # The third-party APIs on the HTTP port, which the OpenAPI document does not describe.
 ROOT_PATHS = [
     *("contexts", "schemas", "schemas/types", "subjects", "subjects/{name}", "subjects/{name}/versions"),
-    *("config", "config/{name}", "mode", "mode/{name}"),
+    *("subjects/{name}/metadata", "config", "config/{name}", "mode", "mode/{name}"),
     *("schemas/ids/{id}" + end for end in ("", "/schema", "/subjects", "/versions")),
     *("subjects/{name}/versions/{version}" + end for end in ("", "/schema", "/referencedby")),
     *("compatibility/subjects/{name}/versions" + end for end in ("", "/{version}")),
