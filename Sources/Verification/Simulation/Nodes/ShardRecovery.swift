@@ -72,7 +72,7 @@ struct ShardRecovery {
         hasTornSnapshot = !store.torn.isEmpty
         shard = Shard(
             node: node.id,
-            peers: host.cluster.nodes.map(\.id),
+            peers: Self.firstPeers(of: node, in: host.cluster),
             boots: node.boots,
             settings: options.shard(at: node.level),
             recovered: fixed,
@@ -104,6 +104,14 @@ struct ShardRecovery {
         } catch {
             throw .storage(error)
         }
+    }
+
+    /// A joining node waits for a majority of these, so a spare that can never join is left out.
+    private static func firstPeers(of node: SimulatedNode, in cluster: Cluster) -> [NodeID] {
+        let founders = cluster.founders
+        let isFounder = founders.contains(node)
+        return cluster.nodes.filter { isFounder || founders.contains($0) || !$0.hasReplacedDisk }
+            .map(\.id)
     }
 
     /// The groups of a new data directory.
