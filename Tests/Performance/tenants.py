@@ -3,6 +3,7 @@
 The nodes share the first core and the load generators the second, so that the load can exceed the capacity.
 `make bench WHAT=tenants` runs it with the suite's harness. `--only targets --older BINARY` checks a
 neighbour's p99, goodput at five times the capacity, and CPU against an older release build.
+`--only flood` and `--only cpu` run parts of it.
 """
 
 import argparse
@@ -113,8 +114,7 @@ def overload(seconds: int, is_secured: bool) -> None:
         def neighbour_p99() -> float:
             flags = ("--rate", min(500, capacity / 20), "--duration", seconds // 2, "--outstanding", 200)
             report = put(cluster, "t1", *flags)
-            if report["errors"]:
-                print(f"{report['errors']} puts of the neighbour failed")
+            print(f"the neighbour: p50 {report['latency_ms']['p50']:.1f} ms, {report['errors']} puts failed")
             return float(report["latency_ms"]["p99"])
 
         flood("secured" if is_secured else "open")
@@ -126,17 +126,20 @@ def overload(seconds: int, is_secured: bool) -> None:
             print(f"the neighbour's p99: {alone:.1f} ms alone, {beside:.1f} ms in the flood (target 2 times)")
 
 
-def cpu_per_put(is_secured: bool, count: int = 400_000, binary: object = MARTLET) -> float:
-    """Microseconds, summed over the nodes."""
-    with start(int(is_secured), binary) as cluster:
+def measure_cpu(cluster: Cluster, tenant: str | None, count: int, *flags: object) -> float:
+    """Microseconds per put, summed over the nodes."""
+    before = sum(cpu_seconds(node.process.pid) for node in cluster.nodes)
+    put(cluster, tenant, "--connections", 20, "--outstanding", 20, "--count", count, *flags)
+    return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes) - before) * 1e6 / count
+
+
+def cpu_per_put(is_secured: bool, count: int = 400_000) -> float:
+    with start(int(is_secured)) as cluster:
         if is_secured:
             admin(cluster, "quota", "set", "--tenant", "t0", *UNREACHED_QUOTAS)
-        else:
-            cluster.cli("keyspace", "create", "open")
-        flags = ("--connections", 20, "--outstanding", 20, "--count", count)
-        before = sum(cpu_seconds(node.process.pid) for node in cluster.nodes)
-        put(cluster, "t0" if is_secured else None, *flags, *(() if is_secured else ("--keyspace", "open")))
-        return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes) - before) * 1e6 / count
+            return measure_cpu(cluster, "t0", count)
+        cluster.cli("keyspace", "create", "open")
+        return measure_cpu(cluster, None, count, "--keyspace", "open")
 
 
 def authorization_cost(rounds: int) -> None:
@@ -146,23 +149,36 @@ def authorization_cost(rounds: int) -> None:
     print(f"CPU per put: {plain:.2f} us open, {secured:.2f} us with an ACL and quotas ({change:+.1%})")
 
 
-def targets(older: str | None) -> None:
-    for is_secured in (False, True):
-        overload(8, is_secured)
-    if older:
-        pairs = [[cpu_per_put(True, 150_000, binary) for binary in (older, MARTLET)] for _ in range(3)]
-        old, new = (statistics.median(column) for column in zip(*pairs, strict=True))
-        print(f"CPU per put: {old:.2f} us older, {new:.2f} us now ({new / old - 1:+.1%}; target: no rise)")
+def compare_cpu(older: str) -> None:
+    """Alternates short loads between two running clusters, because a machine's speed drifts."""
+    count = 30_000
+    with start(1, older) as old, start(1) as new:
+        for cluster in (old, new):
+            admin(cluster, "quota", "set", "--tenant", "t0", *UNREACHED_QUOTAS)
+            measure_cpu(cluster, "t0", count)
+        pairs = [[measure_cpu(cluster, "t0", count) for cluster in (old, new)] for _ in range(15)]
+    before, now = (statistics.median(column) for column in zip(*pairs, strict=True))
+    low, change, high = statistics.quantiles(second / first - 1 for first, second in pairs)
+    print(
+        f"CPU per put: {before:.2f} us older, {now:.2f} us now "
+        f"({change:+.1%}, quartiles {low:+.1%} and {high:+.1%}; target: no rise)"
+    )
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=10, help="the length of each load")
-    parser.add_argument("--only", choices=["neighbour", "overload", "cost", "targets"])
+    parser.add_argument("--only", choices=["neighbour", "overload", "cost", "targets", "flood", "cpu"])
     parser.add_argument("--older", help="the binary that `targets` compares CPU with")
     options = parser.parse_args()
+    if options.only == "cpu" and not options.older:
+        parser.error("--only cpu needs --older")
     if options.only == "targets":
-        targets(options.older)
+        overload(8, is_secured=False)
+    if options.only in ("targets", "flood"):
+        overload(min(8, options.seconds), is_secured=True)
+    if options.only in ("targets", "cpu") and options.older:
+        compare_cpu(options.older)
     if options.only in (None, "neighbour"):
         noisy_neighbour(options.seconds)
     if options.only in (None, "overload"):

@@ -3,9 +3,6 @@ public struct ShardLoad: Sendable {
     /// The share of the time, from 0 to 1, for which the thread ran on a CPU.
     public var cpuShare = 0.0
 
-    /// The longest that a client's input waited to be processed.
-    public var inputDelayNanoseconds: UInt64 = 0
-
     /// Whether late ticks are due to the shard's own work, which would follow its leaderships to any node.
     var isWorking: Bool { cpuShare >= 0.2 }
 }

@@ -51,6 +51,18 @@ public struct ClusterToken: Sendable, Equatable {
         guard isSigned, users[self.name] != nil else { return nil }
     }
 
+    /// Whether an etcd token's name has a tenant's prefix, on a node whose `users` predate all tenants.
+    ///
+    /// Such a user may have a slash in its name too. Only a token with a slash is decoded and verified.
+    public static func namesUnknownTenant(_ text: ByteSlice, among users: UserTable) -> Bool {
+        let name = stride(from: etcdPrefix.count, to: text.count - 1, by: 2).lazy
+            .prefix { text[$0] != UInt8(ascii: ".") }
+        let hasSlash = name.contains {
+            text[$0] == UInt8(ascii: "2") && text[$0 + 1] == UInt8(ascii: "f")
+        }
+        return hasSlash && ClusterToken(.etcd, text: text, of: users) == nil
+    }
+
     public func text(of users: UserTable) -> String {
         let content =
             "\(kind.rawValue).\(Self.hex(Array(name.utf8))).\(String(issuedAt, radix: 16))"

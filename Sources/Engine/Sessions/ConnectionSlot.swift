@@ -14,9 +14,13 @@ public struct ConnectionSlot {
     private var lease: BudgetLease
 
     public init(in budget: SharedBudget, under tenancy: Tenancy, at now: Instant) {
+        self.init(in: budget, for: tenancy.holder(for: .anonymous), at: now)
+    }
+
+    public init(in budget: SharedBudget, for holder: BudgetHolder, at now: Instant) {
         self.budget = budget
         openedAt = now
-        lease = BudgetLease(1, of: budget, for: tenancy.holder(for: .anonymous))
+        lease = BudgetLease(1, of: budget, for: holder)
     }
 
     public var holder: BudgetHolder { lease.holder }

@@ -121,6 +121,11 @@ public struct BudgetAccount {
         holder.available(limit: limitBytes, used: usedBytes, held: held(by: holder))
     }
 
+    /// Whether ``available(to:)`` is positive; it skips the holder's counter while half the budget is free.
+    public func hasRoom(for holder: BudgetHolder) -> Bool {
+        usedBytes < limitBytes / 2 || available(to: holder) > 0
+    }
+
     /// Records that this shard holds `byteCount` more bytes for the holder, or fewer if it is negative.
     public mutating func add(_ byteCount: Int, for holder: BudgetHolder) {
         guard byteCount != 0 else { return }

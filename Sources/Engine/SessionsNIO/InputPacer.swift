@@ -1,13 +1,23 @@
-internal import DequeModule
+internal import MartletController
+internal import MartletModel
+public import MartletSessions
 public import NIOCore
 
 /// Limits the time that an event loop spends on client input between two polls of its sockets (ADR 70).
 ///
 /// Ticks, peers' frames and storage completions therefore wait for one round at most, however much clients
-/// send. Connections with further input stop reading and take turns, and those with little of it go first.
+/// send. Connections with further input stop reading and wait in an `InputQueue`.
 /// A pacer is used only on its loop.
 public final class InputPacer {
     static let roundTime = TimeAmount.milliseconds(1)
+
+    /// The length of a round without a backlog or a second tenant.
+    ///
+    /// Each round's writes are one batch, so dividing a burst would add syncs and messages.
+    private static let burstTime = TimeAmount.milliseconds(5)
+
+    /// How long the loop counts as contested after input from different tenants.
+    private static let contestTime = TimeAmount.seconds(5)
 
     /// The time between rounds while another shard is behind with the requests that were routed to it.
     static let congestionPause = TimeAmount.milliseconds(10)
@@ -21,16 +31,18 @@ public final class InputPacer {
     private let now: () -> NIODeadline
     private let pollCount: () -> UInt64
     private let isCongested: () -> Bool
-    private var light: Deque<PacedInputHandler> = []
-    private var heavy: Deque<PacedInputHandler> = []
+    private let windows: WriteWindows
+    private let queue = InputQueue()
     private var round = (poll: UInt64.max, timeLeft: TimeAmount.zero, isCongested: false)
     private var isScheduled = false
-    private var longestDelay = TimeAmount.zero
+    private var lastTenant: TenantID?
+    private var contestedUntil: NIODeadline?
 
     /// `pollCount` increases whenever the loop polls its sockets, and `isCongested` says whether a shard
     /// that requests may be routed to is behind.
     public init(
         on loop: any EventLoop,
+        windows: WriteWindows,
         now: @escaping () -> NIODeadline = NIODeadline.now,
         pollCount: @escaping () -> UInt64,
         isCongested: @escaping () -> Bool
@@ -39,47 +51,57 @@ public final class InputPacer {
         self.now = now
         self.pollCount = pollCount
         self.isCongested = isCongested
+        self.windows = windows
+        windows.onOpen = { [weak self] tenant in
+            self?.queue.resume(tenant)
+            self?.scheduleRound()
+        }
     }
 
-    /// Returns the longest that input has waited since the last call.
-    public func takeDelay() -> TimeAmount {
-        defer { longestDelay = .zero }
-        return longestDelay
-    }
-
-    /// Whether input may be processed now instead of being queued.
-    func admits(byteCount: Int) -> Bool {
+    /// Whether input may be processed now instead of being queued; `isDivisible` if it has several slices.
+    func admits(byteCount: Int, isDivisible: Bool, of tenant: TenantID?) -> Bool {
+        if let tenant, tenant != lastTenant {
+            if lastTenant != nil { contestedUntil = now() + Self.contestTime }
+            lastTenant = tenant
+        }
         beginRoundIfPolled()
-        return round.timeLeft > .zero && !round.isCongested && light.isEmpty
-            && (heavy.isEmpty || byteCount <= Self.lightBytesMax)
+        guard round.timeLeft > .zero, !round.isCongested, !queue.hasTurns else { return false }
+        return byteCount <= Self.lightBytesMax || !(isDivisible && isContested || isHeld(tenant))
     }
 
-    /// Charges the time that `work` takes to the round.
-    func charge(_ work: () -> Void) {
+    /// Charges the time that `work` takes to the round, and returns it.
+    @discardableResult
+    func charge(_ work: () -> Void) -> TimeAmount {
         let start = now()
         work()
-        round.timeLeft = round.timeLeft - (now() - start)
+        let time = now() - start
+        round.timeLeft = round.timeLeft - time
+        return time
     }
 
     /// Queues a connection that had no waiting input.
     func enqueue(_ connection: PacedInputHandler, byteCount: Int) {
-        connection.waitingSince = now()
-        if byteCount <= Self.lightBytesMax {
-            light.append(connection)
-        } else {
-            heavy.append(connection)
-        }
+        queue.append(connection, isLight: byteCount <= Self.lightBytesMax)
         scheduleRound()
+    }
+
+    private var isContested: Bool { contestedUntil != nil }
+
+    private func isHeld(_ tenant: TenantID?) -> Bool {
+        tenant.map { windows.holdsInput(of: $0, isContested: isContested) } ?? false
     }
 
     private func beginRoundIfPolled() {
         let poll = pollCount()
-        if poll != round.poll { round = (poll, Self.roundTime, isCongested()) }
+        guard poll != round.poll else { return }
+        if let end = contestedUntil, now() >= end { contestedUntil = nil }
+        let isShort = isContested || queue.hasTurns
+        round = (poll, isShort ? Self.roundTime : Self.burstTime, isCongested())
     }
 
     /// A loop runs due timers without polling in between, so the timer repeats until it has polled.
     private func scheduleRound(after pause: TimeAmount = InputPacer.pollPause) {
-        guard !isScheduled else { return }
+        guard !isScheduled, queue.hasTurns else { return }
         isScheduled = true
         let poll = round.poll
         _ = loop.assumeIsolated().scheduleTask(in: round.isCongested ? Self.congestionPause : pause)
@@ -90,22 +112,13 @@ public final class InputPacer {
         }
     }
 
-    /// Serves each queue at least once, so that neither starves.
     private func runRound() {
         beginRoundIfPolled()
-        while let connection = light.popFirst() {
-            serve(connection)
-            if round.timeLeft <= .zero { break }
-        }
-        while let connection = heavy.popFirst() {
-            serve(connection)
-            if round.timeLeft <= .zero { break }
-        }
-        if !light.isEmpty || !heavy.isEmpty { scheduleRound() }
-    }
-
-    private func serve(_ connection: PacedInputHandler) {
-        longestDelay = max(longestDelay, now() - connection.waitingSince)
-        charge { if connection.deliverSlice() { heavy.append(connection) } }
+        repeat {
+            queue.runTurn(isHeld: isHeld) { connection in
+                charge { if connection.deliverSlice() { queue.append(connection, isLight: false) } }
+            }
+        } while queue.hasTurns && round.timeLeft > .zero
+        scheduleRound()
     }
 }

@@ -1,4 +1,5 @@
 internal import DequeModule
+public import MartletController
 public import NIOCore
 
 /// Passes on a client's input when its ``InputPacer`` allows it; it precedes TLS in the pipeline.
@@ -12,7 +13,8 @@ public final class PacedInputHandler: ChannelDuplexHandler {
     /// One HTTP/2 frame, or about 50 small puts.
     private static let sliceBytes = 16 << 10
 
-    var waitingSince = NIODeadline.distantPast
+    /// Returns the tenant that pays for the input, or nil if the client has not logged in.
+    public var tenant: () -> TenantID? = { nil }
 
     private let pacer: InputPacer
     private let isMultiplexed: Bool
@@ -37,11 +39,13 @@ public final class PacedInputHandler: ChannelDuplexHandler {
     public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let buffer = unwrapInboundIn(data)
         guard waiting.isEmpty else { return waiting.append(buffer) }
-        if pacer.admits(byteCount: buffer.readableBytes) {
-            return pacer.charge { context.fireChannelRead(data) }
+        let byteCount = buffer.readableBytes
+        if pacer.admits(byteCount: byteCount, isDivisible: isDivisible(buffer), of: tenant()) {
+            pacer.charge { context.fireChannelRead(data) }
+        } else {
+            waiting.append(buffer)
+            pacer.enqueue(self, byteCount: byteCount)
         }
-        waiting.append(buffer)
-        pacer.enqueue(self, byteCount: buffer.readableBytes)
     }
 
     public func channelReadComplete(context: ChannelHandlerContext) {
@@ -81,8 +85,7 @@ public final class PacedInputHandler: ChannelDuplexHandler {
     /// Passes on the oldest input, and returns whether more is waiting.
     func deliverSlice() -> Bool {
         guard let context, !waiting.isEmpty else { return false }
-        let isSliced = isMultiplexed && waiting[0].readableBytes > Self.sliceBytes
-        let slice = isSliced ? waiting[0].readSlice(length: Self.sliceBytes) : nil
+        let slice = isDivisible(waiting[0]) ? waiting[0].readSlice(length: Self.sliceBytes) : nil
         let input = slice ?? waiting.removeFirst()
         context.fireChannelRead(wrapInboundOut(input))
         context.fireChannelReadComplete()
@@ -96,6 +99,10 @@ public final class PacedInputHandler: ChannelDuplexHandler {
             context.channel.read()
         }
         return false
+    }
+
+    private func isDivisible(_ buffer: ByteBuffer) -> Bool {
+        isMultiplexed && buffer.readableBytes > Self.sliceBytes
     }
 
     private func deliverRest() {

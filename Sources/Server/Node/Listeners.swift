@@ -171,14 +171,14 @@ struct Listeners: Sendable {
         let gate = gates.gate(for: service)
         try gate.admit(channel, on: service.rawValue)
         let pipeline = channel.pipeline.syncOperations
-        if [.etcd, .kafka, .resp].contains(service) {
-            let pacer = shards[shard.shard.id.number].pacer(among: shards)
-            try pipeline.addHandler(PacedInputHandler(pacer, isMultiplexed: service == .etcd))
-        }
+        let pacer = shards[shard.shard.id.number].pacer(among: shards)
+        let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)
+        try pipeline.addHandler(input)
         let session = try tls.map {
             try gate.secure(channel, on: service.rawValue, with: $0.context)
         }
         let identifying = try track(channel, on: listener, tls: session, shard: shard)
+        input.tenant = { [tracked = ConnectionTracker.connection(of: channel)] in tracked?.tenant }
         switch service {
         case .etcd:
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {

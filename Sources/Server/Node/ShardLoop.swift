@@ -1,6 +1,7 @@
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletSessions
 internal import MartletSessionsNIO
 internal import MartletSystemEnvironment
 internal import NIOCore
@@ -34,7 +35,6 @@ final class ShardLoop: Sendable {
             let (now, cpuSeconds) = (NIODeadline.now(), SystemClock.threadCPUSeconds)
             let seconds = Double(max(1, (now - measured.at).nanoseconds)) / 1e9
             runtime.shard.load.cpuShare = (cpuSeconds - measured.cpuSeconds) / seconds
-            runtime.shard.load.inputDelayNanoseconds = UInt64(pacer?.takeDelay().nanoseconds ?? 0)
             measured = (now, cpuSeconds)
         }
     }
@@ -97,6 +97,7 @@ final class ShardLoop: Sendable {
         )
         let pacer = InputPacer(
             on: loop,
+            windows: runtime.quotas.writeWindows,
             pollCount: { measurements.pollCount },
             isCongested: { others.contains(where: \.isBehind) }
         )

@@ -72,6 +72,18 @@ import Testing
         #expect(range.count == 0)
     }
 
+    @Test func putsInProgressFillTheirTenantsWindow() throws {
+        let secured = try SecuredNode(shardCount: 1)
+        let client = try secured.client("acme/admin")
+        let windows = secured.node.front.context.quotas.writeWindows
+        _ = try client.put(orders)
+        let puts = (0..<256).map { _ in client.open(.put, fields: orders) }
+        try client.exchange()
+        #expect(windows.holdsInput(of: secured.acme, isContested: true))
+        try client.say(PutRequest(key: "k", value: "v"), on: puts[0])
+        #expect(!windows.holdsInput(of: secured.acme, isContested: true))
+    }
+
     @Test func readsAndWritesHaveSeparateByteRates() throws {
         let secured = try SecuredNode()
         let client = try secured.client("acme/admin")

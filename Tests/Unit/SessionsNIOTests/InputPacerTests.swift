@@ -1,3 +1,5 @@
+import MartletController
+import MartletSessions
 import MartletSessionsNIO
 import NIOCore
 import NIOEmbedded
@@ -32,8 +34,10 @@ final class InputPacerTests {
     private var channels: [EmbeddedChannel] = []
     private var polls: UInt64 = 0
     private var isCongested = false
+    private let windows = WriteWindows()
     private lazy var pacer = InputPacer(
         on: loop,
+        windows: windows,
         now: { .uptimeNanoseconds(UInt64(self.total * 1_000_000 / self.slice)) },
         pollCount: { self.polls },
         isCongested: { self.isCongested }
@@ -42,9 +46,14 @@ final class InputPacerTests {
     private var total: Int { clients.reduce(0) { $0 + $1.bytes.count } }
 
     @discardableResult
-    private func send(_ bytes: [UInt8], isMultiplexed: Bool = true) throws -> Socket {
+    private func send(
+        _ bytes: [UInt8],
+        isMultiplexed: Bool = true,
+        tenant: UInt32? = nil
+    ) throws -> Socket {
         let (channel, client, socket) = (EmbeddedChannel(loop: loop), Client(), Socket())
         let paced = PacedInputHandler(pacer, isMultiplexed: isMultiplexed)
+        paced.tenant = { tenant.map { TenantID($0) } }
         try channel.pipeline.syncOperations.addHandlers(socket, paced, client)
         clients.append(client)
         channels.append(channel)
@@ -70,23 +79,53 @@ final class InputPacerTests {
         let input = slices(2)
         let sockets = try (0..<20).map { _ in try send(input) }
         loop.advanceTime(by: .milliseconds(20))
-        #expect(total == input.count && sockets.count { $0.readCount > 0 } == 1)
+        #expect(total == 3 * input.count)
+        #expect(sockets.count { $0.readCount > 0 } == 3)
         try send([1])
         #expect(poll() == 1 + slice)
-        #expect((0..<37).map { _ in poll() } == Array(repeating: slice, count: 37))
+        #expect((0..<33).map { _ in poll() } == Array(repeating: slice, count: 33))
         #expect(zip(clients, sockets).allSatisfy { $0.bytes == input && $1.readCount == 1 })
-        #expect(pacer.takeDelay() > .milliseconds(30))
+    }
+
+    @Test func tenantsShareTheTimeHoweverManyConnectionsTheyHave() throws {
+        for _ in 0..<20 { try send(slices(2), tenant: 1) }
+        for _ in 0..<5 { poll() }
+        try send(slices(3), tenant: 2)
+        let progress = (0..<5).map { _ in
+            poll()
+            return clients[20].bytes.count / slice
+        }
+        #expect(progress == [1, 1, 2, 2, 3])
+    }
+
+    @Test func lightClientsDoNotStarveHeavyOnes() throws {
+        for count in [5, 1] { try send(slices(count)) }
+        for _ in 0..<40 { try send(Array(repeating: 0, count: slice / 8)) }
+        for _ in 0..<2 { poll() }
+        #expect(clients[1].bytes.count == slice)
+    }
+
+    @Test func aFullWindowHoldsOnlyItsTenantsHeavyInput() throws {
+        let writes = (0..<256).map { _ in windows.begin(for: TenantID(1)) }
+        for tenant: UInt32 in [2, 1, 2] { try send(slices(1), tenant: tenant) }
+        try send([1], tenant: 1)
+        for _ in 0..<5 { poll() }
+        #expect(clients.map(\.bytes.count) == [slice, 0, slice, 1])
+        windows.end(writes[0], latency: nil)
+        #expect(poll() == slice)
     }
 
     @Test func theEndOfAConnectionFollowsItsInput() throws {
-        for isMultiplexed in [true, true, true, false] {
+        try send(slices(5))
+        for isMultiplexed in [true, true, false] {
             try send(slices(1), isMultiplexed: isMultiplexed)
         }
         channels[1].pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
         for channel in channels[2...] { channel.pipeline.fireChannelInactive() }
         for _ in 0..<3 { poll() }
         #expect(
-            clients.map(\.bytes.count) == [slice, slice, 0, slice] && clients[1].countAtEnd == slice
+            clients.map(\.bytes.count) == [5 * slice, slice, 0, slice]
+                && clients[1].countAtEnd == slice
         )
     }
 

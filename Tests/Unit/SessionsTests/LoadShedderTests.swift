@@ -39,11 +39,14 @@ struct LoadShedderTests {
         #expect((1_800...2_200).contains(served.reduce(0, +)))
     }
 
-    @Test func oneTenantCompetesWithNobody() {
+    @Test func aModestTenantsBurstIsNotShedHoweverSmallTheBudget() {
         var shedder = LoadShedder()
-        for count: UInt32 in [2, 1] {
-            _ = run((0..<count).map { ($0, .interactive, 10) }, capacity: 100, &shedder)
-            #expect(shedder.hasCompetingTenants == (count == 2))
+        let demands: [Demand] = [(0, .interactive, 2_000), (1, .interactive, 100)]
+        #expect(run(demands, capacity: 0, &shedder) == [LoadShedder.shareMin, 100])
+        let load = shedder.load(of: TenantID(1))
+        for (burst, isShed) in [(1_000, false), (10_000, true)] {
+            load.add(burst, .interactive)
+            #expect(shedder.isExhausted(load, .interactive) == isShed)
         }
     }
 

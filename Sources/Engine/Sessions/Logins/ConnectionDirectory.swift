@@ -1,5 +1,18 @@
 public import MartletController
+public import MartletModel
 internal import Synchronization
+
+/// One of a keyspace's own etcd users, who is not the cluster user of the same name.
+public struct KeyspaceLogin: Sendable, Equatable {
+    /// The name up to its first 1,024 bytes; etcd does not limit it.
+    public let user: ExactName
+    let keyspace: GroupID
+
+    public init(_ name: String, in keyspace: GroupID) {
+        user = ExactName(String(decoding: name.utf8.prefix(1_024), as: UTF8.self))
+        self.keyspace = keyspace
+    }
+}
 
 /// A client's connection on any port, which any thread may inspect or close.
 public final class TrackedConnection: Sendable, Equatable {
@@ -27,6 +40,8 @@ public final class TrackedConnection: Sendable, Equatable {
     /// Closes the socket, and drops its unsent output.
     public let close: @Sendable () -> Void
     private let state = Mutex<(logins: [Identity], certificate: Certificate?)>(([], nil))
+    private let keyspaceLogins = Mutex<[KeyspaceLogin]>([])
+    private let payer = Mutex<TenantID?>(nil)
 
     fileprivate init(
         _ number: UInt64,
@@ -50,14 +65,40 @@ public final class TrackedConnection: Sendable, Equatable {
         set { state.withLock { $0.certificate = newValue } }
     }
 
+    /// The tenant that last proved its use of the connection.
+    public var tenant: TenantID? {
+        get { payer.withLock { $0 } }
+        set { payer.withLock { $0 = newValue } }
+    }
+
     /// Records a successful login.
     public func note(_ identity: Identity) {
         guard !identity.isAnonymous else { return }
+        tenant = identity.tenant
         state.withLock { state in
             state.logins.removeAll { $0 == identity }
             state.logins.append(identity)
             if state.logins.count > Self.loginsMax { state.logins.removeFirst() }
         }
+    }
+
+    /// Records a call by one of a keyspace's own users.
+    public func note(_ login: KeyspaceLogin) {
+        keyspaceLogins.withLock { logins in
+            guard logins.last != login else { return }
+            logins.removeAll { $0 == login }
+            logins.append(login)
+            if logins.count > Self.loginsMax { logins.removeFirst() }
+        }
+    }
+
+    /// The recent users of the query's keyspace, or else those of its tenant.
+    func logins(in query: ConnectionQuery) -> [Identity] {
+        guard let keyspace = query.keyspace else {
+            return logins.filter { $0.tenant == query.tenant }
+        }
+        return keyspaceLogins.withLock { $0 }.filter { $0.keyspace == keyspace }
+            .map { Identity(tenant: query.tenant, user: $0.user.text) }
     }
 
     public func hasRevokedCertificate(in image: MetadataImage) -> Bool {

@@ -3,10 +3,13 @@ internal import MartletModel
 
 /// Decides which requests an overloaded shard rejects, sharing what it can serve fairly among tenants.
 ///
-/// A shard is overloaded when its ticks keep running late, or when several tenants' input keeps
-/// waiting. It then admits a budget of work per tick, which shrinks while ticks are late and grows again
-/// afterwards. Tenants that ask for less than an equal share keep all of it (max-min fairness). Within a
-/// tenant's share, bulk requests get only what its interactive ones leave.
+/// A shard is overloaded when its ticks keep running late although its input is paced. It then admits a
+/// budget of work per tick, which shrinks while ticks are late and grows again afterwards. Tenants that ask
+/// for less than an equal share keep all of it (max-min fairness). Within a tenant's share, bulk requests get
+/// only what its interactive ones leave.
+///
+/// A late shard receives every tenant's requests in bursts, and its budget can shrink for reasons that no
+/// tenant causes. A tenant whose average demand is too small to be the cause is therefore exempt.
 struct LoadShedder {
     /// A tick that is later than this counts as late.
     static let latenessNanoseconds: UInt64 = 25_000_000
@@ -23,12 +26,18 @@ struct LoadShedder {
     /// The bytes that count as one more request.
     static let bytesPerUnit = 4_096
 
+    /// The time constant of a tenant's average demand.
+    private static let averageTicks = 32
+
     /// One tenant's work in the current tick, in units of one small request.
     final class Load {
         fileprivate var admitted = 0
         fileprivate var admittedBulk = 0
         fileprivate var demand = 0
         fileprivate var interactiveDemand = 0
+
+        /// A decaying sum, which settles at `averageTicks` times a steady demand.
+        fileprivate var recentDemand = 0
 
         /// The interactive demand of the previous tick, which bulk work must leave room for.
         fileprivate var reserved = 0
@@ -42,6 +51,7 @@ struct LoadShedder {
 
         fileprivate func ask(_ units: Int, _ priority: RequestPriority) {
             demand += units
+            recentDemand += units
             if priority != .bulk { interactiveDemand += units }
         }
     }
@@ -49,7 +59,12 @@ struct LoadShedder {
     private var loads: [TenantID: Load] = [:]
     private var lateTicks = 0
     private var calmTicks = 0
-    private var competitionTicksLeft = 0
+
+    /// A quarter of an equal share of the work per tick when shedding started.
+    private var modestDemand = 0
+
+    /// The `recentDemand` below which a tenant is not shed.
+    private var exemptDemand = 0
 
     /// The work per tick for all tenants; nil unless the shard is shedding.
     private var budget: Int?
@@ -60,11 +75,6 @@ struct LoadShedder {
     private(set) var rejectionCount: UInt64 = 0
 
     var isShedding: Bool { budget != nil }
-
-    /// Whether several tenants have recently asked for work in one tick.
-    ///
-    /// If not, waiting input is no reason to shed: backpressure slows a single tenant at no cost.
-    var hasCompetingTenants: Bool { competitionTicksLeft > 0 }
 
     mutating func load(of tenant: TenantID) -> Load {
         if let load = loads[tenant] { return load }
@@ -78,7 +88,9 @@ struct LoadShedder {
 
     /// Whether the tenant has used up its share for requests of this priority.
     func isExhausted(_ load: Load, _ priority: RequestPriority) -> Bool {
-        guard budget != nil, priority != .control else { return false }
+        guard budget != nil, priority != .control, load.recentDemand >= exemptDemand else {
+            return false
+        }
         // Bulk work keeps a tenth, so that it slows down but does not stop.
         let bulkShare = max(share - load.reserved, share / 10)
         return load.admitted >= share || priority == .bulk && load.admittedBulk >= bulkShare
@@ -95,8 +107,6 @@ struct LoadShedder {
     mutating func tick(lateness: UInt64) {
         lateTicks = lateness > Self.latenessNanoseconds ? lateTicks + 1 : 0
         calmTicks += 1
-        let isContested = loads.values.count { $0.demand > 0 } > 1
-        competitionTicksLeft = isContested ? Self.calmTicksMin : max(0, competitionTicksLeft - 1)
         let admitted = loads.values.reduce(0) { $0 + $1.admitted }
         if let current = budget {
             let next = lateTicks > 0 ? min(current, admitted) * 9 / 10 : current + current / 10
@@ -104,9 +114,14 @@ struct LoadShedder {
         } else if lateTicks >= Self.lateTicksMin, admitted > Self.shareMin {
             budget = admitted * 9 / 10
             calmTicks = 0
+            let activeCount = loads.values.count { $0.recentDemand > 0 }
+            modestDemand = max(Self.shareMin, admitted / activeCount / 4)
         }
+        let busiest = loads.values.reduce(0) { max($0, $1.recentDemand) }
+        exemptDemand = min(modestDemand * Self.averageTicks, busiest / 2)
         share = budget.map { Self.fairShare(of: $0, among: loads.values.map(\.demand)) } ?? .max
         for load in loads.values {
+            load.recentDemand = load.recentDemand * (Self.averageTicks - 1) / Self.averageTicks
             load.reserved = load.interactiveDemand
             (load.admitted, load.admittedBulk, load.demand, load.interactiveDemand) = (0, 0, 0, 0)
         }

@@ -97,6 +97,8 @@ public final class QuotaEnforcer {
         }
     }
 
+    public let writeWindows = WriteWindows()
+
     private let shard: Shard
     private let ledger: QuotaLedger
     private let clock: any Clock
@@ -242,11 +244,8 @@ public final class QuotaEnforcer {
     /// Called by the runtime at the start of each tick, which is `lateness` nanoseconds late.
     public func tick(lateness: UInt64) {
         // A cluster that has not been secured keeps queueing requests, as it always has.
-        let delay = max(
-            lateness,
-            shedder.hasCompetingTenants ? shard.load.inputDelayNanoseconds : 0
-        )
-        shedder.tick(lateness: tenancy.requiresAuthentication ? delay : 0)
+        shedder.tick(lateness: tenancy.requiresAuthentication ? lateness : 0)
+        writeWindows.tick(at: clock.now)
         if shard.id == .home, let byteCounts = storage.tick(shard) { ledger.setStorage(byteCounts) }
         guard clock.now >= callersExpireAt else { return }
         callersExpireAt = clock.now + Self.callerNanoseconds

@@ -30,7 +30,9 @@ final class AccessControl {
     private var currentUsers = UserTable()
     private var changeCount: UInt64 = 0
     private var grants: [Key: Grant] = [:]
-    private var lastGrant: (key: Key, grant: Grant)?
+
+    /// The latest result, if `group` is not nil; unwrapping an optional tuple would copy the caller.
+    private var last = (group: GroupID?.none, caller: Caller(), grant: Grant())
 
     init(_ shard: Shard) { self.shard = shard }
 
@@ -56,15 +58,25 @@ final class AccessControl {
         return changeCount
     }
 
+    /// The same as asking `tenancy`, without copying it.
+    func holder(of tenant: TenantID) -> BudgetHolder {
+        refresh()
+        return currentTenancy.holder(of: tenant)
+    }
+
     /// Evaluates a caller in a keyspace; it does not allocate if neither is new.
     func grant(of caller: Caller, in group: GroupID) -> Grant {
         refresh()
+        if last.group == group, last.caller.identity.proof === caller.identity.proof,
+            last.caller == caller
+        {
+            return last.grant
+        }
         let key = Key(group: group, caller: caller, proof: caller.identity.proof)
-        if let lastGrant, lastGrant.key == key { return lastGrant.grant }
         guard let grant = grants[key] ?? evaluate(key) else {
             return Grant(failure: ErrorMapping.keyspaceGone)
         }
-        lastGrant = (key, grant)
+        last = (group, caller, grant)
         return grant
     }
 
@@ -119,7 +131,7 @@ final class AccessControl {
         }
         (currentTenancy, currentUsers) = (image.tenancy, image.users)
         changeCount += 1
-        (grants, lastGrant) = ([:], nil)
+        (grants, last.group) = ([:], nil)
     }
 }
 

@@ -87,6 +87,9 @@ final class ActiveCalls {
 
         /// The call fails with `NOSPACE` when its alarm's proposal completes.
         var isRaisingAlarm = false
+
+        /// Whether the node that forwards the call has asked for no more output.
+        var isPaused = false
     }
 
     let context: ShardContext
@@ -102,6 +105,7 @@ final class ActiveCalls {
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
     private var jobs = SlotMap<ShardContext.Job>()
+    private var electionLeases = SlotMap<BudgetLease>()
     private var remoteCalls: [CallAddress: SlotID] = [:]
 
     init(_ context: ShardContext, _ connections: ConnectionRegistry) {
@@ -147,6 +151,9 @@ final class ActiveCalls {
         if case .local(let connection, let id) = origin, call.isOfKeyspaceUser {
             connection.identify(id, as: request.identity)
         }
+        if call.isOfKeyspaceUser, let name = request.identity.user {
+            head.connection?.note(KeyspaceLogin(name, in: head.group))
+        }
         if case .remote(let address) = origin { remoteCalls[address] = call.id }
         entries.insert(Entry(call: call, origin: origin, arrivedAt: head.arrivedAt))
         return call
@@ -163,6 +170,22 @@ final class ActiveCalls {
         return !wasOpen && isWritable(call)
     }
 
+    func setPaused(_ call: Call, _ isPaused: Bool) { entries[call.id]?.isPaused = isPaused }
+
+    /// Charges a write that must wait for a leader; beyond its tenant's share, it fails the call.
+    func reserveForElection(_ byteCount: Int, _ call: Call) -> Bool {
+        guard call.holder != .soleTenant, !context.hasLeader(call.group), isActive(call) else {
+            return true
+        }
+        electionLeases.remove(call.id)
+        guard let lease = context.budgets.requests.lease(byteCount, for: call.holder) else {
+            fail(call, ErrorMapping.tooManyRequests)
+            return false
+        }
+        electionLeases.insert(lease, for: call.id)
+        return true
+    }
+
     /// Makes the next completion fail the call with `NOSPACE` instead of reaching its handler.
     func failAtNextCompletion(_ call: Call) { entries[call.id]?.isRaisingAlarm = true }
 
@@ -174,9 +197,15 @@ final class ActiveCalls {
         return pacer.mayContinue(call.id, of: client)
     }
 
+    /// Whether the call's client has so much unread that output which cannot wait may end the call.
+    func hasBacklog(_ call: Call) -> Bool {
+        (client(of: call)?.unread.count ?? 0) >= Limits.promptClientBytes
+    }
+
     private func client(of call: Call) -> ResponsePacer.Client? {
         guard let unread = entries[call.id]?.origin.unread else { return nil }
-        return ResponsePacer.Client(unread: unread, holder: call.holder)
+        let isLink = if case .serving = call.role { true } else { false }
+        return ResponsePacer.Client(unread: unread, holder: call.holder, isLink: isLink)
     }
 
     /// Returns whether output may be queued; a client that has exhausted the budget loses the call.
@@ -192,7 +221,8 @@ final class ActiveCalls {
         switch entry.origin {
         case .local(let connection, let id): return connection.isWritable(id)
         case .remote: return entry.uncreditedBytes < context.settings.remoteWindowBytes
-        case .peer: return entry.uncreditedBytes < Limits.forwardedCallWindowBytes
+        case .peer:
+            return !entry.isPaused && entry.uncreditedBytes < Limits.forwardedCallWindowBytes
         }
     }
 
@@ -332,6 +362,7 @@ final class ActiveCalls {
         }
         tracer.end(entry.call, code)
         pacer.release(id)
+        if !electionLeases.isEmpty { electionLeases.remove(id) }
         if let job = jobs.remove(id) {
             context.cancel(job)
             jobGate.finish(for: entry.call.holder)
@@ -386,6 +417,20 @@ extension ActiveCalls {
     /// Records the call as an administrative change of `resource`, with its outcome when it ends.
     func audit(_ call: Call, changing resource: String) {
         if isActive(call) { auditor.begin(call, changing: resource) }
+    }
+
+    /// Like `audit`, but ends the call and returns false if its tenant's share of the audit queue is full.
+    func beginChange(_ call: Call, of resource: String) -> Bool {
+        let caller = call.caller
+        let isAdmin =
+            call.login == .server
+            && context.access.tenancy.isClusterAdmin(caller.identity, from: caller.host)
+        guard !context.auditQueue.throttles(call.request.identity, isAdmin: isAdmin) else {
+            end(call, ErrorMapping.throttled)
+            return false
+        }
+        audit(call, changing: resource)
+        return true
     }
 
     func fail(_ call: Call, _ error: KeyspaceError) { fail(call, ErrorMapping.status(of: error)) }

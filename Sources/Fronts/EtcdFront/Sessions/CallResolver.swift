@@ -206,14 +206,7 @@ final class CallResolver {
         switch TokenKind(token) {
         case .bearer: return false
         case .keyspace(let tenant, _): return tenant != .default
-        case .cluster:
-            // The name is in hexadecimal digits. A user that predates tenants may have a slash in it too.
-            let name = stride(from: ClusterToken.etcdPrefix.count, to: token.count - 1, by: 2).lazy
-                .prefix { token[$0] != UInt8(ascii: ".") }
-            return name.contains {
-                token[$0] == UInt8(ascii: "2") && token[$0 + 1] == UInt8(ascii: "f")
-            }
-                && ClusterToken(.etcd, text: token, of: context.access.users) == nil
+        case .cluster: return ClusterToken.namesUnknownTenant(token, among: context.access.users)
         }
     }
 

@@ -24,6 +24,7 @@ final class ClientConnection: FlushableSession {
 
         /// Who pays for the call; nil until it is routed.
         var holder: BudgetHolder?
+        var write: WriteWindows.Ticket?
 
         /// Whether a unary call has its request, or a stream its last one.
         var isRequestComplete = false
@@ -170,14 +171,17 @@ extension ClientConnection {
             route(call, to: target, query, metadata)
         } else if method == .authenticate {
             logins.insert((query, StoredCallMetadata(metadata, for: method)), for: call)
-        } else {
+        } else if let release = charges.beginResolving() {
             let stored = StoredCallMetadata(metadata, for: method)
             front.resolver.resolve(query, stored) { [self] result in
+                release()
                 if query.refreshesMetadata {
                     nextRefresh = context.now + Limits.metadataRefreshNanoseconds
                 }
                 resume(call, result, query, stored)
             }
+        } else {
+            end(call, ErrorMapping.tooManyRequests)
         }
         return entries.contains(call) ? call : nil
     }
@@ -319,6 +323,11 @@ extension ClientConnection {
             )
         else { return end(call, ErrorMapping.tooManyRequests) }
         entries[call]?.holder = holder
+        if case .tenant(let tenant) = holder, !metadata.isInProcess,
+            entry.method == .put || entry.method == .txn || entry.method == .deleteRange
+        {
+            entries[call]?.write = context.quotas.writeWindows.begin(for: tenant)
+        }
         let head = CallHead(
             method: entry.method,
             group: group,
@@ -327,7 +336,8 @@ extension ClientConnection {
             caller: caller,
             isProvisional: !context.sync.isConfirmed,
             span: tracer.span(of: call),
-            holder: holder
+            holder: holder,
+            connection: caller.isClusterIdentity ? nil : recorder.tracked
         )
         let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
         guard target == context.router.shard else {
@@ -354,11 +364,17 @@ extension ClientConnection {
             bufferedBytes += message.count + Limits.hopOverheadBytes
             enforceBufferLimits(call)
             guard let (query, metadata) = logins.remove(call) else { return }
+            guard let release = charges.beginResolving() else {
+                return end(call, ErrorMapping.tooManyRequests)
+            }
             front.resolver.resolveLogin(
                 query,
                 request: held[0],
                 requiresLeader: metadata.requiresLeader
-            ) { [self] in resume(call, $0, query, metadata) }
+            ) { [self] in
+                release()
+                resume(call, $0, query, metadata)
+            }
         }
     }
 
@@ -536,6 +552,10 @@ extension ClientConnection {
         if !heldRequests.isEmpty { _ = takeHeldRequests(of: call) }
         if entry.method.runsRecipe { recipeCount -= 1 }
         if let holder = entry.holder { charges.release(callOf: holder) }
+        if code == .ok { recorder.noteSuccess(of: entry.holder) }
+        if let write = entry.write {
+            context.quotas.writeWindows.end(write, latency: code == .ok ? nanoseconds : nil)
+        }
         logins.remove(call)
         return entry
     }

@@ -34,6 +34,7 @@ final class ConnectionCharges {
     private let context: ShardContext
     private var slot: ConnectionSlot?
     private var requestBytes = 0
+    private var unresolvedCount = 0
     private var period = (end: Instant.zero, owedBytes: 0)
 
     /// The call that named `holder` with a token that only its keyspace can verify.
@@ -45,7 +46,11 @@ final class ConnectionCharges {
     }
 
     func open() {
-        let opened = context.makeConnectionSlot()
+        let opened = ConnectionSlot(
+            in: context.budgets.tenantConnections,
+            under: context.access.tenancy,
+            at: context.now
+        )
         slot = opened
         move(to: opened.holder)
     }
@@ -70,7 +75,7 @@ final class ConnectionCharges {
             move(to: payer)
         }
         guard payer != .soleTenant else { return payer }
-        guard openCalls <= Limits.callsAlwaysAdmitted || registry.calls.available(to: payer) > 0
+        guard openCalls <= Limits.callsAlwaysAdmitted || registry.calls.hasRoom(for: payer)
         else { return nil }
         registry.calls.add(Limits.callBytes, for: payer)
         return payer
@@ -78,6 +83,21 @@ final class ConnectionCharges {
 
     func release(callOf payer: BudgetHolder) {
         if payer != .soleTenant { registry.calls.add(-Limits.callBytes, for: payer) }
+    }
+
+    /// Charges a call until the result is called; nil if it must be rejected.
+    ///
+    /// The caller is not known yet, so the connection pays, even for a call that is cancelled meanwhile.
+    func beginResolving() -> (() -> Void)? {
+        let (budget, payer) = (context.budgets.unresolvedCalls, holder)
+        guard payer == .soleTenant || unresolvedCount == 0 || budget.available(to: payer) > 0
+        else { return nil }
+        unresolvedCount += 1
+        budget.add(1, for: payer)
+        return { [self] in
+            unresolvedCount -= 1
+            budget.add(-1, for: payer)
+        }
     }
 
     /// Ensures that a forged token does not make a tenant pay for the connection.
@@ -135,14 +155,18 @@ final class ConnectionCharges {
     }
 }
 
-/// Counts a connection as unauthenticated while its protocol is unknown, and it has no session to do that.
+/// Counts a connection as unauthenticated while its protocol is unknown, even with a sole tenant.
 public struct SilentConnection {
     private let context: ShardContext
     private let slot: ConnectionSlot
 
     public init(to front: EtcdFront) {
         context = front.context
-        slot = front.context.makeConnectionSlot()
+        slot = ConnectionSlot(
+            in: context.budgets.tenantConnections,
+            for: .unauthenticated,
+            at: context.now
+        )
     }
 
     /// Whether the connection must make room for others.
@@ -150,21 +174,14 @@ public struct SilentConnection {
 }
 
 extension ShardContext {
-    fileprivate func makeConnectionSlot() -> ConnectionSlot {
-        ConnectionSlot(in: budgets.tenantConnections, under: access.tenancy, at: now)
-    }
-
     /// Who pays for a call; a cluster admin's reads and writes count for the default tenant.
     func holder(of caller: Caller, _ policy: CallPolicy) -> BudgetHolder {
-        guard caller.isChecked else {
-            return policy == .open ? access.tenancy.holder(for: .anonymous) : .soleTenant
-        }
-        let tenancy = access.tenancy
-        if policy == .open { return tenancy.holder(for: .anonymous) }
+        if policy == .open { return access.tenancy.holder(for: .anonymous) }
+        guard caller.isChecked else { return .soleTenant }
         let isAdmin =
             !policy.selectsKeyspace && caller.isClusterIdentity
-            && tenancy.isClusterAdmin(caller.identity, from: caller.host)
-        return isAdmin ? .admin : tenancy.holder(of: caller.identity.tenant)
+            && access.tenancy.isClusterAdmin(caller.identity, from: caller.host)
+        return isAdmin ? .admin : access.holder(of: caller.identity.tenant)
     }
 
     /// Who pays for the calls of a keyspace that are relayed between nodes.
