@@ -29,6 +29,7 @@ public final class CacheFront: ProtocolFront {
     /// Whether a linearizable read has confirmed the metadata, whose tenants and ACLs may be old until then.
     private(set) var isTrusted = false
     private(set) var isShuttingDown = false
+    private var hasSeenIsolationLevel = false
     private var nextTrustRead = Instant.zero
 
     private(set) var sessions: [UInt64: CacheSession] = [:]
@@ -68,6 +69,7 @@ public final class CacheFront: ProtocolFront {
     public func advance(to now: Instant) {
         keeper?.tick()
         links?.tick(at: now)
+        if keeper != nil { node.expireLocks(alive: reachableMembers) }
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if !isTrusted { confirmMetadata(at: now) }
         if reviewedVersion != context.shard.metadataVersion {
@@ -111,6 +113,14 @@ public final class CacheFront: ProtocolFront {
         if keeper != nil { node.writeMetrics(into: &page) }
     }
 
+    /// Whether all nodes know locks, databases, scripts and all types of values.
+    var hasIsolationLevel: Bool {
+        if !hasSeenIsolationLevel, let level = context.shard.metadata?.level {
+            hasSeenIsolationLevel = level >= .isolation
+        }
+        return hasSeenIsolationLevel
+    }
+
     /// Returns the session's number, which is unique on the node.
     func register(_ session: CacheSession) -> UInt64 {
         lastNumber += 1
@@ -136,12 +146,26 @@ public final class CacheFront: ProtocolFront {
             if let result { completion(result) }
             return
         }
-        counters.forwarded += UInt64(batch.units.reduce(0, +))
+        if batch.lock?.action.executes != false {
+            counters.forwarded += UInt64(batch.units.reduce(0, +))
+        }
         let (number, origin) = (store(completion), router.shard)
         router.send(to: .home) { home in
             home.links?.send(batch, to: owner) { [unowned home] result in
                 home.router.send(to: origin) { $0.complete(number, result) }
             }
+        }
+    }
+
+    /// Calls `body` after the shard has done its other work.
+    func yield(then body: @escaping () -> Void) {
+        let number = store { _ in body() }
+        router.poster { $0.complete(number, .done) }
+    }
+
+    private func reachableMembers() -> [NodeID] {
+        (context.shard.metadata?.cache.members ?? []).filter {
+            $0 == context.shard.node || context.host.isConnected(to: $0)
         }
     }
 
@@ -176,7 +200,7 @@ extension CacheNode {
         }
         page.write(
             .cacheLookups,
-            [("hit", store.hits), ("miss", store.misses + counters.readThrough)]
+            [("hit", store.hits), ("miss", store.misses)]
         )
         page.write(
             .cacheRemovals,

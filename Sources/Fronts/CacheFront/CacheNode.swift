@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletCacheScripts
 public import MartletCacheStore
 internal import MartletController
 public import MartletModel
@@ -46,6 +47,8 @@ public final class CacheNode: Sendable {
     let now: @Sendable () -> Moment
     let state: Mutex<CacheState>
     let buffers: SharedBudget
+    let traffic: Traffic
+    let scripts = ScriptEngine()
     private let rules = Mutex(RuleFollowers())
 
     public init(
@@ -56,10 +59,11 @@ public final class CacheNode: Sendable {
     ) {
         self.settings = settings
         self.now = now
+        traffic = Traffic(startedAt: now().instant)
         buffers = SharedBudget(limit: settings.bufferBytes)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
         let store = Store(limitBytes: settings.memoryBytes, policy: policy)
-        state = Mutex(CacheState(store: store, leases: PartitionLeases(node: id)))
+        state = Mutex(CacheState(store: store, leases: PartitionLeases(node: id), scripts: scripts))
     }
 
     public var front: FrontFactory { { CacheFront($0, node: self) } }
@@ -75,15 +79,17 @@ public final class CacheNode: Sendable {
 
     /// Flushes and hands over the node's partitions, for a bounded time; the etcd front must still be serving.
     public func leave() async {
-        let start = now()
-        guard settings.holdsPartitions, state.withLock({ $0.hasLease(at: start) }) else { return }
+        guard settings.holdsPartitions else { return }
         state.withLock { $0.stage = .flushing }
         await Backing.drain(backings)
+        let flushedAt = now()
+        guard state.withLock({ $0.hasLease(at: flushedAt) }) else { return }
         state.withLock { $0.stage = .leaving }
         let deadline = now().instant + PartitionLeases.leaseNanoseconds
         while !state.withLock({ $0.leases.hasLeft }), now().instant < deadline, !Task.isCancelled {
             try? await Task.sleep(for: .milliseconds(10))
         }
+        await Backing.awaitPeerFlushes(backings)
     }
 
     /// Ends all work on keyspaces; what has not been flushed by now is lost.
@@ -139,29 +145,17 @@ public final class CacheNode: Sendable {
         state.withLock { $0.timeShares?.charge(tenant, from: start, to: end) }
     }
 
-    /// Executes a batch as its keys' owner.
-    ///
-    /// It returns nil if a keyspace is needed; the function that `later` returns then gets the result.
-    func execute(
-        _ batch: Batch,
-        later: () -> @Sendable (BatchResult) -> Void
-    ) -> BatchResult? {
-        guard let operations = batch.operations() else {
-            let error = CommandError("ERR the key's node does not know this command: upgrade it")
-            return .failure(error, count: batch.units.first ?? 1)
-        }
-        let now = now()
-        defer { chargeTime(since: now.instant, to: batch.tenant) }
-        switch state.withLock({ $0.execute(operations, of: batch, at: now) }) {
-        case .done(let result): return result
-        case .rulesDiffer:
-            refreshRules(of: batch.tenant)
-            return .rejected
-        case .backed(let backing):
-            let deadline = now.instant + Limits.commandNanoseconds
-            backing.submit(BackingJob(batch, operations, deadline: deadline, completion: later()))
-            return nil
-        }
+    /// Whether a tenant has used up its share of the time for now.
+    func mustWait(_ tenant: TenantID, at now: Moment) -> Bool {
+        state.withLock { $0.timeShares?.mustWait(tenant, at: now.instant) == true }
+    }
+
+    /// The fence takes one operation of each commit.
+    var commitLimits: CommitLimits {
+        CommitLimits(
+            keys: settings.transactionOperationsMax - 1,
+            bytes: settings.transactionBytesMax - 1_024
+        )
     }
 }
 

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
@@ -24,6 +25,20 @@ final class Routing: Sendable {
         self.rules = rules
         self.version = version
     }
+
+    /// Where a key is kept, or without one, a partition; the cache must have members.
+    func site(of key: ByteSlice?, in database: UInt8, partition: Int) -> Site {
+        let node = ownership.owners[partition].node
+        guard let key, database == 0 else { return Site(node: node, prefix: nil) }
+        return Site(node: node, prefix: rules.backings.firstIndex { key.hasPrefix($0.prefix) })
+    }
+
+    func rule(at site: Site) -> PrefixRule? { site.prefix.map { rules.backings[$0].rule } }
+}
+
+extension TenantRules {
+    /// Only database 0 has backed prefixes.
+    func backing(for key: CacheKey) -> Backing? { key.database == 0 ? backing(of: key.bytes) : nil }
 }
 
 /// Everything that `CacheNode`'s lock guards.
@@ -31,7 +46,12 @@ struct CacheState {
     enum Execution {
         case done(BatchResult)
         case rulesDiffer
-        case backed(Backing)
+
+        /// The batch asks for a lock, or conflicts with one.
+        case waits
+
+        /// The ticket must be ended when the keyspace has answered.
+        case backed(Backing, LockTable.Ticket, foreignKeys: Set<ByteSlice>)
     }
 
     enum Stage {
@@ -45,12 +65,13 @@ struct CacheState {
     struct Counters {
         var invalidated: UInt64 = 0
         var moved: UInt64 = 0
-        var readThrough: UInt64 = 0
         var lostWrites: UInt64 = 0
     }
 
     let store: Store
+    let scripts: ScriptEngine
     var leases: PartitionLeases
+    var locks = LockTable()
     var counters = Counters()
 
     var stage = Stage.running
@@ -63,9 +84,13 @@ struct CacheState {
 
     /// A tenant's commands wait while it has no entry.
     private var rules: [TenantID: TenantRules] = [:]
+
+    /// The same, but kept while a tenant's rules are being read again.
+    private var lastKnownRules: [TenantID: TenantRules] = [:]
     private var rulesVersion: UInt64 = 0
 
-    init(store: Store, leases: PartitionLeases) {
+    init(store: Store, leases: PartitionLeases, scripts: ScriptEngine) {
+        self.scripts = scripts
         self.store = store
         self.leases = leases
     }
@@ -104,41 +129,142 @@ struct CacheState {
     mutating func setRules(_ latest: TenantRules?, of tenant: TenantID) {
         guard rules[tenant] !== latest else { return }
         rules[tenant] = latest
+        if let latest { lastKnownRules[tenant] = latest }
         rulesVersion += 1
     }
 
     mutating func remove(_ tenant: TenantID) {
         setRules(nil, of: tenant)
+        lastKnownRules[tenant] = nil
+        scripts.flush(tenant)
         for partition in 0..<CacheOwnership.partitionCount {
             store.drop(partition: partition, of: tenant)
         }
     }
 
     /// Whether a session that knows `routing` may execute a command on the key without a batch.
-    func serves(_ key: CacheKey, by routing: Routing, at now: Moment) -> Bool {
+    func serves(_ key: CacheKey, isWrite: Bool, by routing: Routing, at now: Moment) -> Bool {
         routing.version == rulesVersion && tenure(of: key.partition, at: now) != nil
             && timeShares?.mustWait(routing.tenant, at: now.instant) != true
+            && !locks.blocks(key, isWrite: isWrite, of: routing.tenant)
     }
 
-    func execute(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution {
+    /// Takes a batch that has just arrived.
+    mutating func admit(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution {
+        let tenant = batch.tenant
+        guard let lock = batch.lock else {
+            if locks.blocks(operations, of: tenant) { return .waits }
+            return execute(operations, of: batch, at: now)
+        }
+        switch lock.action {
+        case .acquire: return refusal(operations, of: batch, at: now) ?? .waits
+        case .tryRead:
+            guard batch.epoch >= leases.ownership.epoch,
+                timeShares?.mustWait(tenant, at: now.instant) != true,
+                locks.tryAcquire(operations, of: batch, at: now.instant)
+            else { return .done(.rejected) }
+            return execute(operations, of: batch, at: now)
+        case .release: release(lock.id, of: tenant, at: now)
+        case .abandon: locks.abandon(lock.id, of: tenant, at: now.instant)
+        case .announce:
+            guard locks.renew(lock.id, of: tenant, at: now.instant) else { return .done(.rejected) }
+            locks.announce(operations, under: lock.id, of: tenant)
+        case .execute, .executeJointly, .finish:
+            guard locks.renew(lock.id, of: tenant, at: now.instant) else { return .done(.rejected) }
+            let execution = execute(operations, of: batch, at: now)
+            if lock.action == .finish, case .done(.replies) = execution {
+                release(lock.id, of: tenant, at: now)
+            }
+            return execution
+        }
+        return .done(.done)
+    }
+
+    /// Grants the next lock, or executes the next batch, whose wait is over.
+    mutating func nextTurn(at now: Moment) -> (WaitingBatch, Execution)? {
+        guard let (waiter, ticket) = locks.nextTurn(at: now.instant) else { return nil }
+        guard let ticket else { return (waiter, .done(.rejected)) }
+        let execution =
+            waiter.batch.lock == nil
+            ? execute(waiter.operations, of: waiter.batch, at: now, as: ticket)
+            : refusal(waiter.operations, of: waiter.batch, at: now)
+        switch execution {
+        case nil, .backed: break
+        case .done, .rulesDiffer, .waits: locks.end(ticket)
+        }
+        return (waiter, execution ?? .done(.done))
+    }
+
+    /// Another node may have committed the write-through keys, and their watch may not have seen it yet.
+    private mutating func release(_ lock: LockID, of tenant: TenantID, at now: Moment) {
+        let written = locks.release(lock, of: tenant)
+        guard let rules = lastKnownRules[tenant], !rules.backings.isEmpty else { return }
+        for key in written where rules.backing(for: key)?.rule.mode == .writeThrough {
+            store.put(nil, at: key, of: tenant, now: now.milliseconds)
+        }
+    }
+
+    /// Nil if this node may work on the batch now.
+    private func refusal(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution? {
+        let action = batch.lock?.action
+        // A joint commit relies on the locks of the other keys' owners, which must still be the same.
+        let isJoint = action == .executeJointly && batch.epoch == leases.ownership.epoch
         let isOwner = operations.allSatisfy { operation in
-            tenure(of: operation.partition, at: now).map { $0 <= batch.epoch } ?? false
+            operation.allPartitions { partition in
+                tenure(of: partition, at: now).map { $0 <= batch.epoch }
+                    ?? (isJoint && isForeign(partition))
+            }
         }
-        guard isOwner, timeShares?.mustWait(batch.tenant, at: now.instant) != true else {
-            return .done(.rejected)
-        }
+        // A transaction that holds its locks is not stopped halfway.
+        let mustWait =
+            action?.executes != true && timeShares?.mustWait(batch.tenant, at: now.instant) == true
+        guard isOwner, !mustWait else { return .done(.rejected) }
         guard let rules = rules[batch.tenant], rules.fingerprint == batch.rules else {
             return .rulesDiffer
         }
-        if let backing = operations[0].key.flatMap({ rules.backing(of: $0.bytes) }) {
-            let isCached =
-                backing.isCoherent(at: now.instant)
-                && operations.allSatisfy { operation in
-                    guard !operation.isWrite, let key = operation.key else { return false }
-                    return store.contains(key, of: batch.tenant, now: now.milliseconds)
-                }
-            guard isCached else { return .backed(backing) }
+        // A node that is stopping would refuse the backed writes, when other nodes have done theirs.
+        guard action == .acquire, stage != .running else { return nil }
+        return operations.contains { $0.key.flatMap(rules.backing(for:)) != nil }
+            ? .done(.rejected) : nil
+    }
+
+    private func isForeign(_ partition: Int) -> Bool {
+        leases.ownership.owners.dropFirst(partition).first?.node != leases.node
+    }
+
+    private mutating func execute(
+        _ operations: [Operation],
+        of batch: Batch,
+        at now: Moment,
+        as ticket: LockTable.Ticket? = nil
+    ) -> Execution {
+        if let refusal = refusal(operations, of: batch, at: now) { return refusal }
+        let tenant = batch.tenant
+        if let key = operations[0].key ?? operations[0].keys.first,
+            let backing = rules[tenant]?.backing(for: key),
+            !backing.isCoherent(at: now.instant) || !areCachedReads(operations, of: tenant, at: now)
+        {
+            let foreign = operations.compactMap { isForeign($0.partition) ? $0.key?.bytes : nil }
+            return .backed(
+                backing,
+                ticket ?? locks.begin(operations, of: tenant),
+                foreignKeys: Set(foreign)
+            )
         }
-        return .done(store.execute(operations, of: batch, now: now.milliseconds))
+        return .done(store.execute(operations, of: batch, now: now.milliseconds, scripts: scripts))
+    }
+
+    /// The version of a backed key always comes from its keyspace.
+    private func areCachedReads(
+        _ operations: [Operation],
+        of tenant: TenantID,
+        at now: Moment
+    ) -> Bool {
+        operations.allSatisfy { operation in
+            guard !operation.isWrite, let key = operation.key,
+                operation.command != .keyversion, operation.command != .checkversion
+            else { return false }
+            return store.contains(key, of: tenant, now: now.milliseconds)
+        }
     }
 }

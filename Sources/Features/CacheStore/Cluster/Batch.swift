@@ -22,6 +22,46 @@ public struct Batch: Sendable, Equatable {
     /// A unit holds the store's lock and its shard, and a short command can cost megabytes.
     static let workBytesMax = 512 << 20
 
+    /// Set in the byte of the RESP version if a lock follows, so that a node without locks rejects it.
+    private static let lockFlag: UInt8 = 0x80
+
+    /// What a coordinator asks of an owner.
+    public enum LockAction: UInt8, Sendable {
+        /// Lock the operations' keys, without executing them.
+        case acquire
+
+        /// Lock the keys and execute the reads, unless the lock would have to wait.
+        case tryRead
+
+        /// Note that a lock on all keys is going to write those of the operations.
+        case announce
+        case execute
+
+        /// Execute in one commit of a write-through prefix, although other nodes own some keys.
+        case executeJointly
+
+        /// Execute, and release.
+        case finish
+        case release
+
+        /// Let the lock expire, because the transaction may have been applied in part.
+        case abandon
+
+        public var executes: Bool {
+            switch self {
+            case .tryRead, .execute, .executeJointly, .finish: true
+            case .acquire, .announce, .release, .abandon: false
+            }
+        }
+    }
+
+    public struct Lock: Sendable, Equatable {
+        public let id: LockID
+        public let action: LockAction
+    }
+
+    /// Present if the batch is a step of a `Coordinator`.
+    public var lock: Lock?
     public var tenant: TenantID
     public var version: RESPVersion
 
@@ -34,7 +74,7 @@ public struct Batch: Sendable, Equatable {
     /// The number of operations in each unit, which is executed atomically.
     public var units: [Int]
 
-    /// The operations, as requests on one key or partition each.
+    /// The operations, as `BatchBody` encodes them.
     public var body: ByteSlice
 
     public init(
@@ -55,7 +95,8 @@ public struct Batch: Sendable, Equatable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         tenant = TenantID(try reader.integer())
-        guard let version = RESPVersion(rawValue: try reader.byte()) else {
+        let flags = try reader.byte()
+        guard let version = RESPVersion(rawValue: flags & ~Self.lockFlag) else {
             throw .malformed("unknown RESP version")
         }
         self.version = version
@@ -63,61 +104,51 @@ public struct Batch: Sendable, Equatable {
         rules = try reader.integer()
         units = try reader.counts()
         body = try reader.lengthPrefixed()
+        guard flags & Self.lockFlag != 0 else { return }
+        let id = try LockID(coordinator: NodeID(reader.varint()), number: reader.integer())
+        guard let action = LockAction(rawValue: try reader.byte()) else {
+            throw .malformed("unknown action on a lock")
+        }
+        lock = Lock(id: id, action: action)
     }
 
     public func write(to writer: inout ByteWriter) {
         writer.integer(tenant.number)
-        writer.byte(version.rawValue)
+        writer.byte(version.rawValue | (lock == nil ? 0 : Self.lockFlag))
         writer.varint(epoch)
         writer.integer(rules)
         writer.counts(units)
         writer.lengthPrefixed(body)
+        guard let lock else { return }
+        writer.varint(lock.id.coordinator.number)
+        writer.integer(lock.id.number)
+        writer.byte(lock.action.rawValue)
     }
 
     /// The operations of all units in order; nil if any is malformed or unknown to this version.
     public func operations() -> [Operation]? {
+        if lock?.action == .release || lock?.action == .abandon { return [] }
+        var database: UInt8 = 0
         var parser = RequestParser(requestBytesMax: .max)
         parser.append(body.array)
         var operations: [Operation] = []
         while (try? parser.parse()) == true {
-            guard let operation = Operation(parser.request) else { return nil }
-            operations.append(operation)
+            let request = parser.request
+            guard let command = Command(request),
+                command.signature.accepts(argumentCount: request.count)
+            else { return nil }
+            if let operation = Operation(command, request, database: database) {
+                operations.append(operation)
+            } else if command == .select, let selected = try? request.database(1) {
+                database = selected
+            } else {
+                return nil
+            }
             parser.consume()
         }
         return operations.count == units.reduce(0, +) && !operations.isEmpty && !units.contains(0)
             ? operations : nil
     }
-}
-
-/// A request on one key or one partition.
-public struct Operation: Sendable {
-    public let command: Command
-    public let request: Request
-
-    /// Nil for an operation on a partition.
-    public let key: CacheKey?
-    public let partition: Int
-
-    init?(_ request: Request) {
-        guard let command = Command(request),
-            command.signature.accepts(argumentCount: request.count)
-        else { return nil }
-        self.command = command
-        self.request = request
-        switch command.signature.target {
-        case .key, .keys:
-            let key = CacheKey(request[1])
-            (self.key, partition) = (key, key.partition)
-        case .partition:
-            guard let number = request[1].integer,
-                (0..<CacheOwnership.partitionCount).contains(Int(number))
-            else { return nil }
-            (key, partition) = (nil, Int(number))
-        case .pairs, .partitions, .connection: return nil
-        }
-    }
-
-    public var isWrite: Bool { command.signature.access.contains(.write) }
 }
 
 /// What became of a batch.
@@ -131,6 +162,12 @@ public enum BatchResult: Sendable, Equatable {
     /// The batch may or may not have been executed.
     case unknown
 
+    /// Nothing was executed, because a script of the first unit uses keys that it has not declared.
+    case needsKeys
+
+    /// The success of a step that executes nothing.
+    public static let done = BatchResult.replies(lengths: [], bytes: .empty)
+
     public init(from reader: inout ByteReader) throws(DecodeError) {
         switch try reader.byte() {
         case 0:
@@ -141,6 +178,7 @@ public enum BatchResult: Sendable, Equatable {
             self = .replies(lengths: lengths, bytes: bytes)
         case 1: self = .rejected
         case 2: self = .unknown
+        case 3: self = .needsKeys
         default: throw .malformed("unknown result of a batch")
         }
     }
@@ -153,6 +191,7 @@ public enum BatchResult: Sendable, Equatable {
             writer.lengthPrefixed(bytes)
         case .rejected: writer.byte(1)
         case .unknown: writer.byte(2)
+        case .needsKeys: writer.byte(3)
         }
     }
 
@@ -166,97 +205,11 @@ public enum BatchResult: Sendable, Equatable {
 }
 
 extension CommandError {
+    public static let collectionOnBackedKey = CommandError("ERR a backed prefix holds only strings")
+    static let tooMuchWork = CommandError("ERR not executed: the transaction does too much work")
     public static let replyTooLarge = CommandError(
         "ERR the reply is larger than \(Batch.replyBytesMax) bytes: read less at a time"
     )
-}
-
-extension Store {
-    /// Executes the first units of a batch, until their replies or their work exceed a soft limit.
-    ///
-    /// A unit ends at a `checkversion` that fails, and its other operations get null. The limits
-    /// stop either all of its writes or none.
-    public func execute(_ operations: [Operation], of batch: Batch, now: Int64) -> BatchResult {
-        var reply = RESPWriter(batch.version)
-        var lengths: [Int] = []
-        lengths.reserveCapacity(operations.count)
-        let formerWork = workBytes
-        for count in batch.units
-        where reply.count < Batch.softReplyBytes && workBytes &- formerWork < Batch.softWorkBytes {
-            var isAborted = false
-            let unit = operations[lengths.count..<lengths.count + count]
-            let hasLargeOffsets = unit.reduce(0) { $0 + paddedLength($1) } > Batch.workBytesMax
-            let isRejected = hasLargeOffsets && paddingWithoutEviction(unit) > Batch.softWorkBytes
-            defersEviction = hasLargeOffsets
-            defer { (defersEviction, discardsLongReplies) = (false, false) }
-            for operation in unit {
-                let start = reply.count
-                discardsLongReplies = start > Batch.replyBytesMax
-                if isAborted {
-                    reply.null()
-                } else if discardsLongReplies, !operation.isWrite {
-                    reply.error(.replyTooLarge)
-                } else if isRejected
-                    || workBytes &- formerWork > Batch.workBytesMax && !operation.isWrite
-                {
-                    reply.error("ERR not executed: the transaction does too much work")
-                } else {
-                    execute(operation, of: batch.tenant, now: now, reply: &reply)
-                    workBytes &+= reply.count - start
-                }
-                if operation.command == .checkversion, reply.bytes[start + 1] != UInt8(ascii: "1") {
-                    isAborted = true
-                }
-                if discardsLongReplies, reply.count - start > Batch.shortReplyBytes {
-                    reply.truncate(to: start)
-                    reply.error(.replyTooLarge)
-                }
-                lengths.append(reply.count - start)
-            }
-        }
-        return .replies(lengths: lengths, bytes: reply.slice)
-    }
-
-    /// The length to which a valid `SETRANGE` pads a shorter string; zero for other operations.
-    private func paddedLength(_ operation: Operation) -> Int {
-        let request = operation.request
-        guard operation.command == .setrange, let offset = request[2].integer, !request[3].isEmpty
-        else { return 0 }
-        let room = min(Self.valueBytesMax, entryBytesMax - request[1].count) - request[3].count
-        return offset > 0 && offset <= room ? Int(offset) : 0
-    }
-
-    /// The most that a unit can pad, given that a string keeps its length until another kind of write.
-    private func paddingWithoutEviction(_ unit: ArraySlice<Operation>) -> Int {
-        var lengths: [ByteSlice: Int] = [:]
-        var total = 0
-        for operation in unit where operation.isWrite {
-            guard let key = operation.key?.bytes else {
-                lengths = [:]
-                continue
-            }
-            let length = lengths[key] ?? 0
-            let padding = max(0, paddedLength(operation) - length)
-            lengths[key] = operation.command == .setrange ? length + padding : nil
-            total += padding
-        }
-        return total
-    }
-
-    private func execute(
-        _ operation: Operation,
-        of tenant: TenantID,
-        now: Int64,
-        reply: inout RESPWriter
-    ) {
-        let (command, request) = (operation.command, operation.request)
-        if let key = operation.key {
-            execute(command, request, on: key, of: tenant, now: now, reply: &reply)
-        } else {
-            let partition = operation.partition
-            execute(command, request, onPartition: partition, of: tenant, now: now, reply: &reply)
-        }
-    }
 }
 
 extension ByteReader {

@@ -4,88 +4,167 @@ internal import MartletController
 internal import MartletModel
 internal import MartletRESPWire
 
-/// Groups a round's unanswered steps into one batch for each node and backed prefix.
+/// Authorizes a round's unanswered steps, and groups them into one batch for each site.
+///
+/// A *unit* is a command, or all of a transaction. One that needs a coordinator runs alone, after the
+/// units before it and before those after it.
 struct Dispatch {
     struct Group {
-        let owner: NodeID
-        fileprivate let backing: Backing?
+        /// Nil for a unit that needs a coordinator.
+        let site: Site?
         fileprivate(set) var steps: [Int] = []
         fileprivate var units: [Int] = []
-        fileprivate var body = ByteWriter()
-        fileprivate var lastCall = -1
+        fileprivate var body = BatchBody()
+        fileprivate var lastUnit = -1
 
         /// Whether executing the steps twice could differ from executing them once.
         fileprivate(set) var hasWrites = false
     }
 
-    private(set) var groups: [Group] = []
-    private let routing: Routing
+    private enum Mode {
+        /// The steps of each site are atomic.
+        case bySite
 
-    /// `check` says why a step may not run; the other steps of its command, or transaction, then fail too.
-    ///
-    /// The cache must have members.
-    init(
-        _ pending: [Int],
-        of round: Round,
-        by routing: Routing,
-        check: (Round.Step, _ key: ByteSlice?, PrefixRule?) -> CommandError?
-    ) {
+        /// Each step stands alone.
+        case byStep
+
+        /// The volatile steps of each node are atomic, and the others stand alone.
+        case byVolatileSite
+        case coordinated
+    }
+
+    private(set) var groups: [Group] = []
+    private let round: Round
+    private let routing: Routing
+    private let access: SessionAccess
+    private let limits: CommitLimits
+    private let hasIsolationLevel: Bool
+
+    /// The site of each step of the current unit; nil if it has no single one.
+    private var sites: [Site?] = []
+
+    /// Fails all steps of a unit if any may not run; the cache must have members.
+    init(_ round: Round, by routing: Routing, for access: SessionAccess, on front: CacheFront) {
+        self.round = round
         self.routing = routing
-        let bytes = round.bytes
-        var backings: [Backing?] = []
-        var errors: [Int: CommandError] = [:]
-        for index in pending {
-            let step = round.steps[index]
-            let key = step.key.map { bytes[$0] }
-            let backing = key.flatMap(routing.rules.backing)
-            backings.append(backing)
-            let call = round.isTransaction ? 0 : step.call
-            if errors[call] == nil, let error = check(step, key, backing?.rule) {
-                errors[call] = error
+        self.access = access
+        limits = front.node.commitLimits
+        hasIsolationLevel = front.hasIsolationLevel
+        var pending = round.unansweredSteps()[...]
+        while let first = pending.first {
+            let call = round.steps[first].call
+            let unit =
+                round.isTransaction ? pending : pending.prefix { round.steps[$0].call == call }
+            pending = pending.dropFirst(unit.count)
+            do throws(CommandError) {
+                sites.removeAll(keepingCapacity: true)
+                for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
+                let mode = try mode(of: unit)
+                if mode != .coordinated || groups.isEmpty { add(unit, as: mode) }
+                if mode == .coordinated { return }
+            } catch {
+                round.fail(unit, with: error)
             }
-        }
-        if round.hasChecks, backings.contains(where: { $0 != nil }) {
-            errors[0] = .watchOnBackedKey
-        }
-        for (index, backing) in zip(pending, backings) {
-            let step = round.steps[index]
-            let call = round.isTransaction ? 0 : step.call
-            if let error = errors[call] {
-                round.fail([index], with: error)
-                continue
-            }
-            let group = group(of: routing.ownership.owners[step.partition].node, backing)
-            // A keyspace's transactions are small, so only MULTI asks for one with several keys.
-            let isDivisible = backing != nil && !round.isTransaction
-            if isDivisible, groups[group].steps.count >= Limits.roundOperations { continue }
-            if groups[group].lastCall == call, !isDivisible {
-                groups[group].units[groups[group].units.count - 1] += 1
-            } else {
-                groups[group].units.append(1)
-            }
-            groups[group].lastCall = call
-            groups[group].steps.append(index)
-            groups[group].body.slice(bytes[step.request])
-            if step.access.contains(.write) { groups[group].hasWrites = true }
         }
     }
 
-    func batch(of group: Group, for tenant: TenantID, version: RESPVersion) -> Batch {
+    func batch(of group: Group, version: RESPVersion) -> Batch {
         Batch(
-            tenant: tenant,
+            tenant: access.identity.tenant,
             version: version,
             epoch: routing.ownership.epoch,
             rules: routing.rules.fingerprint,
             units: group.units,
-            body: group.body.slice
+            body: group.body.bytes
         )
     }
 
-    private mutating func group(of owner: NodeID, _ backing: Backing?) -> Int {
-        if let index = groups.firstIndex(where: { $0.owner == owner && $0.backing === backing }) {
-            return index
+    private func authorizedSite(of step: Round.Step) throws(CommandError) -> Site? {
+        let (command, target) = (step.command, step.command.signature.target)
+        guard hasIsolationLevel || !command.needsIsolationLevel && step.database == 0 else {
+            throw .needsIsolationLevel
         }
-        groups.append(Group(owner: owner, backing: backing))
+        guard target == .script || target == .compound else {
+            let key = step.key.map { round.bytes[$0] }
+            let site = routing.site(of: key, in: step.database, partition: step.partition)
+            if let key,
+                let denial = access.denial(
+                    of: command,
+                    step.access,
+                    on: key,
+                    under: routing.rule(at: site)
+                )
+            {
+                throw denial
+            }
+            if command == .keyversion, site.prefix != nil, !hasIsolationLevel {
+                throw .needsIsolationLevel
+            }
+            return site
+        }
+        var (common, isShared) = (Site?.none, true)
+        for (range, needs) in step.keys {
+            let key = round.bytes[range]
+            let site = routing.site(
+                of: key,
+                in: step.database,
+                partition: CacheKey.partition(of: key)
+            )
+            let rule = routing.rule(at: site)
+            if target == .script {
+                // An owner trusts a script with its keys, while a coordinator checks each command.
+                if !access.allowsAnyCommand(needs, on: key, under: rule) { isShared = false }
+            } else if let denial = access.denial(of: command, needs, on: key, under: rule) {
+                throw denial
+            }
+            if site != common ?? site { isShared = false }
+            common = site
+        }
+        return isShared ? common : nil
+    }
+
+    private func mode(of unit: ArraySlice<Int>) throws(CommandError) -> Mode {
+        let first = unit[unit.startIndex]
+        if !round.isTransaction, case let command = round.steps[first].command {
+            if command == .partkeys || command == .keyversion { return .byStep }
+            if command.signature.target == .partition { return .bySite }
+        }
+        let site = sites.allSatisfy { $0 == sites[0] } ? sites[0] : nil
+        guard hasIsolationLevel else {
+            if round.hasChecks, site == nil { throw .crossSlot }
+            return round.isTransaction ? .bySite : .byVolatileSite
+        }
+        guard let site, !round.stepsNeedingKeys.contains(first) else { return .coordinated }
+        // If an owner rolled a script back, that would count as a change of the watched keys.
+        if round.hasChecks, round.hasScripts { return .coordinated }
+        // MULTI asks for one commit, while MSET and the like may take several.
+        guard site.prefix != nil, !round.isTransaction, unit.count > 1 else { return .bySite }
+        let byteCount = unit.reduce(0) { $0 + round.steps[$1].request.count }
+        return limits.allows(keys: unit.count, requestBytes: byteCount) ? .bySite : .coordinated
+    }
+
+    private mutating func add(_ unit: ArraySlice<Int>, as mode: Mode) {
+        for (index, site) in zip(unit, sites) {
+            let (step, group) = (round.steps[index], group(of: mode == .coordinated ? nil : site))
+            let isBacked = groups[group].site?.prefix != nil
+            let standsAlone = mode == .byStep || mode == .byVolatileSite && isBacked
+            if groups[group].lastUnit == unit.startIndex, !standsAlone {
+                groups[group].units[groups[group].units.count - 1] += 1
+            } else {
+                // A keyspace's transactions are small, so more would only be sent again.
+                if isBacked, groups[group].steps.count >= Limits.roundOperations { continue }
+                groups[group].units.append(1)
+            }
+            groups[group].lastUnit = unit.startIndex
+            groups[group].steps.append(index)
+            groups[group].body.append(encoded: round.bytes[step.request], database: step.database)
+            if step.access.contains(.write) { groups[group].hasWrites = true }
+        }
+    }
+
+    private mutating func group(of site: Site?) -> Int {
+        if let index = groups.firstIndex(where: { $0.site == site }) { return index }
+        groups.append(Group(site: site))
         return groups.count - 1
     }
 }
@@ -105,6 +184,20 @@ extension Round {
             fail(group.steps, with: .unknownOutcome)
             return group.steps.count
         case .rejected, .unknown: wasRejected = true
+        case .needsKeys: stepsNeedingKeys.insert(group.steps[0])
+        }
+        return 0
+    }
+
+    /// The same for a group that has had a coordinator.
+    func receive(outcome: Coordinator.Outcome, for group: Dispatch.Group) -> Int {
+        switch outcome {
+        case .replies(let replies):
+            for (step, reply) in zip(group.steps, replies) { answer(step, with: reply) }
+            deadline = nil
+        case .failed(let error): fail(group.steps, with: error)
+        case .rejected: return receive(.rejected, for: group)
+        case .unknown: return receive(.unknown, for: group)
         }
         return 0
     }
@@ -123,8 +216,10 @@ extension CommandError {
     static let noMembers = CommandError(
         "CLUSTERDOWN no node holds the cache: it needs --resp, and feature level 10 on all nodes"
     )
-    static let watchOnBackedKey = CommandError(
-        "ERR WATCH does not work with the keys of a backed prefix: use SET with IFEQ"
+    static let needsIsolationLevel = CommandError(
+        "ERR this command or database needs feature level 13: finish upgrading all nodes"
     )
-    static let hashOnBackedKey = CommandError("ERR a backed prefix holds only strings")
+    static let crossSlot = CommandError(
+        "CROSSSLOT until all nodes are upgraded, WATCH needs volatile keys with the same hash tag, such as {user1}"
+    )
 }

@@ -42,15 +42,3 @@ enum Merge {
         }
     }
 }
-
-extension ByteSlice {
-    var isErrorReply: Bool { !isEmpty && self[0] == UInt8(ascii: "-") }
-
-    var decoded: Reply { (try? Reply(decoding: self)) ?? .null }
-}
-
-extension Command {
-    private static let encodedNames = allCases.map { ByteSlice($0.name) }
-
-    var encodedName: ByteSlice { Self.encodedNames[Int(rawValue)] }
-}

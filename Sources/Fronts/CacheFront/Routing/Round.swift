@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
@@ -14,10 +15,12 @@ final class Round {
         let command: Command
         let access: Command.Access
         let partition: Int
+        let database: UInt8
 
-        /// Both refer to `requests`; an operation on a partition has no key.
+        /// All refer to `requests`; a script or compound command has `keys` instead of `key`.
         let request: Range<Int>
         let key: Range<Int>?
+        var keys: [(range: Range<Int>, access: Command.Access)] = []
 
         /// The command that the step belongs to.
         let call: Int
@@ -46,10 +49,23 @@ final class Round {
     /// Whether a batch was rejected, so that the next attempt should wait a moment.
     var wasRejected = false
 
+    /// The database of the commands that are added next.
+    var database: UInt8 = 0
+
+    /// The first steps of the units whose scripts have turned out to use undeclared keys.
+    var stepsNeedingKeys: Set<Int> = []
+    private(set) var hasScripts = false
+
+    /// Whether the round is a transaction that its watched keys have not stopped.
+    private(set) var isCommitted = false
+
+    /// Whether the nodes know more than database 0.
+    private let hasDatabases: Bool
     private(set) var steps: [Step] = []
     private var requests = RESPWriter()
     private var calls: [Call] = []
     private var finishedCalls = 0
+    private var keyListBytes = 0
 
     /// The checks of a transaction's watched keys, which are sent before the other steps.
     private var checks = 0..<0
@@ -64,13 +80,18 @@ final class Round {
     /// Gets `isFlushed` when the round ends, even if its client has left before the reply.
     var reportFlush: ((Bool) -> Void)?
 
-    init(isTransaction: Bool = false) { self.isTransaction = isTransaction }
+    init(isTransaction: Bool = false, hasDatabases: Bool) {
+        self.isTransaction = isTransaction
+        self.hasDatabases = hasDatabases
+    }
 
     deinit { reportFlush?(isFlushed) }
 
     var bytes: ByteSlice { requests.slice }
 
-    var heldBytes: Int { requests.count + replyBytes + steps.count * MemoryLayout<Step>.stride }
+    var heldBytes: Int {
+        requests.count + replyBytes + keyListBytes + steps.count * MemoryLayout<Step>.stride
+    }
 
     var isFull: Bool {
         let count = max(steps.count, calls.count)
@@ -82,16 +103,23 @@ final class Round {
     var hasChecks: Bool { !checks.isEmpty }
 
     /// Adds a command whose reply is known.
-    func add(reply: ByteSlice) {
+    func add(reply: ByteSlice) { add(reply: reply, afterScriptChange: [], on: []) }
+
+    /// Adds a `SCRIPT` command, whose reply waits until the partitions' owners have repeated it.
+    func add(reply: ByteSlice, afterScriptChange arguments: [ByteSlice], on partitions: [Int]) {
+        let first = steps.count
+        for partition in partitions {
+            addStep(.partscript, partition: partition, arguments: arguments)
+        }
         replyBytes += reply.count
-        calls.append(Call(merge: .ready(reply), steps: steps.count..<steps.count))
+        calls.append(Call(merge: .ready(reply), steps: first..<steps.count))
     }
 
-    /// Adds a command on keys whose arity is valid.
-    func add(_ command: Command, _ request: Request) {
+    /// Adds a command on keys whose arity is valid, with the script that it runs.
+    func add(_ command: Command, _ request: Request, script: Script?) {
         let first = steps.count
         do throws(CommandError) {
-            let merge = try split(command, request)
+            let merge = try split(command, request, script: script)
             calls.append(Call(merge: merge, steps: first..<steps.count))
         } catch {
             add(reply: RESPWriter.encode { $0.error(error) })
@@ -99,10 +127,13 @@ final class Round {
     }
 
     /// Makes a transaction depend on its connection's watched keys.
-    func addChecks(of watched: [ByteSlice: Int64]) {
+    func addChecks(of watched: [CacheKey: Int64]) {
         let first = steps.count
+        let selected = database
+        defer { database = selected }
         for (key, version) in watched {
-            addStep(.checkversion, key: key, arguments: [ByteSlice(String(version))])
+            database = key.database
+            addStep(.checkversion, key: key.bytes, arguments: [ByteSlice(String(version))])
         }
         checks = first..<steps.count
     }
@@ -138,8 +169,8 @@ final class Round {
     /// Writes the replies that are complete and next in turn, and returns whether the round is over.
     func emit(
         into output: inout RESPWriter,
-        watched: inout [ByteSlice: Int64],
-        isVisible: (ByteSlice) -> Bool
+        watched: inout [CacheKey: Int64],
+        isVisible: (ByteSlice, _ database: UInt8) -> Bool
     ) -> Bool {
         if isTransaction {
             guard steps.allSatisfy({ $0.reply != nil }) else { return false }
@@ -148,11 +179,12 @@ final class Round {
                 output.encoded(error)
                 return true
             }
-            guard !verdicts.contains(":0\r\n") else {
+            guard !verdicts.contains(.failedCheck) else {
                 output.nullArray()
                 return true
             }
             output.array(calls.count)
+            isCommitted = true
         }
         while finishedCalls < calls.count {
             let call = calls[finishedCalls]
@@ -170,8 +202,8 @@ final class Round {
     private func write(
         _ call: Call,
         into output: inout RESPWriter,
-        watched: inout [ByteSlice: Int64],
-        isVisible: (ByteSlice) -> Bool
+        watched: inout [CacheKey: Int64],
+        isVisible: (ByteSlice, _ database: UInt8) -> Bool
     ) {
         if case .single = call.merge {
             return output.encoded(steps[call.steps.lowerBound].reply ?? .empty)
@@ -181,20 +213,26 @@ final class Round {
         guard replies.reduce(0, { $0 + $1.count }) <= Batch.replyBytesMax else {
             return output.error(.replyTooLarge)
         }
-        if steps[call.steps].first?.command == .partflush { isFlushed = true }
+        let first = steps[call.steps].first
+        if first?.command == .partflush || first?.command == .partclear { isFlushed = true }
         if case .watch = call.merge {
             for (step, reply) in zip(steps[call.steps], replies) {
-                guard let key = step.key.map({ bytes[$0].compacted }), watched[key] == nil else {
+                let key = step.key.map { CacheKey(bytes[$0].compacted, database: step.database) }
+                guard let key, watched[key] == nil else {
                     continue
                 }
                 watched[key] = reply.decoded.integer ?? 0
             }
         }
-        call.merge.write(replies, into: &output, isVisible: isVisible)
+        call.merge.write(replies, into: &output) { isVisible($0, first?.database ?? 0) }
     }
 
     /// Adds a command's steps, unless it throws.
-    private func split(_ command: Command, _ request: Request) throws(CommandError) -> Merge {
+    private func split(
+        _ command: Command,
+        _ request: Request,
+        script: Script?
+    ) throws(CommandError) -> Merge {
         switch command.signature.target {
         case .key:
             let arguments = request.count > 2 ? (2..<request.count).map { request[$0] } : []
@@ -217,6 +255,9 @@ final class Round {
                 addStep(.set, key: request[index], arguments: [request[index + 1]])
             }
             return .ok
+        case .compound, .script:
+            try addWhole(command, request, script: script)
+            return .single
         case .partitions: return try splitByPartition(command, request)
         case .partition, .connection: throw .unknownCommand(request)
         }
@@ -243,13 +284,45 @@ final class Round {
                 request.count == 1
                     || request.count == 2 && ["sync", "async"].contains(request.keyword(1))
             else { throw .syntax }
-            for partition in all { addStep(.partflush, partition: partition) }
+            let part: Command = command == .flushdb && hasDatabases ? .partclear : .partflush
+            for partition in all { addStep(part, partition: partition) }
             hasFlush = true
             return .ok
         default:
-            for partition in all { addStep(.partusage, partition: partition) }
+            let part: Command = command == .dbsize && hasDatabases ? .partcount : .partusage
+            for partition in all { addStep(part, partition: partition) }
             return command == .dbsize ? .keyCount : .array
         }
+    }
+
+    /// A script travels as its source, so that its keys' owner need not have it.
+    private func addWhole(
+        _ command: Command,
+        _ request: Request,
+        script: Script?
+    ) throws(CommandError) {
+        let (uses, start) = (try command.keys(in: request), requests.count)
+        var arguments = request.arguments
+        if let script { (arguments[1], hasScripts) = (script.source, true) }
+        requests.array(arguments.count)
+        let ranges: [Range<Int>] = arguments.map { argument in
+            requests.bulk(argument)
+            let end = requests.count - 2
+            return end - argument.count..<end
+        }
+        keyListBytes += uses.count * MemoryLayout<(Range<Int>, Command.Access)>.stride
+        steps.append(
+            Step(
+                command: command,
+                access: command.signature.access,
+                partition: 0,
+                database: database,
+                request: start..<requests.count,
+                key: nil,
+                keys: uses.map { (ranges[$0.index], $0.access) },
+                call: calls.count
+            )
+        )
     }
 
     private func addStep(_ command: Command, partition: Int, arguments: [ByteSlice] = []) {
@@ -259,6 +332,7 @@ final class Round {
                 command: command,
                 access: command.signature.access,
                 partition: partition,
+                database: database,
                 request: request,
                 key: nil,
                 call: calls.count
@@ -278,6 +352,7 @@ final class Round {
                 command: command,
                 access: access ?? command.signature.access,
                 partition: CacheKey.partition(of: key),
+                database: database,
                 request: request,
                 key: range,
                 call: calls.count

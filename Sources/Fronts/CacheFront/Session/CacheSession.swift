@@ -176,13 +176,12 @@ public final class CacheSession: ProtocolSession {
                 front.node.chargeTime(since: interpreter.now.instant, to: tenant)
             }
         }
-        var deadline: Instant?
+        let deadline = interpreter.now.instant + Limits.burstNanoseconds
         for count in 1...Limits.commandsPerBurst {
-            // Short bursts, which are the most common, never read the clock.
-            if count.isMultiple(of: 8), case let now = front.node.now().instant {
-                if let deadline, now >= deadline { break }
-                deadline = deadline ?? now + Limits.burstNanoseconds
-            }
+            // Short bursts of plain commands, which are the most common, never read the clock.
+            let isDue =
+                exchange(&interpreter.mayHaveTakenLong, with: false) || count.isMultiple(of: 8)
+            if isDue, count > 1, front.node.now().instant >= deadline { break }
             if interpreter.output.count >= Limits.outputBytes { writeOutput(of: interpreter) }
             guard unsentBytes == 0, self.channel != nil else { return .blocked }
             let progress =
@@ -215,6 +214,7 @@ public final class CacheSession: ProtocolSession {
         channel.write(interpreter.output.slice)
         interpreter.output.removeAll(keepingUpTo: Limits.outputBytes)
         front.context.quotas.charge(interpreter.access.identity, readBytes: count)
+        interpreter.client.meter?.publish(outputBytes: count)
         needsFlush = true
         // TLS holds back what is not flushed, and the channel would stay writable.
         guard count >= Limits.outputBytes || !channel.isWritable else { return }

@@ -1,6 +1,8 @@
 internal import MartletBytes
+internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
 internal import MartletRESPWire
@@ -32,12 +34,15 @@ final class Interpreter {
     var output = RESPWriter()
     var isInputClosed = false
 
+    /// Set by work whose cost does not follow from the size of its request; the session clears it.
+    var mayHaveTakenLong = false
+
     private let front: CacheFront
     private let node: CacheNode
 
     /// Whether secrets may be sent, by the same rule as on the other ports.
     private let isPrivate: Bool
-    private var client: ClientState
+    private(set) var client: ClientState
     private var transaction = Transaction()
     private var round: Round?
     private var routing: Routing?
@@ -65,6 +70,10 @@ final class Interpreter {
     var isIdle: Bool { round == nil }
 
     var heldBytes: Int { (round?.heldBytes ?? 0) + (transaction.queue?.heldBytes ?? 0) }
+
+    private var scripts: ScriptCommands {
+        ScriptCommands(engine: node.scripts, tenant: access.identity.tenant)
+    }
 
     var hasSealedRound: Bool {
         guard let round else { return false }
@@ -104,11 +113,17 @@ final class Interpreter {
             return reject(.arity(of: command.name))
         }
         let isOnConnection = signature.target == .connection
-        if isOnConnection, sealRound() { return (.proceeded, false) }
+        // A script may write keys that it does not declare, and which the next command must see.
+        let followsScripts = round?.hasScripts == true && signature.target != .script
+        // A backed key gets its version only when the write before WATCH has been committed.
+        if isOnConnection || followsScripts || command == .watch, sealRound() {
+            return (.proceeded, false)
+        }
         if !isOnConnection || ![.auth, .hello, .quit, .reset].contains(command) {
             if let outcome = admit(command, request, signature.access) { return outcome }
         }
         front.counters.commands[Int(command.rawValue)] += 1
+        if isAdmitted { client.count(command, request, of: access.identity.tenant) }
         do throws(CommandError) {
             guard !isOnConnection else { return (try executeOnConnection(command, request), true) }
             if let denial = access.denial(of: command, request) { throw denial }
@@ -123,8 +138,9 @@ final class Interpreter {
     func continueRound() -> Progress {
         guard let round, case .ready = round.phase else { return .blocked }
         let isOver = round.emit(into: &output, watched: &transaction.watched) { [access, routing] in
-            access.mayList($0, under: routing?.rules)
+            access.mayList($0, in: $1, under: routing?.rules)
         }
+        if round.isCommitted { client.database = round.database }
         if isOver { self.round = nil }
         // The session sends large replies before more are fetched.
         guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
@@ -169,6 +185,11 @@ final class Interpreter {
             output.error("ERR max number of clients reached: the connection quota is used up")
             return (.quits, true)
         }
+        let mayCompile = command == .eval || command == .evalRO || command == .script
+        if mayCompile, node.mustWait(access.identity.tenant, at: now) {
+            return (sealRound() ? .proceeded : .sleeps, false)
+        }
+        if command.needsIsolationLevel { mayHaveTakenLong = true }
         let transfer: Transfer =
             needs.contains(.write)
             ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
@@ -206,14 +227,27 @@ final class Interpreter {
                 throw CommandError("ERR a connection can watch at most \(Limits.watchedKeys) keys")
             }
         }
-        guard !transaction.isOpen else { return try enqueue { $0.add(command, request) } }
-        if round == nil, signature.target == .key, executeHere(command, request, signature.access) {
+        let mayRunNow = round == nil && !transaction.isOpen
+        if mayRunNow, signature.target == .key, executeHere(command, request, signature.access) {
             return
         }
-        let round = round ?? Round()
-        self.round = round
-        round.add(command, request)
-        if round.isFull || command == .watch { round.phase = .ready }
+        var script: Script?
+        do throws(CommandError) {
+            if signature.target == .script { script = try scripts.script(of: command, request) }
+        } catch {
+            return try collect { $0.add(reply: RESPWriter.encode { $0.error(error) }) }
+        }
+        if mayRunNow, let script, runHere(script, command, request) { return }
+        try collect(isLast: command == .watch) { $0.add(command, request, script: script) }
+    }
+
+    /// Adds a command to the open transaction, or else to the round.
+    private func collect(isLast: Bool = false, _ add: (Round) -> Void) throws(CommandError) {
+        guard !transaction.isOpen else { return try enqueue(add) }
+        let round = round ?? Round(hasDatabases: front.hasIsolationLevel)
+        (self.round, round.database) = (round, client.database)
+        add(round)
+        if round.isFull || isLast { round.phase = .ready }
     }
 
     /// Returns false if the command needs another node or a keyspace.
@@ -222,16 +256,20 @@ final class Interpreter {
         _ request: Request,
         _ needs: Command.Access
     ) -> Bool {
-        guard let routing else { return false }
-        let (key, tenant, now) = (CacheKey(request[1]), access.identity.tenant, now)
-        let backing = routing.rules.backing(of: key.bytes)
+        guard let routing,
+            !command.needsIsolationLevel && client.database == 0 || front.hasIsolationLevel
+        else { return false }
+        let (key, tenant, now) = (
+            CacheKey(request[1], database: client.database), access.identity.tenant, now
+        )
+        let backing = routing.rules.backing(for: key)
         if let backing {
-            guard needs == .read, !command.isOnHash, backing.isCoherent(at: now.instant),
+            guard needs == .read, !command.isOnCollection, backing.isCoherent(at: now.instant),
                 access.mayRead(keyspaceOf: backing.rule)
             else { return false }
         }
         return Self.execute(on: node, &output) { state, reply in
-            guard state.serves(key, by: routing, at: now),
+            guard state.serves(key, isWrite: needs.contains(.write), by: routing, at: now),
                 backing == nil || state.store.contains(key, of: tenant, now: now.milliseconds)
             else { return false }
             state.store.execute(
@@ -243,6 +281,34 @@ final class Interpreter {
                 reply: &reply
             )
             return true
+        }
+    }
+
+    /// Returns false if the script needs another node, a keyspace or a coordinator.
+    private func runHere(_ script: Script, _ command: Command, _ request: Request) -> Bool {
+        guard let routing, front.hasIsolationLevel,
+            let operation = Operation(command, request, database: client.database),
+            !operation.uses.isEmpty,
+            operation.uses.allSatisfy({
+                routing.rules.backing(for: $0.key) == nil
+                    && access.allowsAnyCommand($0.access, on: $0.key.bytes, under: nil)
+            })
+        else { return false }
+        let (tenant, now) = (access.identity.tenant, now)
+        return Self.execute(on: node, &output) { state, reply in
+            for (key, _) in operation.uses {
+                guard state.serves(key, isWrite: operation.isWrite, by: routing, at: now) else {
+                    return false
+                }
+            }
+            return state.store.run(
+                script,
+                as: operation,
+                of: tenant,
+                now: now.milliseconds,
+                scripts: state.scripts,
+                reply: &reply
+            )
         }
     }
 
@@ -272,12 +338,14 @@ final class Interpreter {
             return .quits
         case .reset:
             (transaction, routing, client.name, output.version) = (Transaction(), nil, nil, .two)
+            client.database = 0
             access.begin(.anonymous)
             isCertificateRead = false
             output.status("RESET")
             // The next burst establishes who the client is.
             return .sleeps
-        case .multi: try transaction.begin()
+        case .multi:
+            try transaction.begin(in: client.database, hasDatabases: front.hasIsolationLevel)
         case .discard: try transaction.discard()
         case .exec:
             round = try transaction.commit()
@@ -289,6 +357,9 @@ final class Interpreter {
             return try logIn(user, request[request.count - 1])
         case .hello where !transaction.isOpen: return try greet(Hello(request))
         case .unwatch where !transaction.isOpen: transaction.watched = [:]
+        case .script:
+            try manageScripts(request)
+            return .proceeded
         default:
             try answer(command, request)
             return .proceeded
@@ -304,6 +375,12 @@ final class Interpreter {
             return try client.execute(command, request, of: tenant, &output)
         }
         var reply = RESPWriter(output.version)
+        // SELECT applies to the queue at once, and to the connection only if EXEC succeeds.
+        let selected = exchange(&client.database, with: transaction.queue?.database ?? 0)
+        defer {
+            transaction.queue?.database = client.database
+            client.database = selected
+        }
         do throws(CommandError) {
             command == .unwatch
                 ? reply.ok() : try client.execute(command, request, of: tenant, &reply)
@@ -311,6 +388,21 @@ final class Interpreter {
             reply.error(error)
         }
         try enqueue { $0.add(reply: reply.slice) }
+    }
+
+    /// A client's next connection may reach another node, so loads and flushes go to all of them.
+    private func manageScripts(_ request: Request) throws(CommandError) {
+        if let denial = access.denial(of: .script, request) { throw denial }
+        var reply = RESPWriter(output.version)
+        var change: [ByteSlice]?
+        do throws(CommandError) { change = try scripts.execute(request, &reply) } catch {
+            reply.error(error)
+        }
+        let owners = front.context.shard.metadata?.cache.samplePartitions ?? []
+        let partitions = change == nil || transaction.isOpen ? [] : owners
+        try collect(isLast: true) {
+            $0.add(reply: reply.slice, afterScriptChange: change ?? [], on: partitions)
+        }
     }
 
     private func greet(_ hello: Hello) throws(CommandError) -> Progress {
@@ -363,26 +455,37 @@ final class Interpreter {
     }
 
     private func send(_ round: Round, by routing: Routing) {
-        let dispatch = Dispatch(
-            round.unansweredSteps(),
-            of: round,
-            by: routing,
-            check: access.denial
-        )
+        mayHaveTakenLong = true
+        let dispatch = Dispatch(round, by: routing, for: access, on: front)
         guard !dispatch.groups.isEmpty else { return }
         round.phase = .waiting(batches: dispatch.groups.count)
+        let complete = { [unowned front, number = client.id] (failedCount: Int) in
+            front.counters.unavailable += UInt64(failedCount)
+            guard case .waiting(let count) = round.phase else { return }
+            round.phase = count > 1 ? .waiting(batches: count - 1) : .ready
+            if count == 1 { front.sessions[number]?.resume() }
+        }
         for group in dispatch.groups {
-            let batch = dispatch.batch(
-                of: group,
-                for: access.identity.tenant,
-                version: output.version
-            )
-            front.submit(batch, to: group.owner) { [unowned front, number = client.id] result in
-                front.counters.unavailable += UInt64(round.receive(result, for: group))
-                guard case .waiting(let count) = round.phase else { return }
-                round.phase = count > 1 ? .waiting(batches: count - 1) : .ready
-                if count == 1 { front.sessions[number]?.resume() }
+            let batch = dispatch.batch(of: group, version: output.version)
+            if let site = group.site {
+                front.submit(batch, to: site.node) { complete(round.receive($0, for: group)) }
+            } else {
+                coordinate(batch, by: routing) { complete(round.receive(outcome: $0, for: group)) }
             }
         }
+    }
+
+    private func coordinate(
+        _ batch: Batch,
+        by routing: Routing,
+        completion: @escaping (Coordinator.Outcome) -> Void
+    ) {
+        guard !node.mustWait(batch.tenant, at: now), let unit = batch.operations() else {
+            return completion(.rejected)
+        }
+        let id = LockID(coordinator: front.context.shard.node, number: front.context.random.next())
+        let context = Coordination.Context(node: node, routing: routing, access: access)
+        let coordinator = Coordinator(unit, of: batch, id: id, in: context, at: node.now().instant)
+        Coordination(coordinator, of: batch.tenant, on: front, completion: completion).advance()
     }
 }

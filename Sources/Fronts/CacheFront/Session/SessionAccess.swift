@@ -84,6 +84,18 @@ final class SessionAccess {
                 if let denial = denial(of: command, access, on: request[index]) { return denial }
             }
             return nil
+        case .compound:
+            for (index, needs) in (try? command.keys(in: request)) ?? [] {
+                if let denial = denial(of: command, needs, on: request[index]) { return denial }
+            }
+            return nil
+        case .connection where command == .script && request.keyword(1) == "flush":
+            let isAllowed = permissions.allows(.alter, .cacheKey(ACLBinding.wildcard))
+            return isAllowed ? nil : deny(command, "cache", "flush the scripts")
+        case .connection where command == .script, .script:
+            // The commands of a script are checked as well.
+            let isAllowed = permissions.allows(.describe, onAny: .cacheKey)
+            return isAllowed ? nil : deny(command, "cache", "use scripts")
         case .partitions where access == .read:
             let isAllowed = permissions.allows(.describe, onAny: .cacheKey)
             return isAllowed ? nil : deny(command, "cache", "list keys")
@@ -95,30 +107,55 @@ final class SessionAccess {
     }
 
     /// Checks an operation just before it is sent, which for a transaction may be long after it was queued.
-    func denial(of step: Round.Step, on key: ByteSlice?, under rule: PrefixRule?) -> CommandError? {
-        if let key, let denial = denial(of: step.command, step.access, on: key) { return denial }
+    func denial(
+        of command: Command,
+        _ access: Command.Access,
+        on key: ByteSlice,
+        under rule: PrefixRule?
+    ) -> CommandError? {
+        if let denial = denial(of: command, access, on: key) { return denial }
         guard let rule else { return nil }
-        guard allows(step.access, .keyspace(rule.keyspace)) else {
-            return deny(step.command, "keyspace \(rule.keyspace)", "access the key's keyspace")
+        guard allows(access, .keyspace(rule.keyspace)) else {
+            return deny(command, "keyspace \(rule.keyspace)", "access the key's keyspace")
         }
-        if step.command.isOnHash { return .hashOnBackedKey }
-        if step.command == .keyversion { return .watchOnBackedKey }
+        if command.isOnCollection { return .collectionOnBackedKey }
         let mayGrow =
-            step.access.contains(.write)
-            && ![.del, .unlink, .getdel, .delifeq].contains(step.command)
+            access.contains(.write)
+            && ![.del, .unlink, .getdel, .delifeq].contains(command)
         guard mayGrow, front.context.quotas.isStorageExceeded(for: identity) else { return nil }
         front.context.quotas.noteThrottled(identity)
         return CommandError("OOM the tenant's storage quota is used up")
     }
 
+    /// What the ACLs allow on a key; nothing is audited.
+    func permitted(on key: ByteSlice, under rule: PrefixRule?) -> Command.Access {
+        guard !isUnrestricted else { return [.read, .write] }
+        func ifAllowed(_ access: Command.Access) -> Command.Access {
+            let mayUseKeyspace = rule.map { allows(access, .keyspace($0.keyspace)) } ?? true
+            return mayUseKeyspace && allows(access, .cacheKey(key)) ? access : []
+        }
+        return ifAllowed(.read).union(ifAllowed(.write))
+    }
+
+    /// Whether neither ACLs nor quotas would stop a command that needs at most this access to the key.
+    func allowsAnyCommand(
+        _ access: Command.Access,
+        on key: ByteSlice,
+        under rule: PrefixRule?
+    ) -> Bool {
+        permitted(on: key, under: rule).isSuperset(of: access)
+            && (rule == nil || !front.context.quotas.isStorageExceeded(for: identity))
+    }
+
     func mayRead(keyspaceOf rule: PrefixRule) -> Bool { allows(.read, .keyspace(rule.keyspace)) }
 
     /// Whether `SCAN` and `KEYS` show the key.
-    func mayList(_ key: ByteSlice, under rules: TenantRules?) -> Bool {
+    func mayList(_ key: ByteSlice, in database: UInt8, under rules: TenantRules?) -> Bool {
         guard !isUnrestricted else { return true }
         guard let rules, permissions?.allows(.describe, .cacheKey(key)) == true else {
             return false
         }
+        guard database == 0 else { return true }
         return rules.backing(of: key).map { mayRead(keyspaceOf: $0.rule) } ?? true
     }
 

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletRESPWire
 
@@ -13,7 +12,7 @@ struct Transaction {
     }
 
     /// The version of each key when it was first watched.
-    var watched: [ByteSlice: Int64] = [:]
+    var watched: [CacheKey: Int64] = [:]
     private var state = State.none
 
     var isOpen: Bool { if case .none = state { false } else { true } }
@@ -21,11 +20,13 @@ struct Transaction {
     /// Nil outside a transaction, and in one that has failed.
     var queue: Round? { if case .queuing(let round) = state { round } else { nil } }
 
-    mutating func begin() throws(CommandError) {
+    mutating func begin(in database: UInt8, hasDatabases: Bool) throws(CommandError) {
         guard !isOpen else {
             throw CommandError("ERR Command 'multi' not allowed inside a transaction")
         }
-        state = .queuing(Round(isTransaction: true))
+        let round = Round(isTransaction: true, hasDatabases: hasDatabases)
+        round.database = database
+        state = .queuing(round)
     }
 
     mutating func fail() { if isOpen { state = .failed } }
@@ -43,12 +44,6 @@ struct Transaction {
             throw CommandError("EXECABORT Transaction discarded because of previous errors.")
         }
         round.addChecks(of: watched)
-        // The checks and the commands must be executed together, wherever the partitions are.
-        guard watched.isEmpty || Set(round.steps.map(\.partition)).count == 1 else {
-            throw CommandError(
-                "CROSSSLOT with WATCH, all keys of a transaction need the same hash tag, such as {user1}"
-            )
-        }
         return round
     }
 }

@@ -1,0 +1,131 @@
+internal import MartletBytes
+public import MartletCacheScripts
+public import MartletController
+public import MartletRESPWire
+
+/// Confines the scripts of a unit that runs on its owner's store to their declared keys.
+///
+/// The sender has checked the caller's permissions on those. For any other key the unit is rolled back,
+/// and a `Coordinator` runs it again.
+final class DeclaredKeys: ScriptScope {
+    /// A larger collection is changed without a copy, which would cost far more than the change.
+    private static let copiedBytesMax = 4 << 10
+
+    /// Up to this many keys are searched without hashing.
+    private static let shortListMax = 8
+
+    private enum Former {
+        case string(Store.Value?)
+        case collection(exported: ByteSlice)
+    }
+
+    private let store: Store
+    private let tenant: TenantID
+    private let now: Int64
+    private let isBacked: Bool
+    private var declared: [KeyAccess] = []
+    private var index: Set<CacheKey> = []
+    private var formerValues: [CacheKey: Former] = [:]
+    private var canRollBack = true
+    private(set) var needsKeys = false
+
+    init(in store: Store, of tenant: TenantID, now: Int64, isBacked: Bool) {
+        self.store = store
+        self.tenant = tenant
+        self.now = now
+        self.isBacked = isBacked
+    }
+
+    func begin(_ operation: Operation) throws(CommandError) {
+        guard !needsKeys else { throw miss() }
+        declared = operation.uses
+        if operation.isScript {
+            index = declared.count > Self.shortListMax ? Set(operation.keys) : []
+        } else if operation.isWrite {
+            if operation.isOnPartition { canRollBack = false }
+            for (key, access) in declared where access.contains(.write) { save(key) }
+        }
+    }
+
+    func admit(_ command: Command, _ access: Command.Access, on key: CacheKey) throws(CommandError)
+    {
+        let isDeclared = index.isEmpty ? declared.contains { $0.key == key } : index.contains(key)
+        guard isDeclared, !needsKeys else { throw miss() }
+        if isBacked, command.isOnCollection { throw .collectionOnBackedKey }
+        if access.contains(.write) { save(key) }
+    }
+
+    func keys(matching pattern: ByteSlice, in database: UInt8) throws(CommandError) -> [ByteSlice] {
+        throw miss()
+    }
+
+    /// Undoes the unit's writes, or returns false and changes nothing.
+    func rollBack() -> Bool {
+        guard canRollBack else { return false }
+        for (key, former) in formerValues.sorted(by: { $0.key.precedes($1.key) }) {
+            switch former {
+            case .string(let value): store.put(value, at: key, of: tenant, now: now)
+            case .collection(let exported):
+                store.reply(to: Operation(.importkey, key, exported), of: tenant, now: now)
+            }
+        }
+        return true
+    }
+
+    private func miss() -> CommandError {
+        needsKeys = canRollBack
+        return CommandError(
+            "ERR a script that has changed a large collection can use only the keys in KEYS: declare them all"
+        )
+    }
+
+    private func save(_ key: CacheKey) {
+        guard canRollBack, formerValues[key] == nil else { return }
+        store.commandStartWork = store.workBytes
+        let former = store.withKey(key, of: tenant, now: now) { slot -> Former? in
+            guard let entry = slot.entry else { return .string(nil) }
+            guard let container = entry.container else {
+                return .string(Store.Value(entry.value, expiresAt: entry.expiresAt))
+            }
+            guard container.byteCount <= Self.copiedBytesMax else { return nil }
+            return (try? slot.exported()).map { .collection(exported: $0) }
+        }
+        (formerValues[key], canRollBack) = (former, former != nil)
+    }
+}
+
+extension Store {
+    /// Runs a script whose declared keys are volatile and here; returns false if it needs other keys.
+    public func run(
+        _ script: Script,
+        as operation: Operation,
+        of tenant: TenantID,
+        now: Int64,
+        scripts: ScriptEngine,
+        reply: inout RESPWriter
+    ) -> Bool {
+        let start = reply.count
+        let scope = DeclaredKeys(in: self, of: tenant, now: now, isBacked: false)
+        var runner = ScriptRunner(scripts, on: self, for: tenant, now: now, scope: scope)
+        unitStartWork = workBytes
+        runner.execute(operation, script: script, reply: &reply)
+        unitStartWork = nil
+        if scope.needsKeys || runner.stopReply != nil { _ = scope.rollBack() }
+        if scope.needsKeys { reply.truncate(to: start) }
+        return !scope.needsKeys
+    }
+
+    /// Executes an operation on one key.
+    @discardableResult
+    func reply(to operation: Operation, of tenant: TenantID, now: Int64) -> ByteSlice {
+        guard let key = operation.key else { preconditionFailure("the operation has no key") }
+        return RESPWriter.encode {
+            execute(operation.command, operation.request, on: key, of: tenant, now: now, reply: &$0)
+        }
+    }
+}
+
+extension CacheKey {
+    /// An order that does not depend on the process's hash seed.
+    func precedes(_ other: CacheKey) -> Bool { (database, bytes) < (other.database, other.bytes) }
+}

@@ -1,0 +1,328 @@
+public import MartletBytes
+public import MartletCacheScripts
+public import MartletController
+public import MartletModel
+internal import MartletRESPWire
+
+/// What a coordinator needs to know about the cluster and about its caller.
+public protocol CoordinatorContext {
+    var ownership: CacheOwnership { get }
+    var commitLimits: CommitLimits { get }
+    var entryBytesMax: Int { get }
+    var scripts: ScriptEngine { get }
+
+    func site(of key: CacheKey) -> Site
+    func isWriteThrough(prefix: Int) -> Bool
+
+    /// What the caller's ACLs allow on the key.
+    func permissions(on key: CacheKey) -> Command.Access
+
+    /// Why a script may not run the command on the key; nil if it may.
+    func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError?
+    func mayList(_ key: CacheKey) -> Bool
+}
+
+/// Executes one unit whose keys are at several sites, by two-phase locking (docs/design/cache.md).
+///
+/// It does no I/O. The host sends the batches that `advance` returns, and passes their results to the next
+/// call. Once there is an `outcome`, the results of the last batches are not needed.
+public final class Coordinator {
+    public enum Outcome: Equatable {
+        /// One for each operation.
+        case replies([ByteSlice])
+        case failed(CommandError)
+
+        /// Nothing was written, so the unit can be tried again.
+        case rejected
+
+        /// Some writes may have been executed.
+        case unknown
+    }
+
+    private enum Phase {
+        case starting
+
+        /// A unit without writes first tries to lock and read on all nodes at once.
+        case tryingToRead
+
+        /// Giving up the locks of that attempt, or those on some keys in order to lock all.
+        case unlocking
+
+        /// The nodes are locked one at a time in ascending order, which rules out deadlocks.
+        case locking(remaining: ArraySlice<Exchange.Part>)
+        case checking
+        case fetching(Workspace)
+        case announcing
+
+        /// The first `guardCount` operations check that no etcd client has changed what was read.
+        case executingBacked(guardCount: Int, isJoint: Bool)
+        case executingVolatile
+    }
+
+    /// No write begins later than this after the start, when the first lock may be about to expire.
+    private static let preparationNanoseconds = LockTable.holdNanoseconds * 7 / 10
+
+    /// Locks that were all granted within this time have been held together, as none expires sooner.
+    private static let overlapNanoseconds = LockTable.graceNanoseconds / 2
+
+    public private(set) var outcome: Outcome?
+
+    private let context: any CoordinatorContext
+    private let template: Batch
+    private let id: LockID
+    private let startedAt: Instant
+    private let checks: [Operation]
+
+    /// Present if an operation needs several keys at once, so that their values must come here.
+    private let workspace: Workspace?
+
+    /// What the owners execute: the unit's operations, or the writes that the workspace has computed.
+    private var operations: [Operation]
+    private var backedReplies: ArraySlice<ByteSlice> = []
+    private var phase = Phase.starting
+    private var exchange = Exchange()
+    private var lockedNodes: [NodeID] = []
+    private var hasWritten = false
+
+    /// Takes a batch of one unit, in which the checks of watched keys come first.
+    public init(
+        _ unit: [Operation],
+        of batch: Batch,
+        id: LockID,
+        in context: any CoordinatorContext,
+        at now: Instant
+    ) {
+        self.context = context
+        self.id = id
+        template = batch
+        startedAt = now
+        let checks = Array(unit.prefix { $0.command == .checkversion })
+        let operations = Array(unit[checks.count...])
+        (self.checks, self.operations) = (checks, operations)
+        let needsValues = operations.contains { $0.key == nil && !$0.isOnPartition }
+        workspace = needsValues ? Workspace(operations, of: batch, in: context) : nil
+    }
+
+    /// Takes the results of the previous batches in their order, which at first are none.
+    public func advance(
+        with results: [BatchResult],
+        at now: Instant,
+        milliseconds: Int64
+    ) -> [(node: NodeID, batch: Batch)] {
+        precondition(outcome == nil, "the transaction is over")
+        for (part, result) in zip(exchange.parts, results) where part.action == .finish {
+            if case .replies = result { lockedNodes.removeAll { $0 == part.site.node } }
+        }
+        let isAnswered = exchange.receive(results)
+        if case .tryingToRead = phase, !results.contains(.unknown),
+            !isAnswered || now >= startedAt + Self.overlapNanoseconds
+        {
+            notifyLockedNodes(of: .release)
+            phase = .unlocking
+        } else if !isAnswered {
+            finish(mayHaveWritten ? .unknown : .rejected)
+        }
+        while outcome == nil, exchange.parts.isEmpty {
+            do throws(CommandError) {
+                try proceed(
+                    isLate: now >= startedAt + Self.preparationNanoseconds,
+                    milliseconds: milliseconds
+                )
+            } catch {
+                finish(.failed(error))
+            }
+        }
+        return exchange.batches(like: template, under: id)
+    }
+
+    private var mayHaveWritten: Bool { hasWritten || exchange.hasWritten }
+
+    /// Begins the phase that follows a complete exchange.
+    private func proceed(isLate: Bool, milliseconds: Int64) throws(CommandError) {
+        switch phase {
+        case .starting:
+            guard workspace == nil || !operations.contains(where: \.isOnPartition) else {
+                throw .allKeysBesideScript
+            }
+            if !tryToRead() { lock() }
+        case .tryingToRead: finish(.replies(exchange.replies))
+        case .unlocking: lock()
+        case .locking(var remaining):
+            guard let part = remaining.popFirst() else { return read(checks, as: .checking) }
+            lockedNodes.append(part.site.node)
+            (exchange.parts, phase) = ([part], .locking(remaining: remaining))
+        case .checking:
+            if let error = exchange.firstError { throw error }
+            guard !exchange.replies.contains(.failedCheck) else {
+                return finish(.replies(exchange.replies + operations.map { _ in .failedCheck }))
+            }
+            guard !isLate else { return finish(.rejected) }
+            guard let workspace else { return executeBacked(mayJoin: true) }
+            read(workspace.wantedReads(), as: .fetching(workspace))
+        case .fetching(let workspace):
+            if let error = exchange.firstError { throw error }
+            guard !isLate else { return finish(.rejected) }
+            try compute(in: workspace, milliseconds: milliseconds)
+        case .announcing: executeBacked(mayJoin: true)
+        case .executingBacked(let guardCount, let isJoint):
+            try executeVolatile(afterGuards: guardCount, wasJoint: isJoint)
+        case .executingVolatile:
+            if workspace != nil, let error = exchange.firstError { throw error }
+            finish(.replies(checks.map { _ in .passedCheck } + (workspace?.replies ?? replies())))
+        }
+    }
+
+    /// What an operation needs locked, as operations without values.
+    private func claims(of operation: Operation) -> [Operation] {
+        guard !operation.isOnPartition else { return [operation] }
+        return operation.uses(permittedIn: context).map {
+            Operation($0.access.contains(.write) ? .del : .exists, $0.key)
+        }
+    }
+
+    /// Returns false unless the unit only reads, and needs one batch for each node.
+    private func tryToRead() -> Bool {
+        guard workspace == nil, checks.isEmpty, !operations.contains(where: \.isWrite) else {
+            return false
+        }
+        let reads = Exchange(operations, as: .tryRead, site: site)
+        let prefixes = Set(reads.parts.map(\.site.prefix))
+        guard prefixes == [nil] || prefixes.count == 1 && context.commitLimits.allows(operations)
+        else { return false }
+        (exchange, phase, lockedNodes) = (reads, .tryingToRead, reads.parts.map(\.site.node))
+        return true
+    }
+
+    private func lock() {
+        let wanted: [Operation] =
+            workspace?.locksAllKeys == true
+            ? context.ownership.samplePartitions.map { Operation(.partflush, partition: $0) }
+            : (checks + operations).flatMap(claims)
+        lockedNodes = []
+        exchange = Exchange(wanted, as: .acquire) { Site(node: site(of: $0).node, prefix: nil) }
+        phase = .locking(remaining: exchange.parts.sorted { $0.site.node < $1.site.node }[...])
+        exchange.parts = []
+    }
+
+    private func read(_ reads: [Operation], as next: Phase) {
+        (exchange, phase) = (Exchange(reads, as: .execute, site: site), next)
+        for index in exchange.parts.indices { exchange.parts[index].isDivisible = true }
+    }
+
+    private func compute(in workspace: Workspace, milliseconds: Int64) throws(CommandError) {
+        switch try workspace.run(adding: exchange, now: milliseconds) {
+        case .needsReads: read(workspace.wantedReads(), as: .fetching(workspace))
+        case .needsAllKeys:
+            notifyLockedNodes(of: .release)
+            phase = .unlocking
+        case .writes(let writes):
+            operations = writes
+            let announced = workspace.locksAllKeys ? writes.flatMap(claims) : []
+            (exchange, phase) = (Exchange(announced, as: .announce, site: site), .announcing)
+        }
+    }
+
+    /// Keyspaces go first because they can refuse, which then leaves the volatile keys as they were.
+    private func executeBacked(mayJoin: Bool) {
+        let backed = operations.filter { site(of: $0).prefix != nil }
+        let guards = backed.contains(where: \.isWrite) ? checks + (workspace?.guards ?? []) : []
+        let prefix = backed.first.flatMap { site(of: $0).prefix }
+        var guarded = guards.filter { site(of: $0).prefix == prefix } + backed
+        exchange = plan(guarded, mayJoin: mayJoin)
+        // A guard can stop only the unit that it is in.
+        if guarded.count > backed.count, exchange.parts.count > 1 || exchange.parts[0].isDivisible {
+            guarded = backed
+            exchange = plan(backed, mayJoin: mayJoin)
+        }
+        let isJoint = exchange.parts.contains { $0.action == .executeJointly }
+        phase = .executingBacked(guardCount: guarded.count - backed.count, isJoint: isJoint)
+    }
+
+    /// Gives all operations of a write-through prefix to one of their owners, if they fit one commit.
+    private func plan(_ backed: [Operation], mayJoin: Bool) -> Exchange {
+        var executors: [Int: Site] = [:]
+        for case (let prefix?, let group) in Dictionary(
+            grouping: backed,
+            by: { site(of: $0).prefix }
+        )
+        where mayJoin && context.isWriteThrough(prefix: prefix) && group.contains(where: \.isWrite)
+        {
+            if context.commitLimits.allows(group) { executors[prefix] = site(of: group[0]) }
+        }
+        var plan = Exchange(backed, as: .execute) { operation in
+            let own = site(of: operation)
+            return own.prefix.flatMap { executors[$0] } ?? own
+        }
+        for (index, part) in plan.parts.enumerated() {
+            if executors.values.contains(part.site) { plan.parts[index].action = .executeJointly }
+            plan.parts[index].isDivisible = !context.commitLimits.allows(
+                part.pending.map { backed[$0] }
+            )
+        }
+        return plan
+    }
+
+    private func executeVolatile(afterGuards count: Int, wasJoint: Bool) throws(CommandError) {
+        guard !exchange.replies[..<count].contains(.failedCheck) else { return finish(.rejected) }
+        if workspace != nil, let error = exchange.firstError { throw error }
+        // The values that commands such as APPEND produce may fit only into separate commits.
+        if wasJoint, exchange.replies.allSatisfy(\.isErrorReply) {
+            return executeBacked(mayJoin: false)
+        }
+        (backedReplies, hasWritten) = (exchange.replies[count...], exchange.hasWritten)
+        let volatile = operations.filter { site(of: $0).prefix == nil }
+        (exchange, phase) = (Exchange(volatile, as: .finish, site: site), .executingVolatile)
+    }
+
+    private func replies() -> [ByteSlice] {
+        var (backed, volatile) = (backedReplies, exchange.replies[...])
+        return operations.map {
+            site(of: $0).prefix == nil ? volatile.removeFirst() : backed.removeFirst()
+        }
+    }
+
+    private func finish(_ outcome: Outcome) {
+        self.outcome = outcome
+        switch outcome {
+        case .replies, .rejected: notifyLockedNodes(of: .release)
+        case .failed, .unknown: notifyLockedNodes(of: mayHaveWritten ? .abandon : .release)
+        }
+    }
+
+    private func notifyLockedNodes(of action: Batch.LockAction) {
+        exchange = Exchange()
+        exchange.parts = lockedNodes.map {
+            Exchange.Part(site: Site(node: $0, prefix: nil), action: action, pending: [])
+        }
+    }
+
+    private func site(of operation: Operation) -> Site {
+        operation.key.map(context.site)
+            ?? Site(node: context.ownership.owners[operation.partition].node, prefix: nil)
+    }
+}
+
+extension CacheOwnership {
+    /// One partition of each owner, by which an operation reaches all of them.
+    public var samplePartitions: [Int] {
+        members.compactMap { member in owners.firstIndex { $0.node == member } }
+    }
+}
+
+extension Operation {
+    /// The keys with the access that the caller has; only a script can declare more than that.
+    func uses(permittedIn context: any CoordinatorContext) -> [KeyAccess] {
+        guard isScript else { return uses }
+        return uses.compactMap { key, access in
+            let permitted = access.intersection(context.permissions(on: key))
+            return permitted.isEmpty ? nil : (key, permitted)
+        }
+    }
+}
+
+extension CommandError {
+    fileprivate static let allKeysBesideScript = CommandError(
+        "ERR not executed: a transaction cannot combine KEYS, SCAN, DBSIZE or a flush with a script "
+            + "or a command such as RENAME; send them separately"
+    )
+}

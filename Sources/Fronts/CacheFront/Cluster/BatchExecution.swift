@@ -1,0 +1,87 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletModel
+internal import Synchronization
+
+// A node's part as the owner of keys: what follows a batch's turn under the lock.
+extension CacheNode {
+    typealias Completion = @Sendable (BatchResult) -> Void
+
+    /// Executes a batch as its keys' owner.
+    ///
+    /// It returns nil if the batch must wait; the function that `later` returns then gets the result.
+    func execute(_ batch: Batch, later: () -> Completion) -> BatchResult? {
+        let now = now()
+        guard let operations = batch.operations() else {
+            let error = CommandError("ERR the key's node does not know this command: upgrade it")
+            return batch.lock == nil ? .failure(error, count: batch.units.first ?? 1) : .rejected
+        }
+        let (execution, hasTurns) = state.withLock { state in
+            let execution = state.admit(operations, of: batch, at: now)
+            return (execution, state.locks.hasTurns)
+        }
+        chargeTime(since: now.instant, to: batch.tenant)
+        defer { if hasTurns { runWaitingBatches() } }
+        return conclude(execution, operations, of: batch, later: later)
+    }
+
+    /// Ends the locks and waits whose time is up; `alive` are the coordinators that can still finish.
+    func expireLocks(alive: () -> [NodeID]) {
+        guard state.withLock({ !$0.locks.isEmpty }) else { return }
+        let (now, alive) = (now().instant, alive())
+        state.withLock { state in
+            let store = state.store
+            let count = state.locks.expire(at: now, alive: alive, in: store)
+            state.counters.invalidated += UInt64(count)
+        }
+        runWaitingBatches()
+    }
+
+    private func runWaitingBatches() {
+        while case let now = now(),
+            let (waiter, execution) = state.withLock({ $0.nextTurn(at: now) })
+        {
+            chargeTime(since: now.instant, to: waiter.batch.tenant)
+            let result = conclude(execution, waiter.operations, of: waiter.batch) {
+                waiter.completion
+            }
+            if let result { waiter.completion(result) }
+        }
+    }
+
+    private func conclude(
+        _ execution: CacheState.Execution,
+        _ operations: [Operation],
+        of batch: Batch,
+        later: () -> Completion
+    ) -> BatchResult? {
+        switch execution {
+        case .done(let result):
+            guard let listing = BackedListing(operations, of: batch, result, on: self) else {
+                return result
+            }
+            listing.complete(later())
+        case .rulesDiffer:
+            refreshRules(of: batch.tenant)
+            return .rejected
+        case .waits:
+            let (waiter, now) = (
+                WaitingBatch(batch, operations, completion: later()), now().instant
+            )
+            state.withLock { $0.locks.enqueue(waiter, at: now) }
+            chargeTime(since: now, to: batch.tenant)
+            runWaitingBatches()
+        case .backed(let backing, let ticket, let foreignKeys):
+            let (completion, deadline) = (later(), now().instant + Limits.commandNanoseconds)
+            var job = BackingJob(batch, operations, deadline: deadline) { [self] result in
+                state.withLock { _ = $0.locks.end(ticket) }
+                completion(result)
+                runWaitingBatches()
+            }
+            job.foreignKeys = foreignKeys
+            backing.submit(job)
+        }
+        return nil
+    }
+}

@@ -1,0 +1,259 @@
+"""Transactions, scripts and commands on several keys, on a cache of three nodes."""
+
+import itertools
+import os
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+import redis
+
+from harness import MARTLET, wait_until
+from harness.cache import (
+    UNAVAILABLE,
+    RawConnection,
+    add_listeners,
+    cache_cli,
+    client,
+    connect,
+    settle,
+    with_cache,
+)
+from released import FEATURE_LEVELS, LAST
+
+SET_DECLARED = "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"
+SET_UNDECLARED = "for n = 2, #ARGV do redis.call('set', ARGV[n], ARGV[1]) end"
+PREFIXES = {
+    "volatile": [""],
+    "write-through": ["through:"],
+    "write-back": ["back:"],
+    "mixed": ["", "through:", "back:"],
+}
+MODES = [pytest.param(mode, marks=pytest.mark.long if "write" in mode else ()) for mode in PREFIXES]
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    return with_cache(make_module_cluster(3, secured=True, start=False, flags=["--shards", "2"]))
+
+
+@pytest.fixture(scope="module")
+def acme(tenants):
+    acme = tenants.create_tenant("acme")
+    cache_cli(acme, "prefix", "set", "through:", "--mode", "write-through")
+    cache_cli(acme, "prefix", "set", "back:", "--mode", "write-back", "--delay", "30ms")
+    return acme
+
+
+@pytest.fixture(scope="module")
+def caches(tenants, acme):
+    return [client(acme, node) for node in tenants.cluster.nodes]
+
+
+def spread(name, mode="volatile"):
+    return [f"{prefix}{name}:{mode}:{n}" for n, prefix in zip(range(12), itertools.cycle(PREFIXES[mode]))]
+
+
+def write_all(cache, keys, value):
+    """Give all keys the value, in one of four ways."""
+    if value % 4 == 0:
+        cache.mset(dict.fromkeys(keys, value))
+    elif value % 4 == 1:
+        cache.transaction(lambda pipeline: [pipeline.set(key, value) for key in reversed(keys)])
+    elif value % 4 == 2:
+        cache.eval(SET_DECLARED, len(keys), *keys, value)
+    else:
+        cache.eval(SET_UNDECLARED, 1, keys[0], value, *keys)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_no_reader_sees_half_of_a_write(caches, mode):
+    keys = spread("whole", mode)
+
+    def work(index):
+        for value in range(100 * index, 100 * index + 8):
+            write_all(caches[index], keys, value)
+            seen = set(caches[index - 1].mget(keys))
+            assert len(seen) == 1 and None not in seen
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(work, range(3)))
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_no_increment_is_lost(caches, mode):
+    keys = spread("count", mode)[:6]
+    script = "for _, key in ipairs(KEYS) do redis.call('set', key, (redis.call('get', key) or 0) + 1) end"
+
+    def watched(pipeline):
+        counts = pipeline.mget(keys)
+        pipeline.multi()
+        pipeline.mset({key: int(count or 0) + 1 for key, count in zip(keys, counts, strict=True)})
+
+    def work(cache):
+        for _ in range(3):
+            cache.transaction(watched, *keys)
+            cache.eval(script, len(keys), *keys)
+            for key in keys:
+                cache.incr(key)
+                cache.eval(script, 1, key)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(work, caches))
+    assert caches[0].mget(keys) == [b"36"] * len(keys)
+
+
+def test_a_write_through_transaction_is_one_commit_and_watches_etcd_clients(acme, caches):
+    keys = spread("commit", "write-through")
+    for value in range(4):
+        write_all(caches[0], keys, value)
+        fields = acme.etcdctl("get", "--prefix", "through:commit:", "-w", "fields").stdout.splitlines()
+        revisions = [line for line in fields if "ModRevision" in line]
+        assert revisions == revisions[:1] * len(keys) != []
+    with caches[1].pipeline() as pipeline:
+        pipeline.watch(*keys)
+        acme.etcd().put(keys[5].encode(), b"3")
+        pipeline.multi()
+        with pytest.raises(redis.WatchError):
+            pipeline.set("unwritten", 1).execute()
+    assert not caches[2].exists("unwritten")
+
+
+def test_a_transaction_may_exceed_one_commit(caches):
+    keys = [f"through:large:{number}" for number in range(240)]
+    write_all(caches[0], keys, 1)
+    assert caches[1].mget(keys) == [b"1"] * 240 and caches[2].delete(*keys) == 240
+
+
+def test_a_script_with_undeclared_keys_takes_effect_once(caches):
+    script = "redis.call('rpush', KEYS[1], 'x') return redis.call('incr', 'through:' .. KEYS[1])"
+    assert [cache.eval(script, 1, "once") for cache in caches] == [1, 2, 3]
+    assert caches[0].pipeline().rpush("once", "y").eval(script, 1, "once").llen("once").execute() == [4, 4, 5]
+    pipeline = caches[1].pipeline(transaction=False)
+    assert pipeline.eval(script, 1, "once").get("through:once").execute() == [5, b"5"]
+    sweep = "redis.call('set', 'nonce', 1) return redis.call('del', unpack(redis.call('keys', '*once')))"
+    assert caches[2].eval(sweep, 0) == 3 and caches[0].keys("*once") == []
+
+
+def test_a_refused_unit_changes_nothing(caches):
+    cache, keys = caches[0], spread("refused")
+    for count in (1, len(keys)):
+        with pytest.raises(redis.ResponseError):
+            cache.eval(f"{SET_DECLARED} while true do end", count, *keys[:count], 1)
+    with pytest.raises(redis.ResponseError, match="would be larger"):
+        cache.eval(SET_DECLARED, len(keys) + 1, *keys, "through:refused", bytes(2_000_000))
+    assert cache.exists(*keys) == 0
+    cache.sadd("members", 1)
+    for words in (
+        ["RENAME", "members", "through:members"],
+        ["EVAL", "redis.call('sadd', KEYS[1], 1)", 1, "through:members"],
+    ):
+        with pytest.raises(redis.ResponseError, match="only strings"):
+            cache.execute_command(*words)
+    assert cache.scard("members") == 1
+
+
+def test_scripts_are_loaded_on_all_nodes_for_one_tenant(tenants, caches):
+    sha = caches[0].script_load("return 'loaded'")
+    assert [cache.evalsha(sha, 0) for cache in caches] == [b"loaded"] * 3
+    assert client(tenants.root).script_exists(sha) == [False]
+    caches[1].script_flush()
+    assert [cache.script_exists(sha) for cache in caches] == [[False]] * 3
+
+
+def test_select_in_a_transaction(acme):
+    with RawConnection.of(acme) as connection:
+
+        def last(text):
+            return connection.pipeline([command.split() for command in text.split(";")])[-1][1]
+
+        assert last("MULTI; SET db 0; SELECT 1; MSET db 1 a 1 b 1 c 1; EXEC; GET db") == b"1"
+        assert last("MULTI; SELECT 0; DISCARD; GET db") == b"1"
+        assert last("WATCH a; DEL a; MULTI; SELECT 0; EXEC; GET db") == b"1"
+        assert last("WATCH a; SELECT 0; SET a 0; MULTI; INCRBY db 7; EXEC; GET db") == b"7"
+
+
+def test_scripts_have_their_callers_permissions(tenants, caches):
+    user = tenants.create_user("acme/bob")
+    caches[0].mset({"shown": 1, "secret": 2, "through:own": 3})
+    tenants.allow("acme/bob", "--operation", "read", "--cache-key", "shown")
+    for key in ("own", "through:own"):
+        tenants.allow("acme/bob", "--operation", "read", "--operation", "write", "--cache-key", key)
+    call = "return redis.call(unpack(ARGV))"
+    for node in tenants.cluster.nodes:
+        bob = client(user, node)
+        assert bob.eval(call, 1, "shown", "get", "shown") == b"1"
+        assert bob.eval(call, 0, "keys", "s*") == [b"shown"]
+        for text in ("del shown", "get secret", "copy secret own", "get through:own"):
+            for declared in ("own", text.split()[1]):
+                with pytest.raises(redis.ResponseError, match="No permissions"):
+                    bob.eval(call, 1, declared, *text.split())
+        for words in (["SCRIPT", "FLUSH"], ["RENAME", "shown", "own"]):
+            with pytest.raises(redis.ResponseError, match="No permissions"):
+                bob.execute_command(*words)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_frozen", [False, True])
+def test_a_node_that_fails_midway_leaves_no_half(tenants, acme, is_frozen):
+    """The failing node is the coordinator of some writers, and an owner for the others."""
+    survivor, _, failing = tenants.cluster.nodes
+    groups = [spread(f"fail{n}", mode) for n in range(4) for mode in ("volatile", "write-through")]
+    reader, stop, written = client(acme, survivor), threading.Event(), set()
+
+    def write(index):
+        cache = client(acme, survivor if index < 2 else failing, socket_timeout=5)
+        for value in itertools.takewhile(lambda _: not stop.is_set(), range(100_000)):
+            with suppress(*UNAVAILABLE):
+                write_all(cache, groups[index], value)
+                written.add(index)
+
+    def check():
+        for keys in groups:
+            seen = set(wait_until(lambda keys=keys: reader.mget(keys), "a read", ignore=UNAVAILABLE))
+            assert len(seen if keys[0].startswith("through:") else seen - {None}) <= 1
+
+    with ThreadPoolExecutor(len(groups)) as pool:
+        writers = pool.map(write, range(len(groups)))
+        try:
+            wait_until(lambda: len(written) == len(groups), "all writers")
+            failing.process.freeze() if is_frozen else failing.kill()
+            stop.set()
+            check()
+        finally:
+            stop.set()
+            failing.process.send_signal(signal.SIGCONT) if failing.is_running else failing.start()
+        list(writers)
+    settle(tenants)
+    check()
+
+
+@pytest.mark.released
+@pytest.mark.skipif(
+    not 10 <= FEATURE_LEVELS[os.environ.get("RELEASED_COMMIT", LAST)] < 13,
+    reason="needs a release with a cache and without locks",
+)
+def test_transactions_in_a_rolling_upgrade(make_cluster):
+    cluster = make_cluster(3, start=False, binary=os.environ["RELEASED_MARTLET"])
+    for node in cluster.nodes:
+        add_listeners(node)
+    cluster.start()
+    keys = spread("upgrade")
+
+    def works(node, value):
+        cache = connect("127.0.0.1", node.ports["resp"])
+        write_all(cache, keys, value)
+        cache.transaction(lambda pipeline: (pipeline.multi(), pipeline.incr("{t}a")), "{t}b")
+        return set(cache.mget(keys)) == {b"%d" % value}
+
+    for upgraded in cluster.nodes:
+        for node, value in itertools.product(cluster.nodes, (0, 1)):
+            wait_until(lambda n=node, v=value: works(n, v), "a transaction", ignore=UNAVAILABLE)
+        with pytest.raises(redis.ResponseError, match=r"unknown command|feature level 13"):
+            works(cluster.nodes[0], 2)
+        upgraded.stop()
+        upgraded.binary = MARTLET
+        upgraded.start()
+    wait_until(lambda: works(cluster.nodes[0], 2), "a script", ignore=redis.RedisError)

@@ -1,0 +1,193 @@
+import MartletBytes
+import MartletCacheScripts
+import MartletController
+import MartletModel
+import MartletRESPWire
+import Testing
+
+@testable import MartletCacheStore
+
+/// Three owners and many coordinators, whose batches arrive in a seeded order.
+private final class Cluster: CoordinatorContext {
+    private final class Run {
+        let coordinator: Coordinator
+        let unit: [Operation]
+        var results: [BatchResult?] = []
+
+        init(_ coordinator: Coordinator, _ unit: [Operation]) {
+            (self.coordinator, self.unit) = (coordinator, unit)
+        }
+    }
+
+    private typealias Message = (node: Int, batch: Batch, reply: (BatchResult) -> Void)
+
+    let commitLimits = CommitLimits(keys: 127, bytes: 1 << 20)
+    let entryBytesMax = 1 << 20
+    let scripts = ScriptEngine()
+    var random: EvictionPolicy
+    private(set) var ownership = CacheOwnership()
+    private(set) var finished: [(unit: [Operation], outcome: Coordinator.Outcome)] = []
+    private let hasFaults: Bool
+    private let stores = (0..<3).map {
+        Store(limitBytes: 1 << 20, policy: EvictionPolicy(.lru, seed: $0))
+    }
+    private var tables = [LockTable](repeating: LockTable(), count: 3)
+    private var network: [Message] = []
+    private var waiting: [Message] = []
+    private var now = Instant.zero
+    private var lastNumber: UInt64 = 0
+
+    init(seed: UInt64, hasFaults: Bool) {
+        (random, self.hasFaults) = (EvictionPolicy(.lru, seed: seed), hasFaults)
+        for number: UInt64 in 1...3 { _ = ownership.apply(.joined(NodeID(number))) }
+    }
+
+    var isIdle: Bool { network.isEmpty && waiting.isEmpty && tables.allSatisfy(\.isEmpty) }
+
+    func site(of key: CacheKey) -> Site {
+        Site(node: ownership.owners[key.partition].node, prefix: nil)
+    }
+    func isWriteThrough(prefix: Int) -> Bool { false }
+    func permissions(on key: CacheKey) -> Command.Access { [.read, .write] }
+    func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError? {
+        nil
+    }
+    func mayList(_ key: CacheKey) -> Bool { true }
+
+    func start(_ commands: [[String]]) {
+        let unit: [Operation] = commands.compactMap { words in
+            let request = Request(words.map { ByteSlice($0) })
+            return Command(request).flatMap { Operation($0, request, database: 1) }
+        }
+        lastNumber += 1
+        let id = LockID(coordinator: NodeID(1), number: lastNumber)
+        let batch = Batch(
+            tenant: .default,
+            version: .two,
+            epoch: 0,
+            rules: 0,
+            units: [],
+            body: .empty
+        )
+        advance(Run(Coordinator(unit, of: batch, id: id, in: self, at: now), unit))
+    }
+
+    /// Without faults the time stands still, so no timeout can hide a deadlock.
+    func step() throws {
+        if hasFaults, network.isEmpty || random.random(below: 50) == 0 {
+            now = now + UInt64(random.random(below: 3_000_000_000))
+            let node = random.random(below: 3)
+            _ = tables[node].expire(at: now, alive: isFaulty() ? [] : [NodeID(1)], in: stores[node])
+        } else if !network.isEmpty {
+            var message = network.remove(at: random.random(below: network.count))
+            if isFaulty() {
+                exchange(&message.reply, with: { _ in })(.unknown)
+                if random.random(below: 2) == 0 { network.append(message) }
+            } else if let result = isFaulty() ? .rejected : try deliver(message) {
+                message.reply(result)
+            }
+        }
+        for node in 0..<3 {
+            while let (waiter, ticket) = tables[node].nextTurn(at: now),
+                let index = waiting.firstIndex(where: {
+                    $0.node == node && $0.batch == waiter.batch
+                })
+            {
+                waiting.remove(at: index).reply(ticket == nil ? .rejected : .done)
+            }
+        }
+    }
+
+    private func isFaulty() -> Bool { hasFaults && random.random(below: 40) == 0 }
+
+    private func advance(_ run: Run) {
+        let batches = run.coordinator.advance(
+            with: run.results.compactMap { $0 },
+            at: now,
+            milliseconds: 1
+        )
+        if let outcome = run.coordinator.outcome { finished.append((run.unit, outcome)) }
+        run.results = batches.map { _ in nil }
+        for (index, (node, batch)) in batches.enumerated() {
+            // The coordinator crashes between two sends.
+            if isFaulty() { return }
+            let reply = { [unowned self] (result: BatchResult) in
+                run.results[index] = result
+                if run.coordinator.outcome == nil, !run.results.contains(nil) { advance(run) }
+            }
+            network.append((Int(node.number) - 1, batch, reply))
+        }
+    }
+
+    private func deliver(_ message: Message) throws -> BatchResult? {
+        var writer = ByteWriter()
+        message.batch.write(to: &writer)
+        var reader = ByteReader(writer.slice)
+        let (batch, node) = (try Batch(from: &reader), message.node)
+        guard let lock = batch.lock, let operations = batch.operations() else { return .rejected }
+        switch lock.action {
+        case .acquire:
+            tables[node].enqueue(WaitingBatch(batch, operations) { _ in }, at: now)
+            waiting.append(message)
+            return nil
+        case .tryRead where !tables[node].tryAcquire(operations, of: batch, at: now):
+            return .rejected
+        case .release: _ = tables[node].release(lock.id, of: .default)
+        case .abandon: tables[node].abandon(lock.id, of: .default, at: now)
+        case _ where !tables[node].renew(lock.id, of: .default, at: now): return .rejected
+        case .announce: tables[node].announce(operations, under: lock.id, of: .default)
+        case .tryRead, .execute, .executeJointly, .finish:
+            if lock.action == .finish { _ = tables[node].release(lock.id, of: .default) }
+            return stores[node].execute(operations, of: batch, now: 1, scripts: scripts)
+        }
+        return .done
+    }
+}
+
+@Suite struct TransactionTests {
+    private let keys = (0..<8).map { "key\($0)" }
+
+    /// Every writer gives all keys one value, so a reader may find some lost but never two values.
+    @Test(arguments: [false, true]) func readersNeverSeeHalfATransaction(hasFaults: Bool) throws {
+        var (reads, torn, lossy, failed, stuck) = (0, 0, 0, 0, 0)
+        for seed: UInt64 in 1...8 {
+            let cluster = Cluster(seed: seed, hasFaults: hasFaults)
+            for number in 0..<80 {
+                cluster.start(transaction(cluster.random.random(below: 8), value: String(number)))
+                for _ in 0..<cluster.random.random(below: hasFaults ? 30 : 10) {
+                    try cluster.step()
+                }
+            }
+            for _ in 0..<5_000 where !cluster.isIdle { try cluster.step() }
+            if !cluster.isIdle { stuck += 1 }
+            for (unit, outcome) in cluster.finished {
+                guard case .replies(let replies) = outcome, !replies.contains(where: \.isErrorReply)
+                else {
+                    failed += 1
+                    continue
+                }
+                guard unit[0].command == .get else { continue }
+                let values = replies.compactMap(\.decoded.bytes)
+                reads += 1
+                if Set(values).count > 1 { torn += 1 }
+                if (1..<keys.count).contains(values.count) { lossy += 1 }
+            }
+        }
+        let faults = [lossy > 0, failed > 0]
+        #expect([torn, stuck] == [0, 0])
+        #expect(reads > 40)
+        #expect(faults == [hasFaults, hasFaults])
+    }
+
+    private func transaction(_ kind: Int, value: String) -> [[String]] {
+        let declared = "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"
+        let undeclared = "for n = 0, 7 do redis.call('set', 'key' .. n, ARGV[1]) end"
+        switch kind {
+        case 0: return keys.reversed().map { ["set", $0, value] }
+        case 1: return keys.flatMap { [["set", "new", value], ["rename", "new", $0]] }
+        case 2: return [["eval", declared, "8"] + keys + [value]]
+        case 3: return [["eval", undeclared, "1", "key3", value]]
+        default: return keys.map { ["get", $0] }
+        }
+    }
+}
