@@ -259,6 +259,13 @@ extension Shard {
         propose(payload, to: group, for: waiter, once: durability)
     }
 
+    /// Times out the proposal of `waiter` now; see `ProposalPipeline.abandon`.
+    public func abandonProposal(to group: GroupID, for waiter: Waiter) {
+        if let replica = engine.replicas[group] {
+            engine.proposals.abandon(for: waiter, in: replica)
+        }
+    }
+
     /// Proposes a change of the metadata on the home shard; the outcome is `.metadataChanged`.
     public func propose(_ record: ClusterRecord, for waiter: Waiter = .none) {
         controlPlane.propose(record, for: waiter)

@@ -142,6 +142,37 @@ import Testing
         #expect(range.kvs.map(\.version) == (waits ? [] : [2]))
     }
 
+    /// The second Campaign shares its node's claim, so it writes nothing that could fence the release.
+    @Test(arguments: [EtcdMethod.unlock, .resign])
+    func anAbandonedReleaseIsNotSentToTheNextLeader(_ method: EtcdMethod) throws {
+        let cluster = try TestCluster()
+        let group = try #require(cluster.placement).group
+        let leader = cluster.origin.shard.leader(of: group)?.node
+        let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }
+        let (stale, client) = (try TestClient(holders[0]), try TestClient(holders[1]))
+        let (lease, campaign) = (
+            LeaseGrantRequest(ttl: 600, id: 2), CampaignRequest(name: "a", lease: 2)
+        )
+        let _: LeaseGrantResponse = try cluster.call(.leaseGrant, lease, by: client)
+        let won: CampaignResponse = try cluster.call(.campaign, campaign, by: client)
+        let source = holders[0].shard.node
+        cluster.delaysFrame = { $0 == source && $1.array.firstRange(of: Array("a/2".utf8)) != nil }
+        _ =
+            method == .unlock
+            ? try cluster.start(method, UnlockRequest(key: "a/2"), by: stale)
+            : try cluster.start(method, ResignRequest(leader: won.leader), by: stale)
+        cluster.settle()
+        try stale.close()
+        let _: CampaignResponse = try cluster.call(.campaign, campaign, by: client)
+        let move = MoveLeaderRequest(targetID: holders[1].shard.node.number)
+        let old = try TestClient(cluster.nodes.first { $0.shard.node == leader } ?? holders[1])
+        let _: MoveLeaderResponse = try cluster.call(.moveLeader, move, by: old)
+        cluster.delaysFrame = { _, _ in false }
+        cluster.pass(seconds: 2)
+        let range: RangeResponse = try cluster.call(.range, RangeRequest(key: "a/2"), by: client)
+        #expect(range.kvs.map(\.version) == [1])
+    }
+
     @Test func anAbandonedUnlockDoesNotReleaseTheNextHold() throws {
         let cluster = try TestCluster()
         let group = try #require(cluster.placement).group

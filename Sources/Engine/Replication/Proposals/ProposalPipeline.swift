@@ -81,6 +81,14 @@ public final class ProposalPipeline {
         return isPending(sequence, in: replica) ? sequence : nil
     }
 
+    /// Times out the proposal of `waiter` now, so that it is not sent to a later leader.
+    ///
+    /// A copy that has left this node may still be applied.
+    public func abandon(for waiter: Waiter, in replica: Replica) {
+        guard let sequence = replica.proposals.sequence(of: waiter) else { return }
+        fail(sequence, in: replica, .timedOut)
+    }
+
     /// Reports the stages of the command that was just proposed for `waiter`, each as it ends.
     ///
     /// It does nothing if the command was rejected at once. `report` must not call into the engine.

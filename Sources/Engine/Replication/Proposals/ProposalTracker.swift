@@ -104,6 +104,12 @@ struct ProposalTracker {
         return (nextSequence - 1, slot.deadline, slot.durability)
     }
 
+    /// The sequence of the latest open proposal of `waiter`; the search is linear.
+    func sequence(of waiter: Waiter) -> UInt64? {
+        slots[head...].lastIndex { $0.isOpen && $0.waiter == waiter }
+            .map { firstSequence + UInt64($0 - head) }
+    }
+
     /// Until when somebody waits for the outcome; nil if nobody does.
     func deadline(of sequence: UInt64) -> Tick? {
         isOpen(sequence) ? slots[head + Int(sequence - firstSequence)].deadline : nil

@@ -104,6 +104,10 @@ final class ConcurrencyHandler: CallHandler {
         pendingLeaderQueries.remove(call.id)
         releases.remove(call.id)
         runner.cancel(call)
+        // As in etcd, a release that was lost with a leader must not end the client's next hold.
+        if call.method == .unlock || call.method == .resign {
+            calls.context.shard.abandonProposal(to: call.group, for: call.waiter)
+        }
     }
 
     /// Deletes the key only as it exists now.
