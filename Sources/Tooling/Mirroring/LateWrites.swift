@@ -2,7 +2,7 @@ internal import MartletClientCore
 internal import MartletKeyspaceModel
 
 extension MirrorReport {
-    /// Reads the source's ends again after a promotion, which cannot stop the source's clients.
+    /// Reads the source's ends and groups again after a promotion, which cannot stop the source's clients.
     ///
     /// `compared`, the report before the promotion, gets the final positions, so that late writes are differences.
     public mutating func addLateWrites(
@@ -53,7 +53,23 @@ extension MirrorReport {
             copies.append(copy)
             compared.copies.append(copy)
         }
-        compared.sourceProblem = sourceProblem
+        await addLateCommits(settings)
+        (compared.groups, compared.sourceProblem) = (groups, sourceProblem)
+    }
+
+    private mutating func addLateCommits(_ settings: MirrorSettings) async {
+        guard let baseline = groupBaseline, let targetPort = settings.target.kafka else { return }
+        let late = await readSource(settings.source.kafka) { port, _ in
+            try await port.withKafka { source -> [Group] in
+                try await targetPort.withKafka {
+                    try await baseline.lateCommits(
+                        GroupOffsetCopier(source: source, target: $0, filter: settings.groups)
+                    )
+                }
+            }
+        }
+        let known = Set(groups.map(\.name))
+        groups += (late ?? []).filter { !known.contains($0.name) }
     }
 
     /// The topics and keyspaces that the selection matches now, by their names on the target.

@@ -25,7 +25,7 @@ public struct MirrorReport: Sendable {
         /// The source has it, and the target does not yet.
         case pending
 
-        /// The keys of a keyspace are not those of any one source revision.
+        /// The keys of a keyspace are not those of any one source revision, or a restore fills the topic.
         case incomplete
 
         /// The target is a consistent, read-only copy.
@@ -147,6 +147,9 @@ public struct MirrorReport: Sendable {
     /// What selected the source's topics and keyspaces.
     var topicFilters: Set<NameFilter> = []
     var keyspaceRules: [KeyspaceRule] = []
+
+    /// Nil if the source's topics were not read.
+    var groupBaseline: GroupBaseline?
 
     /// Everything that differs or could not be compared.
     public var differences: [Difference] {

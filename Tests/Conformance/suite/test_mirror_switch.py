@@ -20,7 +20,7 @@ from harness.kafka import create_topic, produce
 from harness.mirror import Operator, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import commit, committed, keys, records, setting
-from harness.system import wait_until
+from harness.system import Process, wait_until
 from harness.wan import Link
 from ports import free_port
 
@@ -150,6 +150,10 @@ def test_expired_records_stay_only_where_the_mirror_can_trim_them(operator, east
 
 def test_writes_during_a_promotion_are_reported(operator, east, west, both):
     topic = create_topic(east, "late")
+    produce(east, topic, [b"x"] * 2)
+    for name in ("idle", "moved", "rewound"):
+        commit(east, name, topic, 1)
+    late_commits = {"moved": 2, "rewound": 0, "joined": 1}
     selection = ("--topics", "late*", "--keyspaces=default=late,newer*")
     with operator.start(*both, *selection):
         operator.catch_up(*both, *selection)
@@ -159,6 +163,9 @@ def test_writes_during_a_promotion_are_reported(operator, east, west, both):
 
         def _connect(self, client, port):
             if not setting(west, topic, "import.source"):
+                while late_commits:
+                    name, offset = late_commits.popitem()
+                    commit(east, name, topic, offset)
                 produce(east, topic, [b"late"])
                 east.etcd().put(b"late", b"1")
                 east.cli("topic", "create", "later", check=False)
@@ -171,7 +178,16 @@ def test_writes_during_a_promotion_are_reported(operator, east, west, both):
         done = operator.cli("mirror", "promote", *sides, *selection, "--yes", "-o", "json", check=False)
     assert (done.returncode, "was promoted, but" in done.stderr) == (1, True), done.stderr
     named = {text.partition(":")[0] for text in json.loads(done.stdout)["differences"]}
-    assert named == {"topic 'late'", "keyspace 'late'", "topic 'later'", "keyspace 'newer'"}
+    groups = {"group 'moved'", "group 'rewound'", "group 'joined'"}
+    assert named == {"topic 'late'", "keyspace 'late'", "topic 'later'", "keyspace 'newer'", *groups}
+
+
+def test_a_translated_copy_catches_up_before_the_first_refresh(operator, east, both, tmp_path):
+    produce(east, create_topic(east, "prompt"), [b"x"])
+    selection = (*both, "--topics", "prompt")
+    command = [east.binary, "mirror", "run", *selection, "--translate-offsets", "--refresh-interval=3600"]
+    with Process(command, tmp_path / "mirror-0.log", operator.env):
+        operator.catch_up(*selection)
 
 
 def test_a_rollback_after_an_interrupted_resync_is_noticed(operator, tmp_path, west):

@@ -123,9 +123,12 @@ struct MirrorPromote: AsyncParsableCommand {
         }
         if !force, let copy = chosen.first(where: { $0.state == .incomplete }) {
             throw CommandFailure(
-                failure: "keyspace '\(copy.name)' is not completely copied; nothing was promoted",
-                cause: "its keys are not those of any one revision of the source",
-                fix: "let the mirror finish, select other copies, or add --force"
+                failure:
+                    "\(copy.kind.rawValue) '\(copy.name)' is not completely copied; nothing was promoted",
+                cause: copy.kind == .topic
+                    ? "a restore has not finished it"
+                    : "its keys are not those of any one revision of the source",
+                fix: "let the mirror or restore finish, select other copies, or add --force"
             )
         }
         let isPlanned = report.isSourceUp && !force

@@ -48,7 +48,7 @@ enum FullCopy {
     ) async throws -> KeyChange? {
         while let (original, copy) = try await KeyCursor.nextPair(&source, &target) {
             guard let original else { return copy.map { KeyChange(key: $0.key, value: nil) } }
-            if copy?.value == original.value, original.lease == 0 { continue }
+            if let copy, copy.value == original.value, original.lease == 0 { continue }
             return KeyChange(key: original.key, value: original.value, lease: original.lease)
         }
         return nil

@@ -20,6 +20,7 @@ struct HistoryCheck {
 
     /// Whether the source is read at the copy's revision, so that every key must be equal.
     private let isExact: Bool
+    private let isWhole: Bool
     private var isContradicted = false
     private var keysAtRisk = 0
 
@@ -29,10 +30,13 @@ struct HistoryCheck {
     init(_ checkpoint: KeyspaceCheckpoint, isExact: Bool) {
         self.checkpoint = checkpoint
         self.isExact = isExact
+        isWhole = checkpoint.isWhole
     }
 
+    private var hasDiverged: Bool { isContradicted || isExact && keysAtRisk > 0 }
+
     var verdict: Verdict {
-        if isContradicted || isExact && keysAtRisk > 0 { return .diverged }
+        if hasDiverged { return .diverged }
         let hasLastPut =
             checkpoint.isWhole && sharedRevision >= checkpoint.lastPut ?? checkpoint.revision
         return keysAtRisk == 0 || hasLastPut ? .continues : .unknown(keysAtRisk: keysAtRisk)
@@ -41,8 +45,8 @@ struct HistoryCheck {
     /// Adds one key, which either side may lack.
     mutating func add(_ original: KeyValue?, _ copy: KeyValue?) {
         let isEqual = original?.value == copy?.value
-        if copy != nil, !isEqual { keysAtRisk += 1 }
-        guard checkpoint.isWhole, let original, original.createRevision <= checkpoint.revision
+        if !isEqual, copy != nil { keysAtRisk += 1 }
+        guard isWhole, let original, original.createRevision <= checkpoint.revision
         else { return }
         let isUnchanged = original.modRevision <= checkpoint.revision
         if copy == nil || isUnchanged && !isEqual { isContradicted = true }
@@ -80,10 +84,10 @@ struct HistoryCheck {
             revision: isReadable ? checkpoint.newestRevision : head
         )
         var copies = KeyCursor(client: target.client, revision: target.revision)
-        while check.verdict != .diverged,
+        while !check.hasDiverged,
             let (original, copy) = try await KeyCursor.nextPair(&originals, &copies)
         {
-            if let copy, copy.value != original?.value,
+            if previous != nil, let copy, copy.value != original?.value,
                 try await previous?.value(of: copy.key) == copy.value
             {
                 continue

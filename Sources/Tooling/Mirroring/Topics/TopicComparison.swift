@@ -14,6 +14,7 @@ struct TopicComparison {
         /// The topics whose records do not match their copies', or could not be compared.
         var divergences: [String: MirrorError] = [:]
         var groups: [MirrorReport.Group] = []
+        var baseline = GroupBaseline()
         var warnings: [String] = []
     }
 
@@ -74,6 +75,10 @@ struct TopicComparison {
         copy.problem = statuses.compactMap(\.problem).first
         if statuses.contains(where: { $0.mayLackTombstones == true }) {
             copy.mismatches.append(MirrorError.missedTombstones.description)
+        }
+        if origin.hasPrefix("backup:") {
+            (copy.state, copy.problem) = (.incomplete, "a restore has not finished it")
+            return
         }
         if source != nil, !isCurrent {
             throw original == nil ? MirrorError.topicMissing : MirrorError.topicReplaced

@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
 
@@ -41,6 +42,7 @@ struct TopicInspector {
             }
         }
         report.groups = comparison.source?.groups ?? []
+        report.groupBaseline = comparison.source?.baseline
         report.warnings += comparison.source?.warnings ?? []
         let sourceNames = comparison.source.map { Array($0.topics.keys) } ?? []
         for name in Set(copies.keys).union(settings.topics?.literals ?? []).union(sourceNames)
@@ -84,7 +86,8 @@ struct TopicInspector {
             source.divergences = try await divergences(all, on: client, positions)
         }
         let copier = GroupOffsetCopier(source: client, target: target, filter: settings.groups)
-        let groups = try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
+        let listed = try await copier.groups()
+        let groups = try await listed.concurrentMap(limit: Limits.concurrentCallsMax) {
             [target] group -> (MirrorReport.Group, GroupOffsetCopier.Offsets) in
             let found = try await copier.compare(group, positions)
             let hasSettings = group.isShareGroup && !group.isActive && !found.original.isEmpty
@@ -101,6 +104,11 @@ struct TopicInspector {
             )
             return (row, found.original)
         }
+        source.baseline = GroupBaseline(
+            positions: positions,
+            offsets: Dictionary(zip(listed.map(\.id), groups.map(\.1))) { $1 },
+            switched: Set(listed.filter(\.isActive).map(\.id))
+        )
         source.groups = groups.map(\.0).filter { $0.partitionsBehind > 0 || !$0.mismatches.isEmpty }
         if depth == .contents {
             source.warnings = try await expiringBacklogs(of: groups, source, on: client)

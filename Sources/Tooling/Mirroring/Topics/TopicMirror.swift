@@ -71,9 +71,7 @@ struct TopicMirror: Sendable {
                     try await groups.copy(trackers, monitor)
                 }
             }
-            tasks.addTask {
-                await periodically("storing the status") { try await storeStatus(trackers, target) }
-            }
+            tasks.addTask { await keepStatus(trackers, target) }
             tasks.addTask {
                 await periodically("applying retention") {
                     try await RetentionFollower(source: source, target: target).trim(trackers)
@@ -98,16 +96,48 @@ struct TopicMirror: Sendable {
         await session.tenant.close()
     }
 
+    /// New deferred settings are stored at once: a copy has not caught up until a promotion can find them.
+    private func keepStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async {
+        var stored: [String: [String: String]] = [:]
+        func waitForChange() async {
+            let deadline = ContinuousClock.now + settings.refreshInterval
+            while !Task.isCancelled, ContinuousClock.now < deadline {
+                await pause(.milliseconds(max(100, stored.count)))
+                var current: [String: [String: String]] = [:]
+                for tracker in trackers.all where tracker.partition.index == 0 {
+                    let state = tracker.state
+                    if state.position != nil {
+                        current[tracker.partition.topic] = state.notes.deferred
+                    }
+                }
+                defer { stored = current }
+                if current.contains(where: { stored[$0.key] != $0.value }) { return }
+            }
+        }
+        while !Task.isCancelled {
+            if settings.translatesOffsets {
+                await waitForChange()
+            } else {
+                await pause(settings.refreshInterval)
+            }
+            await reporting("storing the status") { try await storeStatus(trackers, target) }
+        }
+    }
+
     private func periodically(_ name: String, _ body: () async throws -> Void) async {
-        let subject = MirrorMonitor.Subject(.task, name)
         while !Task.isCancelled {
             await pause(settings.refreshInterval)
-            do {
-                try await body()
-                monitor.resolve(subject)
-            } catch {
-                monitor.report(error, of: subject)
-            }
+            await reporting(name, body)
+        }
+    }
+
+    private func reporting(_ name: String, _ body: () async throws -> Void) async {
+        let subject = MirrorMonitor.Subject(.task, name)
+        do {
+            try await body()
+            monitor.resolve(subject)
+        } catch {
+            monitor.report(error, of: subject)
         }
     }
 

@@ -1,0 +1,44 @@
+internal import MartletBytes
+internal import MartletClientCore
+
+/// The source's group offsets as a report read them, by which a promotion finds later commits.
+struct GroupBaseline: Sendable {
+    var positions: GroupOffsetCopier.Positions = [:]
+    var offsets: [ByteSlice: GroupOffsetCopier.Offsets] = [:]
+
+    /// The groups that already had members on the target.
+    var switched: Set<ByteSlice> = []
+
+    /// The groups that have since committed offsets on the source which the target lacks.
+    func lateCommits(_ copier: GroupOffsetCopier) async throws -> [MirrorReport.Group] {
+        let groups = try await copier.groups().filter { !switched.contains($0.id) }
+        return try await groups.concurrentMap(limit: Limits.concurrentCallsMax) {
+            group -> MirrorReport.Group? in
+            let found = try await copier.compare(group, positions)
+            var (behind, ahead) = (0, 0)
+            for (partition, wanted) in found.wanted {
+                guard let offset = found.original[partition]?.offset,
+                    let position = positions[partition],
+                    offset != offsets[group.id]?[partition]?.offset
+                else { continue }
+                let present = found.present[partition]?.offset ?? -1
+                if offset > position.copied {
+                    // The report's map cannot translate it.
+                    if position.map != nil || present != offset { behind += 1 }
+                } else if present < wanted.offset {
+                    behind += 1
+                } else if position.skips(from: offset, at: present) {
+                    ahead += 1
+                }
+            }
+            guard behind + ahead > 0 else { return nil }
+            return MirrorReport.Group(
+                name: group.name,
+                partitionsBehind: behind,
+                isActive: false,
+                partitionsAhead: ahead,
+                settings: []
+            )
+        }.compactMap(\.self)
+    }
+}
