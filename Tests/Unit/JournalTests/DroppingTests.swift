@@ -34,6 +34,14 @@ import Testing
         #expect(try entries(of: 2).isEmpty)
     }
 
+    /// The group needs no tombstone, so no append reports the earlier failure.
+    @Test func aFailedJournalDropsNothing() throws {
+        let journal = try open().journal
+        disk.losesAtSync = true
+        try? journal.write(batch(entry(1, 1)))
+        #expect(throws: StorageError.self) { try journal.drop([DroppedGroup(GroupID(2))]) }
+    }
+
     @Test func aGroupOfWhichOnlyTheEndIsLeftMeansNothing() throws {
         let journal = try open().journal
         for index: UInt64 in 1...200 { try journal.write(batch(entry(2, index))) }
