@@ -75,6 +75,9 @@ def test_a_revoked_token_ends_on_every_port(site, tmp_path):
     kafka, kept = (connect(site.cluster, each, site.far) for each in (token, other))
     resp = cache.client(site.acme, site.far, username=None, password=token)
     assert resp.ping()
+    (tmp_path / "token").touch()
+    empty = site.acme.cli("user", "revoke", "token", tmp_path / "token", role="http-tls", check=False)
+    assert "does not contain a token" in empty.stderr
     (tmp_path / "token").write_text(token + "\n")
     revoked = user_cli(site, "revoke", "token", tmp_path / "token")["id"]
     assert revoked in [each["id"] for each in user_cli(site, "revocations")]

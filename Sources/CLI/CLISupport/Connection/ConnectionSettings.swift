@@ -83,21 +83,7 @@ package struct ConnectionSettings {
 
     package func token() throws(CLIError) -> ClientAccess.BearerToken? {
         guard let tokenFile, !tokenFile.isEmpty else { return nil }
-        var words = try TextFile.read(tokenFile).split(whereSeparator: \.isWhitespace)
-        if words.first?.lowercased() == "bearer" { words.removeFirst() }
-        // The characters of RFC 6750, section 2.1.
-        guard words.count == 1,
-            words[0].allSatisfy({
-                $0.isASCII && ($0.isLetter || $0.isNumber || "-._~+/=".contains($0))
-            })
-        else {
-            throw CLIError(
-                failure: "\(tokenFile) does not contain a token",
-                cause: "expected only the token, on one line and without quotes",
-                fix: "from a JSON response, extract it with: jq -r .access_token"
-            )
-        }
-        return ClientAccess.BearerToken(String(words[0]))
+        return ClientAccess.BearerToken(try TokenFile.read(tokenFile))
     }
 
     private func credentials() throws(CLIError) -> ClientAccess.User? {

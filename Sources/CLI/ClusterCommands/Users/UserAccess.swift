@@ -11,13 +11,16 @@ extension Users {
         )
 
         @Argument(help: "Only this user's.") var name: String?
+        @Option(help: "Select the etcd users of this keyspace instead.") var keyspace: String?
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
             try await http.withClient {
-                try await $0.connections(of: name, tenant: tenant.name).show(output)
+                try await $0.connections(of: name, keyspace: keyspace, tenant: tenant.name).show(
+                    output
+                )
             }
         }
     }
@@ -28,13 +31,15 @@ extension Users {
         )
 
         @Argument(help: "The user's name.") var name: String
+        @Option(help: "Select the etcd users of this keyspace instead.") var keyspace: String?
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
             try await http.withClient {
-                try await $0.closeConnections(of: name, tenant: tenant.name).show(output)
+                try await $0.closeConnections(of: name, keyspace: keyspace, tenant: tenant.name)
+                    .show(output)
             }
         }
     }
@@ -58,7 +63,7 @@ extension Users {
             let text =
                 switch kind {
                 case .id: value
-                case .token: try Password.read(from: value)
+                case .token: try TokenFile.read(value)
                 case .certificate: try firstCertificate()
                 }
             try await http.withClient { client in
