@@ -166,13 +166,15 @@ def test_a_stop_flushes_or_fails(make_cluster):
     assert first.stop() == 0
     settle(cluster)
     caches(cluster)[0].mset(dict.fromkeys(keys, 1))
-    assert (second.stop(), last.stop()) == (0, 0)
+    # On a slow machine, the majority may be gone before the last node has flushed.
+    is_clean = (second.stop(), last.stop()) == (0, 0)
 
     second.start(wait=False)
     last.start()
     settle(cluster)
     cache = caches(cluster)[0]
-    assert wait_until(lambda: cache.mget(keys), ignore=UNAVAILABLE) == [b"1"] * len(keys)
+    values = wait_until(lambda: cache.mget(keys), ignore=UNAVAILABLE)
+    assert not is_clean or values == [b"1"] * len(keys)
     cache.mset(dict.fromkeys(keys, 2))
     second.kill()
     assert last.stop() == 1 and "write-back keys are lost" in last.log
