@@ -18,6 +18,13 @@ public enum InternalSetting {
         // The only one that a client sets; see `RetentionHandover` in the Kafka front.
         "import.trimmed.by",
     ]
+
+    /// Starts the names of the cluster settings that record which quotas a restore has raised.
+    public static let quotaRaisePrefix = "restore.quotas."
+
+    public static func includes(_ name: String) -> Bool {
+        names.contains(name) || name.hasPrefix(quotaRaisePrefix)
+    }
 }
 
 extension MetadataImage {

@@ -153,7 +153,7 @@ public actor BackupJobs {
         let job = JobProgress(.restore, of: request.backup, on: options.nodeName)
         let store = try await jobStore()
         try await runner.start(job, isScheduled: false, in: store) { [self] in
-            _ = try? await QuotaReverter(jobs: self).revert()
+            try? await QuotaReverter(jobs: self).revert()
             try await recording("RestoreBackup", job, from: host) { cluster in
                 try await options.repository.withLease(named: job.job.id, isRequired: false) { _ in
                     let reader = try await BackupReader(
@@ -166,7 +166,6 @@ public actor BackupJobs {
                         reader: reader,
                         request: request,
                         job: job,
-                        jobStore: store,
                         acceptsTokens: options.acceptsTokens
                     ).run()
                 }
@@ -193,19 +192,16 @@ public actor BackupJobs {
         let task = try await runner.start(job, isScheduled: isScheduled, in: store) { [self] in
             // If this fails, the next backup tries again.
             try? await runner.cleanUpLostJobs(in: store)
-            _ = try? await QuotaReverter(jobs: self).revert()
+            try? await QuotaReverter(jobs: self).revert()
             do {
                 try await recording("CreateBackup", job, from: host) { cluster in
                     let storeGuard =
                         options.isShared
-                        ? StoreGuard(cluster: cluster, repository: options.repository) : nil
-                    let isFirst = try await storeGuard?.verify() == true
+                        ? StoreGuard(cluster: cluster, repository: options.repository, log: log)
+                        : nil
+                    let notes = try await storeGuard?.verify() ?? []
                     let finished = try await write(summary, isFull: isFull, of: cluster, job)
-                    if isFirst {
-                        job.note(
-                            "\(options.repository.location) is now known as this cluster's backup store"
-                        )
-                    }
+                    for note in notes { job.note(note) }
                     metrics.noteCompleted(finished)
                     job.record(finished)
                 }

@@ -1,6 +1,8 @@
+internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCoordinatorService
+internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -18,6 +20,8 @@ struct ClusterAccess: Sendable {
 
     /// The address of whoever asked for the job, for the audit log.
     var host = ""
+
+    var nodeID: NodeID { runtime.settings.record.id }
 
     /// A client that may do everything in a tenant; in `default` it administers the cluster.
     func client(in tenant: TenantID = .default) -> NodeClient {
@@ -50,6 +54,41 @@ struct ClusterAccess: Sendable {
         try await retrying {
             try await withEtcd { _ = try await $0.setDeletion(isPaused: true, topic: topic) }
         }
+    }
+
+    /// Stores or removes one of the cluster's `InternalSetting`s, and waits until that is applied.
+    func setHidden(_ name: String, to value: String?) async throws {
+        let change =
+            value.map { ClusterConfigChange(settings: [TopicSetting(name: name, value: $0)]) }
+            ?? ClusterConfigChange(removed: [name])
+        for attempt in 0..<2 * Self.timeoutSeconds {
+            propose(change)
+            try await Task.sleep(for: .milliseconds(attempt == 0 ? 50 : 500))
+            if try await metadata().clusterSettings.byName[name] == value { return }
+        }
+        throw BackupError(
+            failure: "the cluster did not record \(name)",
+            cause: "it cannot change its metadata",
+            fix: "check the cluster, and try again: martlet cluster health"
+        )
+    }
+
+    func propose(_ change: ClusterConfigChange) {
+        runtime.execute(on: .home) { $0.shard.propose(.clusterConfigured(change)) }
+    }
+
+    /// Whether this node leads the cluster, and finds that `peer` is down or no longer a member.
+    func hasLost(_ peer: NodeID) async -> Bool {
+        let (answers, continuation) = AsyncStream.makeStream(of: Bool.self)
+        runtime.execute(on: .home) { home in
+            let shard = home.shard
+            let isRemoved = shard.metadata?.members.contains { $0.id == peer } == false
+            continuation.yield(
+                shard.status(.control)?.isLeader == true && (isRemoved || shard.isDown(peer))
+            )
+        }
+        for await isLost in answers { return isLost }
+        return false
     }
 
     /// Performs a step of the commit barrier at every coordinator.

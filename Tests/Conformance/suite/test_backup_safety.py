@@ -91,7 +91,8 @@ def test_a_backup_into_a_missing_mount_fails(make_cluster, tmp_path):
     store = tmp_path / "store"
     cluster = make_cluster(1, flags=[*OPEN, "--backup-store", store])
     (node,) = cluster.nodes
-    create(node)
+    is_on_root = run("stat", "--format=%m", tmp_path).stdout.strip() == "/"
+    assert ("root file system" in str(create(node)["notes"])) == is_on_root
     store.rename(tmp_path / "volume")
     restart(cluster, "--backup-store", tmp_path / "another")
     create(node)

@@ -15,6 +15,8 @@ from harness import consume, create_topic, produce, run, wait_until
 from harness.admin import AdminAPI, with_admin_api
 from harness.cluster import MARTLET
 
+DENIED = (403, {}, b"<Error><Code>AccessDenied</Code><Message>denied</Message></Error>")
+
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory):
@@ -223,23 +225,57 @@ def test_a_cancelled_restore_leaves_nothing(make_cluster, s3, kind):
 
 
 @pytest.mark.long
-def test_a_crash_leaves_no_quota_raised(make_cluster, s3):
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_crash_leaves_no_quota_raised(make_cluster, s3, size):
+    """The store is read-only. A single node restarts; one of three stays down."""
     proxy = s3.proxy()
-    cluster = make_cluster(1, flags=[*proxy.flags("raised"), "--admin-api", "anonymous"])
-    (node,) = cluster.nodes
+    cluster = make_cluster(size, flags=[*proxy.flags(f"raised{size}"), "--admin-api", "anonymous"])
+    node = cluster.nodes[-1]
     produce(cluster, create_topic(cluster, "orders"), [os.urandom(100_000)])
     cluster.cli("quota", "set", "--tenant", "default", "partitions=1")
     saved = json.loads(run(MARTLET, "backup", "create", "-o", "json", "--endpoints", node.http).stdout)["id"]
-    sizes = s3.objects("raised/backups/data/")
+    sizes = s3.objects(f"raised{size}/backups/data/")
     records = max(sizes, key=sizes.get)
-    proxy.mode = lambda verb, path: "stall" if verb == "GET" and path.endswith(records) else "pass"
+    proxy.mode = lambda verb, path: (
+        DENIED if verb not in ("GET", "HEAD") else "stall" if path.endswith(records) else "pass"
+    )
     request = {"backup": saved, "topic": "orders", "new_name": "copy", "skip_verify": True}
     AdminAPI(f"http://{node.http}").post("restores", request)
     wait_until(lambda: "copy" in cluster.cli("topic", "list").stdout, "the restore to begin")
+
+    def rejection():
+        return cluster.cli("topic", "create", "more", check=False).stderr
+
+    assert "quota of 2 partitions" in rejection()
     node.kill()
-    proxy.mode = "pass"
-    cluster.start()
-    wait_until(
-        lambda: all("quotas/" not in key for key in s3.objects("raised/backups/jobs/")), "the cleanup", 120
-    )
-    assert "quota of 1 partitions" in cluster.cli("topic", "create", "more", check=False).stderr
+    proxy.mode = DENIED
+    if size == 1:
+        cluster.start()
+    wait_until(lambda: "quota of 1 partitions" in rejection(), "the original quota", 120)
+
+
+@pytest.mark.long
+def test_a_store_failure_leaves_a_replaced_topic_named_and_unreadable(make_cluster, s3):
+    proxy = s3.proxy()
+    cluster = make_cluster(1, flags=[*proxy.flags("replaced"), "--admin-api", "anonymous"])
+    value = os.urandom(100_000)
+    produce(cluster, create_topic(cluster, "orders"), [value])
+    http = ["-o", "json", "--endpoints", cluster.nodes[0].http, "--timeout", "60"]
+    saved = json.loads(run(MARTLET, "backup", "create", *http).stdout)["id"]
+    sizes = s3.objects("replaced/backups/data/")
+    records, downloads = max(sizes, key=sizes.get), iter(["pass"])
+    proxy.mode = lambda _, path: next(downloads, DENIED) if path.endswith(records) else "pass"
+    command = [MARTLET, "backup", "restore", saved, "--topic", "orders", *http]
+    failed = run(*command, "--replace", check=False)
+    assert (failed.returncode, json.loads(failed.stdout)["resources"]) == (1, [])
+    assert "topic orders: it is incomplete" in failed.stderr
+    target = f"--target-kafka-endpoints={cluster.bootstrap}"
+    promotion = run(MARTLET, "mirror", "promote", target, "--topics=*", "--yes", check=False)
+    assert "a restore has not finished it" in promotion.stderr
+    config = cluster.kafka_config({"group.id": "reader", "enable.partition.eof": True})
+    with closing(Consumer(config)) as consumer:
+        consumer.assign([TopicPartition("orders", 0, 0)])
+        assert consumer.poll(3) is None
+        proxy.mode = "pass"
+        run(*command, "--skip-existing")
+        assert consumer.poll(60).value() == value

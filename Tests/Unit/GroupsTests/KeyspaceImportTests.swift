@@ -1,3 +1,4 @@
+import Foundation
 import MartletAccess
 import MartletBytes
 import MartletController
@@ -82,10 +83,13 @@ import Testing
 
     /// What a replica has after it has loaded a snapshot of `keyspace`.
     private static func reloaded(_ keyspace: Keyspace) throws -> Keyspace {
-        var (chunks, assembler) = (
-            KeyspaceChunks(keyspace, forThisCluster: true), KeyspaceAssembler()
-        )
-        while let chunk = chunks.next() {
+        var chunks = KeyspaceChunks(keyspace, forThisCluster: true)
+        return try loaded(Array(AnyIterator { chunks.next() }))
+    }
+
+    private static func loaded(_ chunks: [ByteSlice]) throws -> Keyspace {
+        var assembler = KeyspaceAssembler()
+        for chunk in chunks {
             var reader = ByteReader(chunk)
             let kind = SnapshotChunkKind(rawValue: try reader.byte())
             try assembler.receive(try #require(kind), &reader)
@@ -132,6 +136,25 @@ import Testing
         #expect([former.contentImportID, target.contentImportID] == [1, 2])
         #expect(target.keyCount == source.keyCount && target.access == former.access)
         #expect(target.compactRevision > former.revision.next)
+    }
+
+    /// The stored snapshot has the key `old` from import 1, and `new` in the unfinished replacement 2.
+    @Test func aStoredSnapshotOfAReplacementContinues() throws {
+        let stored = [
+            "AgIAAAAAAAAA//////////8AAAAAAAAAAAAAAAAAAAAA", "AwACAANvbGQBdgIBAA==", "IAEAAAAAAAAA",
+            "IAIAAAAAAAAAAQAAAAAAAAA=", "AgIAAAAAAAAA//////////8AAAAAAAAAAAAAAAAAAAAA",
+            "AwACAANuZXcBdgIBAA==",
+        ]
+        var keyspace = try Self.loaded(
+            stored.map { ByteSlice([UInt8](Data(base64Encoded: $0) ?? Data())) }
+        )
+        let all = RangeRequest(key: "a", rangeEnd: "z")
+        let before = keyspace
+        let finish = ImportKeyspaceRequest(id: 2, step: .finish(ImportFinish(chunkCount: 1)))
+        _ = try keyspace.apply(.replaceKeyspace(finish), at: .zero).get()
+        let keys: [[ByteSlice]] = try [before, keyspace].map { try $0.range(all).kvs.map(\.key) }
+        #expect(keys == [["old"], ["new"]])
+        #expect([before.contentImportID, keyspace.contentImportID] == [1, 2])
     }
 
     @Test(arguments: UInt64(1)...12)

@@ -11,11 +11,15 @@ public final class InMemoryStorage: ShardStorage {
     /// Runs a read from segments; if it returns nil the read is rejected.
     public var runRecordRead: (RecordRead) -> RecordReadOutcome? = { _ in nil }
 
+    /// While it is true, reads run but their outcomes wait.
+    public var holdsReads = false { didSet { postReads() } }
+
     /// The result of disk measurements; nil makes them fail, which leaves the disk pressure as it is.
     public var availableBytes: UInt64?
 
     private let mailbox: ShardMailbox
     private var isAppendHeld = false
+    private var finishedReads: [RecordReadOutcome] = []
 
     init(_ mailbox: ShardMailbox) { self.mailbox = mailbox }
 
@@ -40,8 +44,15 @@ public final class InMemoryStorage: ShardStorage {
 
     public func submit(_ read: RecordRead) -> Bool {
         guard let outcome = runRecordRead(read) else { return false }
-        mailbox.post(.records(outcome))
+        finishedReads.append(outcome)
+        postReads()
         return true
+    }
+
+    private func postReads() {
+        guard !holdsReads else { return }
+        for outcome in finishedReads { mailbox.post(.records(outcome)) }
+        finishedReads = []
     }
 
     public func sealJournal() {}

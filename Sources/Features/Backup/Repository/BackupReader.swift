@@ -64,26 +64,37 @@ public struct BackupReader: Sendable {
     }
 
     /// Passes each chunk's plaintext to `body` in order, while the next ones are downloaded.
+    ///
+    /// While other readers keep the cluster busy, it reads ahead only if the store is the slower side.
     public func forEach(
         _ chunks: some Sequence<BackupCatalog.Chunk>,
+        sharesCluster: () -> Bool = { false },
         _ body: (BackupCatalog.Chunk, ByteSlice) async throws -> Void
     ) async throws {
         var upcoming = chunks.makeIterator()
-        var downloads: [(chunk: BackupCatalog.Chunk, task: Task<ByteSlice, any Error>)] = []
+        var downloads:
+            [(chunk: BackupCatalog.Chunk, task: Task<(ByteSlice, Duration), any Error>)] = []
+        var isStoreSlower = false
         defer { for download in downloads { download.task.cancel() } }
         while true {
             try Task.checkCancellation()
-            while downloads.count < BackupLimits.readAhead, let chunk = upcoming.next() {
-                downloads.append((chunk, Task { try await read(chunk.object) }))
+            let depth = isStoreSlower || !sharesCluster() ? BackupLimits.readAhead : 1
+            while downloads.count < depth, let chunk = upcoming.next() {
+                let began = ContinuousClock.now
+                downloads.append(
+                    (chunk, Task { (try await read(chunk.object), began.duration(to: .now)) })
+                )
             }
             guard !downloads.isEmpty else { return }
             let (chunk, task) = downloads.removeFirst()
-            let bytes = try await withTaskCancellationHandler {
+            let (bytes, downloadTime) = try await withTaskCancellationHandler {
                 try await task.value
             } onCancel: {
                 task.cancel()
             }
+            let start = ContinuousClock.now
             try await body(chunk, bytes)
+            isStoreSlower = downloadTime > start.duration(to: .now)
         }
     }
 

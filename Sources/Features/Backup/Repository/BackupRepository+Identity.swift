@@ -5,7 +5,7 @@ extension BackupRepository {
     private static let identities = "backups/stores/"
 
     /// A short hash of the location.
-    public var locationDigest: String { String(ByteSlice(location).sha256Text.prefix(16)) }
+    var locationDigest: String { String(ByteSlice(location).sha256Text.prefix(16)) }
 
     public func hasIdentity(_ id: String) async throws -> Bool {
         try await store.head(Self.identities + id) != nil

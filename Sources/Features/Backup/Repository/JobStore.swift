@@ -7,27 +7,9 @@ internal import MartletObjectStorage
 ///     backups/jobs/CLUSTER/running/JOB   rewritten while the job runs
 ///     backups/jobs/CLUSTER/ended/JOB     the result, which takes precedence
 ///     backups/jobs/CLUSTER/cancel/JOB    a request to the job's node
-///     backups/jobs/CLUSTER/quotas/JOB-N  the quotas that a restore has raised for tenant N
 public struct JobStore: Sendable {
     public enum Folder: String, Sendable {
-        case running, ended, cancel, quotas
-    }
-
-    /// What any node needs to undo a restore's change of a tenant's quotas.
-    public struct QuotaRaise: Codable, Sendable {
-        public let job: String
-        public let tenant: UInt64
-
-        /// The limits by the quotas' names.
-        public var original: [String: UInt64] = [:]
-        public var raised: [String: UInt64] = [:]
-
-        public init(job: String, tenant: UInt64) {
-            self.job = job
-            self.tenant = tenant
-        }
-
-        var name: String { "\(job)-\(tenant)" }
+        case running, ended, cancel
     }
 
     public struct Record: Codable, Sendable {
@@ -120,26 +102,6 @@ public struct JobStore: Sendable {
 
     public func isCancellationRequested(of id: String) async throws -> Bool {
         try await store.head(key(.cancel, id)) != nil
-    }
-
-    public func remember(_ raise: QuotaRaise) async throws {
-        try await store.put(key(.quotas, raise.name), BackupJSON.encode(raise))
-    }
-
-    public func forget(_ raise: QuotaRaise) async throws {
-        try await store.delete(key(.quotas, raise.name))
-    }
-
-    /// Newest first, which is the order in which to undo them.
-    public func quotaRaises() async throws -> [QuotaRaise] {
-        var found: [QuotaRaise] = []
-        for name in try await ids(in: .quotas).reversed() {
-            guard let bytes = try await repository.read(key(.quotas, name)),
-                let raise = BackupJSON.decode(QuotaRaise.self, from: bytes), raise.name == name
-            else { continue }
-            found.append(raise)
-        }
-        return found
     }
 
     private func key(_ folder: Folder, _ id: String) -> String {

@@ -36,7 +36,7 @@ public struct RestorePlan: Sendable {
                 ignoresPlacement: request.ignorePlacement == true
             )
         }
-        for name in InternalSetting.names { catalog.settings[name] = nil }
+        catalog.settings = catalog.settings.filter { !InternalSetting.includes($0.key) }
         if hasTopics { protectExistingTopics() }
         keepRetention(of: RetentionDefaults(all.settings))
         for name in InternalSetting.names { setInTopics(name, to: nil) }

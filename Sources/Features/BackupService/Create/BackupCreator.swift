@@ -199,5 +199,5 @@ extension [TopicSetting] {
     var byName: [String: String] { Dictionary(map { ($0.name, $0.value) }) { $1 } }
 
     /// The settings without the cluster's own state, which another cluster must never share.
-    var portable: [String: String] { byName.filter { !InternalSetting.names.contains($0.key) } }
+    var portable: [String: String] { byName.filter { !InternalSetting.includes($0.key) } }
 }

@@ -5,35 +5,27 @@ internal import MartletNodeClient
 
 /// Lowers the quotas that a restore raised and could not lower again, as after a crash of its node.
 struct QuotaReverter {
-    /// The store is read at the longer interval, and only if a tenant has such a quota.
-    private static let idleInterval = Duration.seconds(2)
-    private static let storeInterval = Duration.seconds(60)
+    private static let interval = Duration.seconds(2)
 
     let jobs: BackupJobs
 
     /// Returns when its task is cancelled.
     func run() async {
-        var pause = Self.idleInterval
-        while (try? await Task.sleep(for: pause)) != nil {
-            pause = (try? await revert()) == false ? Self.idleInterval : Self.storeInterval
-        }
+        while (try? await Task.sleep(for: Self.interval)) != nil { try? await revert() }
     }
 
-    /// Returns false if there was no reason to read the store.
-    func revert() async throws -> Bool {
-        let kinds = JobStore.QuotaRaise.kinds
-        guard let tenants = await jobs.cluster.node.metadata()?.tenancy.tenants,
-            tenants.contains(where: { tenant in kinds.contains { tenant.quotas[$0] != nil } })
-        else { return false }
-        let store = try await jobs.jobStore()
-        var busy: Set<UInt64> = []
-        for raise in try await store.quotaRaises() {
-            // An older raise can only be undone after a newer one.
-            if try await jobs.job(raise.job)?.state == .running { busy.insert(raise.tenant) }
-            guard !busy.contains(raise.tenant) else { continue }
-            try await raise.undo(in: jobs.cluster)
-            try await store.forget(raise)
+    /// A restore whose node only seemed down then fails on the quota, and names the items.
+    func revert() async throws {
+        let cluster = jobs.cluster
+        guard let image = await cluster.node.metadata(),
+            !QuotaRaise.all(in: image.clusterSettings).isEmpty
+        else { return }
+        try await QuotaRaise.undoAll(in: cluster) { raise in
+            guard raise.node == cluster.nodeID.number else {
+                return await cluster.hasLost(NodeID(raise.node))
+            }
+            let local = await jobs.runner.localJobs
+            return !local.contains { $0.id == raise.job && $0.state == .running }
         }
-        return true
     }
 }

@@ -13,9 +13,14 @@ struct QuotaHeadroom: Sendable {
     let restorer: Restorer
     let tenant: BackupCatalog.Tenant
 
+    /// Older nodes would neither hide the record of a raise nor undo it.
+    static func isAvailable(in image: MetadataImage) -> Bool { image.level ?? .first >= .isolation }
+
     func during(_ body: () async throws -> Void) async throws {
         let image = try await restorer.cluster.metadata()
-        guard let record = image.tenancy[name: tenant.name] else { return try await body() }
+        guard Self.isAvailable(in: image), let record = image.tenancy[name: tenant.name] else {
+            return try await body()
+        }
         let partitions = tenant.topics.reduce(0) { $0 + $1.partitions.count }
         let keyspaces = tenant.keyspaces.count {
             image.keyspace(named: tenant.qualify($0.name)) == nil
@@ -24,7 +29,12 @@ struct QuotaHeadroom: Sendable {
             (.partitions, image.partitionCount(of: record), partitions),
             (.keyspaces, image.keyspaces(of: record).count, keyspaces),
         ]
-        var raise = JobStore.QuotaRaise(job: restorer.job.job.id, tenant: UInt64(record.id.number))
+        var raise = QuotaRaise(
+            job: restorer.job.job.id,
+            node: restorer.cluster.nodeID.number,
+            tenant: UInt64(record.id.number),
+            after: image.clusterSettings
+        )
         for (kind, used, added) in counts where added > 0 {
             guard let limit = record.quotas[kind], limit < used + added else { continue }
             raise.original[kind.name] = limit
@@ -35,11 +45,6 @@ struct QuotaHeadroom: Sendable {
             )
         }
         guard !raise.raised.isEmpty, !restorer.isDryRun else { return try await body() }
-        if (try? await restorer.jobStore.remember(raise)) == nil {
-            restorer.job.note(
-                "tenant \(tenant.name): the store is not writable, so a crash would leave the quotas raised"
-            )
-        }
         let cluster = restorer.cluster
         var failure: (any Error)?
         do {
@@ -49,22 +54,32 @@ struct QuotaHeadroom: Sendable {
             failure = error
         }
         await restorer.cleanUp("quotas of tenant \(tenant.name)") { [raise] in
-            try await raise.undo(in: cluster)
-            try? await restorer.jobStore.forget(raise)
+            try await QuotaRaise.undoAll(in: cluster) { $0.settingName == raise.settingName }
         }
         if let failure { throw failure }
     }
 }
 
-extension JobStore.QuotaRaise {
-    static let kinds: [QuotaKind] = [.partitions, .keyspaces]
+extension QuotaRaise {
+    private static let kinds: [QuotaKind] = [.partitions, .keyspaces]
 
     fileprivate func apply(in cluster: ClusterAccess) async throws {
+        try await cluster.setHidden(settingName, to: settingValue())
         try await change(from: original, to: raised, in: cluster)
     }
 
-    func undo(in cluster: ClusterAccess) async throws {
-        try await change(from: raised, to: original, in: cluster)
+    /// Undoes the raises that have ended, except under a newer one of their tenant that has not.
+    static func undoAll(
+        in cluster: ClusterAccess,
+        hasEnded: (QuotaRaise) async -> Bool
+    ) async throws {
+        var busy: Set<UInt64> = []
+        for raise in all(in: try await cluster.metadata().clusterSettings) {
+            if await !hasEnded(raise) { busy.insert(raise.tenant) }
+            guard !busy.contains(raise.tenant) else { continue }
+            try await raise.change(from: raise.raised, to: raise.original, in: cluster)
+            try await cluster.setHidden(raise.settingName, to: nil)
+        }
     }
 
     /// Leaves a quota alone that an admin has changed in the meantime.

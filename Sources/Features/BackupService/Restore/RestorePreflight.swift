@@ -87,7 +87,7 @@ struct RestorePreflight {
             }
             for topic in tenant.topics {
                 guard let found = image.topics[key: tenant.qualify(topic.name)],
-                    found.setting(KafkaClient.importSourceSetting) != restorer.source(of: topic)
+                    restorer.unfinishedSource(of: topic, in: found) == nil
                 else { continue }
                 existing.append(tenant.item(topic))
             }

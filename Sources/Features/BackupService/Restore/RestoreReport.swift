@@ -14,6 +14,13 @@ final class RestoreReport: Sendable {
         /// Listed after the other access changes, so that they cannot crowd out an admin.
         var aclChanges: [String] = []
         var outages = 0
+
+        /// The failures after the items that were deleted and not restored, which matter most.
+        var problems: [String] {
+            let loss = "it is incomplete, and its former records may be gone: repeat its restore"
+            return replaced.filter { !completed.contains($0) }.sorted().map { "\($0): \(loss)" }
+                + failures
+        }
     }
 
     /// Items that may each wait in vain for the cluster or the store, before the restore gives up.
@@ -75,7 +82,7 @@ final class RestoreReport: Sendable {
         progress.update { job in
             job.resources.removeAll { !result.completed.contains($0) }
             job.replaced = Self.limited(result.replaced.sorted())
-            job.failures = Self.limited(result.failures)
+            job.failures = Self.limited(result.problems)
             job.accessChanges = Self.limited(result.accessChanges + result.aclChanges)
         }
     }

@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
@@ -12,7 +13,6 @@ struct Restorer: Sendable {
     let reader: BackupReader
     let request: RestoreRequest
     let job: JobProgress
-    let jobStore: JobStore
     let acceptsTokens: Bool
     let report = RestoreReport()
 
@@ -44,7 +44,15 @@ struct Restorer: Sendable {
     }
 
     /// The value of `import.source` that marks a topic as this backup's unfinished restore of `topic`.
-    func source(of topic: BackupCatalog.Topic) -> String { "backup:\(request.backup):\(topic.id)" }
+    func source(of topic: BackupCatalog.Topic, isReplacement: Bool) -> String {
+        "\(isReplacement ? TopicSettings.replacementPrefix : "backup:")\(request.backup):\(topic.id)"
+    }
+
+    /// The `import.source` of `record`, if it is this backup's unfinished restore of `topic`.
+    func unfinishedSource(of topic: BackupCatalog.Topic, in record: TopicRecord?) -> String? {
+        let current = record?.setting(KafkaClient.importSourceSetting)
+        return [false, true].map { source(of: topic, isReplacement: $0) }.first { $0 == current }
+    }
 
     /// Undoes part of the restore even if it was cancelled, and reports what remains otherwise.
     func cleanUp(_ item: String, _ undo: @escaping @Sendable () async throws -> Void) async {

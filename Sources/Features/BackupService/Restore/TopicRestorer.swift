@@ -5,12 +5,19 @@ internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
+internal import Synchronization
 
 /// Restores one tenant's topics at their original offsets, with their groups' offsets.
 ///
 /// No topic is opened to producers before the others have their records and offsets, or have failed.
 struct TopicRestorer: Sendable {
     typealias Topic = BackupCatalog.Topic
+
+    private final class Counter: Sendable {
+        let count = Atomic(0)
+
+        var value: Int { count.load(ordering: .relaxed) }
+    }
 
     /// How often a topic is deleted, if a running producer creates it again before the restore does.
     private static let replacementAttemptsMax = 3
@@ -20,6 +27,9 @@ struct TopicRestorer: Sendable {
 
     /// The items that are deleted and created again.
     let replaced: Set<String>
+
+    /// The partitions that are being filled, which share the memory for records in transit.
+    private let activeFills = Counter()
 
     private var cluster: ClusterAccess { restorer.cluster }
     private var report: RestoreReport { restorer.report }
@@ -43,6 +53,7 @@ struct TopicRestorer: Sendable {
                     try await validate(topic, underOtherName: existing == nil || isReplaced, kafka)
                 } catch let error as BackupError where error.cause.contains(overQuota.description) {
                     // `QuotaHeadroom` will make room.
+                    guard QuotaHeadroom.isAvailable(in: image) else { throw error }
                 }
             }
         }
@@ -92,11 +103,14 @@ struct TopicRestorer: Sendable {
             guard image.level ?? .first >= .recovery else { return }
             try await cluster.pauseDeletion(of: tenant.qualify(topic.name))
         }
+        let current = try await cluster.metadata()
         let partitions = created.flatMap { topic in topic.partitions.indices.map { (topic, $0) } }
         let failures = try await partitions.concurrentMap(limit: BackupLimits.parallelTransfers) {
             (topic, index) -> [String] in
             let isFilled = try await report.attempt("\(tenant.item(topic)), partition \(index)") {
-                try await cluster.retrying { try await fill(topic, index, kafka) }
+                try await cluster.retrying {
+                    try await fill(topic, index, from: source(of: topic, in: current), kafka)
+                }
             }
             return isFilled ? [] : [topic.name]
         }
@@ -132,8 +146,14 @@ struct TopicRestorer: Sendable {
     }
 
     private func isUnfinished(_ topic: Topic, in image: MetadataImage) -> Bool {
-        image.topics[key: tenant.qualify(topic.name)]?.setting(KafkaClient.importSourceSetting)
-            == restorer.source(of: topic)
+        restorer.unfinishedSource(of: topic, in: image.topics[key: tenant.qualify(topic.name)])
+            != nil
+    }
+
+    /// A topic that an earlier attempt has created keeps that attempt's `import.source`.
+    private func source(of topic: Topic, in image: MetadataImage? = nil) -> String {
+        restorer.unfinishedSource(of: topic, in: image?.topics[key: tenant.qualify(topic.name)])
+            ?? restorer.source(of: topic, isReplacement: replaced.contains(tenant.item(topic)))
     }
 
     private func deleteUnfinished(among disposable: Set<String>, in id: TenantID) async throws {
@@ -141,7 +161,7 @@ struct TopicRestorer: Sendable {
         for topic in tenant.topics where isUnfinished(topic, in: image) {
             if !disposable.contains(topic.name) {
                 restorer.job.note(
-                    "\(tenant.item(topic)) stays read-only until the restore is repeated"
+                    "\(tenant.item(topic)) is incomplete until the restore is repeated"
                 )
             } else if isUnfinished(topic, in: try await cluster.metadata()) {
                 try await cluster.withKafka(in: id) { try await $0.deleteTopic(topic.name) }
@@ -232,7 +252,7 @@ struct TopicRestorer: Sendable {
         isDryRun: Bool = false
     ) async throws -> Bool {
         var settings = topic.settings
-        settings[KafkaClient.importSourceSetting] = restorer.source(of: topic)
+        settings[KafkaClient.importSourceSetting] = source(of: topic)
         do {
             _ = try await cluster.retrying {
                 try await kafka.createTopic(
@@ -256,14 +276,19 @@ struct TopicRestorer: Sendable {
     }
 
     /// Continues at the partition's end.
-    private func fill(_ topic: Topic, _ index: Int, _ kafka: KafkaClient) async throws {
+    private func fill(
+        _ topic: Topic,
+        _ index: Int,
+        from source: String,
+        _ kafka: KafkaClient
+    ) async throws {
         let partition = topic.partitions[index]
         let importer: PartitionImporter
         do throws(KafkaClientError) {
             importer = try await PartitionImporter(
                 kafka,
                 TopicPartition(topic.name, Int32(index)),
-                source: restorer.source(of: topic),
+                source: source,
                 logStart: partition.start
             )
         } catch {
@@ -271,16 +296,21 @@ struct TopicRestorer: Sendable {
             guard case .refused(.producerFenced, _) = error,
                 try await kafka.settings(ofTopic: topic.name).contains(where: {
                     $0.name == KafkaClient.importSourceSetting
-                        && $0.value == restorer.source(of: topic)
+                        && $0.value == source
                 }),
                 try await kafka.offsets(of: .end, in: topic.name)[Int32(index)] == partition.end
             else { throw error }
             return
         }
         let resumed = await importer.endOffset
-        try await restorer.reader.forEach(partition.chunks.filter { $0.end > resumed }) {
-            chunk,
-            bytes in
+        activeFills.count.add(1, ordering: .relaxed)
+        defer { activeFills.count.subtract(1, ordering: .relaxed) }
+        let chunks = partition.chunks.filter { $0.end > resumed }
+        try await restorer.reader.forEach(
+            chunks,
+            sharesCluster: { activeFills.value == BackupLimits.parallelTransfers }
+        ) { chunk, bytes in
+            await importer.shareWindow(among: activeFills.value)
             try await importer.write(try RecordBatch.all(in: bytes), upTo: chunk.end)
             restorer.job.add(bytes: bytes.count)
         }

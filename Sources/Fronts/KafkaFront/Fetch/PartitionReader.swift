@@ -144,6 +144,10 @@ final class PartitionReader: RequestHandler {
             let isUnknownID = options.call.version >= 13 && fetch.topic == nil
             throw PartitionError(isUnknownID ? .unknownTopicID : .unknownTopicOrPartition)
         }
+        // A consumer would take the restored part for the whole topic that it knew.
+        guard fetch.topic?.settings.isBeingReplaced != true else {
+            throw PartitionError(.offsetNotAvailable)
+        }
         // As in Kafka, a follower serves any rack: librdkafka may keep using a former leader as its replica.
         guard let standing = shard.standing(of: group, mayFollow: options.mayFollow),
             let partition = shard.partition(group)
@@ -192,12 +196,15 @@ final class PartitionReader: RequestHandler {
                 result.content = .onDisk(end: end, version)
                 return usedBytes += max(1, room)
             }
-            guard let (bytes, offsets, remote) = try diskReads[group]?.get().fetched,
+            guard let found = try diskReads[group]?.get(),
+                let (bytes, offsets, remote) = found.fetched,
                 offsets.contains(offset), offsets.upperBound <= end,
-                // The partition forgets the aborted transactions of records that leave the disk.
-                remote != nil || offset >= partition.localStartOffset,
-                remote != nil || options.isolation == .readUncommitted
-                    || version.admitsRead(from: offset, begunAt: options.segmentVersions[group])
+                version.admits(
+                    found,
+                    from: offset,
+                    under: options.isolation,
+                    begunAt: options.segmentVersions[group]
+                )
             else { return }
             result.content = .loaded(bytes)
             usedBytes += bytes.bytes.count

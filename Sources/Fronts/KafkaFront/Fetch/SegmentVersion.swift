@@ -3,19 +3,30 @@ internal import MartletModel
 internal import MartletSegments
 internal import MartletStreams
 
-/// How far a replica's segments were compacted when a read of them began.
+/// How far a replica's segments have been compacted and trimmed.
 ///
-/// A compaction forgets the aborted transactions whose records it removes. A read of the older files still
-/// has those records, which would then pass for committed.
+/// A partition forgets the aborted transactions of records that leave its disk. A read that began earlier
+/// still has those records, which would then pass for committed.
 struct SegmentVersion: Sendable {
     private let compactedEnd: Offset
+    private let localStart: Offset
 
     init(of group: GroupID, on shard: Shard) {
         compactedEnd = shard.partitions.segments(of: group)?.compaction.end ?? .zero
+        localStart = shard.partition(group)?.localStartOffset ?? .zero
     }
 
-    /// Whether a read from `offset` that began at `earlier` still matches the aborted transactions.
-    func admitsRead(from offset: Offset, begunAt earlier: SegmentVersion?) -> Bool {
-        offset >= compactedEnd || earlier?.compactedEnd == compactedEnd
+    /// Whether a read from `offset` that began at `earlier` may still be served.
+    func admits(
+        _ read: RecordsFound,
+        from offset: Offset,
+        under isolation: Isolation,
+        begunAt earlier: SegmentVersion?
+    ) -> Bool {
+        // A tiered read brings its own aborted transactions.
+        if case .remoteBatches = read { return true }
+        guard offset >= localStart else { return false }
+        return isolation == .readUncommitted || offset >= compactedEnd
+            || earlier?.compactedEnd == compactedEnd
     }
 }

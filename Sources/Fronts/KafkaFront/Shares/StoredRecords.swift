@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
@@ -31,7 +32,12 @@ struct StoredRecords {
         context.readRecords(query, of: id) { [unowned context] result in
             guard case .streams(.records(let found)) = result,
                 let partition = context.shard.partition(id),
-                SegmentVersion(of: id, on: context.shard).admitsRead(from: offset, begunAt: version)
+                SegmentVersion(of: id, on: context.shard).admits(
+                    found,
+                    from: offset,
+                    under: isolation,
+                    begunAt: version
+                )
             else { return completion(nil) }
             completion(StoredRecords(found, from: offset, of: partition, isolation))
         }
@@ -44,8 +50,6 @@ struct StoredRecords {
         _ isolation: Isolation
     ) {
         guard let (read, covered, remoteAborted) = found.fetched, covered.contains(offset),
-            // The partition forgets the aborted transactions of records that leave the disk.
-            remoteAborted != nil || offset >= partition.localStartOffset,
             let batches = Self.split(read.bytes)
         else { return nil }
         offsets = offset..<covered.upperBound
@@ -88,8 +92,16 @@ final class ShareRecordCache: RequestHandler {
 
     private var isRetired = false
 
+    /// The holder that is charged for `stored`.
+    private var holder = BudgetHolder.soleTenant
+
     private var stored: StoredRecords? {
-        didSet { context.shareCacheBytes += (stored?.byteCount ?? 0) - (oldValue?.byteCount ?? 0) }
+        didSet {
+            context.shareCacheBytes.add(-(oldValue?.byteCount ?? 0), for: holder)
+            guard let stored else { return }
+            holder = shard.metadata?.holder(of: partitionID) ?? .soleTenant
+            context.shareCacheBytes.add(stored.byteCount, for: holder)
+        }
     }
 
     /// The acquisitions that wait for the read under way; one read serves all of them.
@@ -136,7 +148,7 @@ final class ShareRecordCache: RequestHandler {
             let served = waiters
             (stored, waiters) = (read, [])
             for waiter in served { waiter(read != nil) }
-            if isRetired || context.shareCacheBytes > Limits.shareReadCacheBytesMax { clear() }
+            if isRetired || context.shareCacheBytes.available(to: holder) < 0 { clear() }
         }
     }
 }

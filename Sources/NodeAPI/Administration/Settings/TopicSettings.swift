@@ -32,6 +32,12 @@ public struct TopicSettings: Sendable, Equatable {
     /// `import.source`; while it is set, only importers may write.
     public var importSource: String?
 
+    /// The start of `importSource` during a restore in place.
+    public static let replacementPrefix = "backup:replace:"
+
+    /// Whether a restore in place has not finished the topic, which then serves no fetches.
+    public var isBeingReplaced: Bool { importSource?.hasPrefix(Self.replacementPrefix) == true }
+
     /// The settings of tiered storage.
     public var remote = RemoteStorageSettings()
 
@@ -359,7 +365,7 @@ extension [TopicSetting] {
     /// The settings that AlterConfigs resets; the others hold state, such as an import or a deletion pause.
     public var replaceableNames: [String] {
         map(\.name).filter {
-            $0 != TopicSettingDefinition.importSource.name && !InternalSetting.names.contains($0)
+            $0 != TopicSettingDefinition.importSource.name && !InternalSetting.includes($0)
         }
     }
 }

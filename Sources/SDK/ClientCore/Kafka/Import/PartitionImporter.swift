@@ -35,6 +35,7 @@ public actor PartitionImporter {
     private let source: ByteSlice
     private var pending: Deque<Write> = []
     private var pendingBytes = 0
+    private var pendingBytesMax = PartitionImporter.windowBytes
 
     /// Where the next write begins.
     private var nextOffset: Int64
@@ -64,6 +65,11 @@ public actor PartitionImporter {
         self.source = ByteSlice(source)
         nextOffset = end
         endOffset = end
+    }
+
+    /// Shrinks the window of unacknowledged bytes, so that `count` importers together use one.
+    public func shareWindow(among count: Int) {
+        pendingBytesMax = max(Self.windowBytes / max(1, count), 2 * Self.writeBytesWanted)
     }
 
     /// Sends everything that the source has between the previous write's end and `end`.
@@ -110,7 +116,7 @@ public actor PartitionImporter {
     }
 
     private func enqueue(_ batches: [RecordBatch], upTo end: Int64) async throws(KafkaClientError) {
-        while pendingBytes >= Self.windowBytes || pending.count >= Self.windowWrites {
+        while pendingBytes >= pendingBytesMax || pending.count >= Self.windowWrites {
             try await settleOldest()
         }
         pending.append(Self.write(of: batches, nextOffset..<end))

@@ -1,0 +1,57 @@
+import MartletBytes
+import MartletController
+import MartletObjectStorage
+import Testing
+
+@testable import MartletBackup
+
+/// What backups and restores keep in hidden cluster settings, and how they judge a new store.
+@Suite struct ClusterStateTests {
+    @Test func aStoredIdentityIsRecognized() async throws {
+        let known = KnownStores([
+            "backup.store.ids": "0123456789abcdef:1,cc120afbead046a6:9f3c5a7e1b2d4c68"
+        ])
+        let ids = ["/mnt/backups", "/mnt/other"].map {
+            known.identity(of: BackupRepository(DirectoryStore(root: $0)))
+        }
+        #expect(ids == ["9f3c5a7e1b2d4c68", nil])
+        let store = MemoryStore()
+        try await store.put("backups/stores/9f3c5a7e1b2d4c68", "martlet marker 1\n")
+        #expect(try await BackupRepository(store).hasIdentity("9f3c5a7e1b2d4c68"))
+    }
+
+    @Test func aStoredRaiseIsUndoneAfterANewerOne() throws {
+        let stored = TopicSetting(
+            name: "restore.quotas.a-2",
+            value: #"{"job":"a","node":18446744073709551615,"order":1,"original":{"partitions":1},"#
+                + #""raised":{"partitions":3},"tenant":2}"#
+        )
+        let newer = QuotaRaise(job: "b", node: 1, tenant: 2, after: [stored])
+        let added = TopicSetting(name: newer.settingName, value: try newer.settingValue())
+        let found = try QuotaRaise.all(in: [stored, added]).map {
+            TopicSetting(name: $0.settingName, value: try $0.settingValue())
+        }
+        #expect(found == [added, stored])
+    }
+
+    @Test func aDeclaredVolumeMustBeMounted() {
+        let table = MountTable(
+            mounted:
+                "/dev/a / ext4 rw 0 0\n/dev/b /srv xfs rw 0 0\n/dev/c /mnt/nas/own xfs rw 0 0\n",
+            declared: "#x /old xfs ro\nnas:/ /mnt/nas/ nfs\n/dev/b\t/srv\txfs rw\n"
+                + "/dev/d /srv/a\\040b xfs nofail\n/dev/e /usb vfat user,noauto\n/dev/f none swap sw\n"
+        )
+        let expected: [String: MountTable.Verdict] = [
+            "/mnt/nas/x": .missing("/mnt/nas"), "/srv/a b": .missing("/srv/a b"),
+            "/srv/x": .plausible,
+            "/mnt/nas/own": .plausible, "/mnt/nas2": .onRoot, "/old": .onRoot, "/usb": .onRoot,
+            "/none": .onRoot,
+        ]
+        for (path, verdict) in expected { #expect(table.verdict(for: path) == verdict, "\(path)") }
+        #expect(
+            ["/", "/proc", "s3://a"].map(MountTable.verdict(at:)) == [
+                .onRoot, .plausible, .plausible,
+            ]
+        )
+    }
+}
