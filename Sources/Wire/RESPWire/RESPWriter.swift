@@ -85,6 +85,14 @@ public struct RESPWriter: Sendable {
         version == .two ? array(2 * count) : header("%", Int64(count))
     }
 
+    /// Begins a set, whose members must follow.
+    public mutating func set(_ count: Int) { header(version == .two ? "*" : "~", Int64(count)) }
+
+    /// Writes a floating-point number that is already formatted.
+    public mutating func double(_ digits: String) {
+        version == .two ? text(digits) : line(",", digits)
+    }
+
     public mutating func bulks(_ values: [ByteSlice]) {
         array(values.count)
         for value in values { bulk(value) }

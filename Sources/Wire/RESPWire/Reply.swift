@@ -5,10 +5,12 @@ public enum Reply: Sendable, Equatable {
     case status(String)
     case error(String)
     case integer(Int64)
+
+    /// Also the text of a floating-point number.
     case bulk(ByteSlice)
     case null
 
-    /// Also a map, with its keys and values in turn.
+    /// Also a set, or a map with its keys and values in turn.
     case array([Reply])
 
     private static let depthMax = 16
@@ -39,13 +41,14 @@ public enum Reply: Sendable, Equatable {
         switch (type, line.integer) {
         case ("+", _): return .status(line.text)
         case ("-", _): return .error(line.text)
+        case (",", _): return .bulk(line)
         case ("_", _), ("$", -1), ("*", -1): return .null
         case (":", let number?): return .integer(number)
         case ("$", let count?), ("=", let count?):
             let bytes = try reader.slice(Int(clamping: count))
             try reader.skip(2)
             return .bulk(bytes)
-        case ("*", let count?), ("%", let count?):
+        case ("*", let count?), ("%", let count?), ("~", let count?):
             guard depth < depthMax else { throw .tooLarge("nesting of a reply") }
             guard count >= 0, count <= reader.remaining else { throw .truncated }
             var elements: [Reply] = []

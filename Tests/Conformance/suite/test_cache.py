@@ -17,14 +17,13 @@ from harness.cache import (
     RawConnection,
     cache_cli,
     client,
-    compare,
     connect,
-    random_commands,
     settle,
     valkey,
     valkey_cli,
     with_cache,
 )
+from harness.cache_commands import clear, compare, random_commands
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.runbook import steps
 
@@ -65,13 +64,14 @@ def test_random_commands_get_valkeys_replies(tenants, acme, tmp_path):
         RawConnection.of(acme) as ours,
     ):
         for version, prefix, count in (
-            (2, None, 1500),
-            (3, None, 1500),
+            (2, None, 3500),
+            (3, None, 3500),
             (2, b"through:r", 150),
             (3, b"back:r", 150),
         ):
             for connection in (ours, theirs):
-                connection.pipeline([["HELLO", version], ["FLUSHALL"]])
+                connection.call("HELLO", version)
+                clear(connection)
             compare(ours, theirs, random_commands(version, count, prefix))
 
 
@@ -91,7 +91,8 @@ def test_the_manuals_commands(tenants):
         else:
             output = root.cli(*words).stdout
         assert not step.output or step.matches(output), f"{step.command}:\n{output}"
-    listed = PAGE.partition("## Commands")[2].partition("\n\nOther commands")[0].split("`")[1::2]
+    reference = (ROOT / "docs/reference/cache-commands.md").read_text()
+    listed = reference.partition("|---|")[2].partition("\n\n")[0].split("`")[1::2]
     served = valkey_cli(root, "COMMAND", "LIST").upper().split()
     assert sorted({name.split()[0] for name in listed}) == sorted(served)
 
@@ -120,10 +121,60 @@ def test_redis_py_on_any_node(tenants, acme):
     with ThreadPoolExecutor() as pool:
         list(pool.map(transfer, [first, second] * 2))
     assert first.mget("{bank}a", "{bank}b", "through:count") == [b"60", b"-60", b"60"]
-    with pytest.raises(redis.ResponseError, match="same hash tag"):
-        first.transaction(lambda pipeline: (pipeline.multi(), pipeline.set("{other}", 1)), "{bank}a")
-    with pytest.raises(redis.ResponseError, match="unknown command 'LPUSH'"):
-        first.lpush("list", 1)
+    assert first.transaction(lambda pipeline: (pipeline.multi(), pipeline.set("{other}", 1)), "{bank}a") == [
+        True
+    ]
+    for name, advice in (("BLPOP", "queues"), ("PUBLISH", "topics"), ("XADD", "topics or queues")):
+        with pytest.raises(redis.ResponseError, match=f"unknown command '{name}'.*{advice}"):
+            first.execute_command(name, "a", 1)
+
+
+def test_databases_are_separate(tenants):
+    owner = tenants.create_tenant("databases")
+    zero, one, last = (client(owner, db=number) for number in (0, 1, 15))
+    keys = [f"k{number}" for number in range(20)]
+    for count, cache in ((5, zero), (10, one), (20, last)):
+        cache.mset(dict.fromkeys(keys[:count], count))
+    assert client(owner, tenants.cluster.running[1], db=1).mget(keys) == [b"10"] * 10 + [None] * 10
+    with RawConnection.of(owner) as watcher:
+        for change, is_aborted in (
+            (one.flushdb, False),
+            (zero.flushdb, False),
+            (lambda: last.incr("k0"), True),
+        ):
+            watcher.pipeline([["SELECT", 15], ["WATCH", "k0"], ["SELECT", 1]])
+            change()
+            assert watcher.pipeline([["MULTI"], ["EXEC"]])[1] == ("*", b"-1" if is_aborted else [])
+    assert [cache.dbsize() for cache in (zero, one, last)] == [0, 0, 20]
+    cache_cli(owner, "flush", "--yes")
+    assert last.keys() == []
+
+
+def test_info_counts_only_the_callers_tenant(tenants):
+    owner = tenants.create_tenant("counted")
+    caches = [client(owner, node, db=3) for node in tenants.cluster.running]
+    client(tenants.root).get("absent")
+    for number in range(20):
+        caches[0].set(number, 1, ex=10_000 if number % 2 else None)
+    caches[0].mget(range(23))
+    infos = [cache.info("all") for cache in caches]
+    wanted = {"keyspace_hits": 20, "keyspace_misses": 3, "connected_clients": 2, "keys": 20, "expires": 10}
+    assert {name: sum((info | info["db3"])[name] for info in infos) for name in wanted} == wanted
+    assert 9e6 < infos[0]["db3"]["avg_ttl"] <= 1e7 and "db0" not in infos[0]
+    assert infos[0]["total_commands_processed"] > infos[0]["cmdstat_set"]["calls"] == 20
+    with RawConnection.of(owner, tenants.cluster.running[0]) as other:
+        assert b"connected_clients:2" in other.call("INFO", "clients")[1]
+    wait_until(lambda: caches[0].info()["connected_clients"] == 1, "the connection to be gone")
+
+
+def test_the_cli_shows_every_type(acme):
+    for words, shown in (
+        ("SADD set b a", "MEMBER a b"),
+        ("ZADD zset 2 a 0.5 b", "MEMBER SCORE b 0.5 a 2"),
+        ("RPUSH list b a", "INDEX VALUE 0 b 1 a"),
+    ):
+        client(acme).execute_command(*words.split())
+        assert cache_cli(acme, "get", words.split()[1]).stdout.split() == shown.split()
 
 
 def test_djangos_cache_backend(acme):
@@ -174,6 +225,10 @@ def test_acls_cover_keys_and_their_keyspace(tenants, acme):
                 "GET secret",
                 "MSET team:a 5 secret 5",
                 "FLUSHDB",
+                "RENAME team:a secret",
+                "COPY secret team:b",
+                "ZUNIONSTORE team:b 2 team:c secret",
+                "COPY through:kept team:b",
                 "GET through:kept",
                 "DEL through:kept",
             ):

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletCacheScripts
 import MartletCacheStore
 import MartletController
 import MartletRESPWire
@@ -24,7 +25,7 @@ let cacheTargets: [FuzzTarget] = [
         reader = ByteReader(writer.slice)
         run.expect((try? Batch(from: &reader)) == batch, "the batch changes when it is encoded")
         guard let operations = batch.operations() else { return }
-        let result = makeStore().execute(operations, of: batch, now: 1_000)
+        let result = makeStore().execute(operations, of: batch, now: 1_000, scripts: ScriptEngine())
         writer = ByteWriter()
         result.write(to: &writer)
         reader = ByteReader(writer.slice)
@@ -39,6 +40,10 @@ private let respSamples: [ByteSlice] = [
     "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\n10\r\n*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n*0\r\n",
     "set k \"a\\x41\\n\" px 10 get\r\nsetrange k 3 'b'\ngetrange k -2 5\nincrbyfloat n 1.5e2\nexpire k 5 gt\n",
     "hset h a 1 b 2\nhincrby h a 3\nhscan h 0 match [a-c]*\\? count 5\nhdel h a\nhgetall h\n",
+    "sadd s a b c\nsmove s t a\nsunionstore u s t\nsintercard 2 s u limit 1\nsrandmember u -3\nspop u 2\ncopy s c\nrename c t\n",
+    "zadd z gt ch 1.5e-7 a inf b\nzrange z (1 +inf byscore limit 0 1\nzinterstore y 2 z z weights 0 2\nzremrangebylex y [a +\nzmpop 1 z max count 2\n",
+    "rpush l a b a\nlpos l a rank -1 count 0\nlinsert l after b c\nlmove l m left right\nltrim l 1 -1\nlrem l -1 a\nexportkey m\n",
+    "importkey k \u{4}00000000\u{1}a\nlrange k 0 -1\nmsetnx a 1 b 2\nmget a k\ndel a b\n",
 ]
 
 private var batchSample: ByteSlice {
@@ -80,15 +85,14 @@ private func makeStore() -> Store {
 private func execute(_ requests: [[ByteSlice]], _ run: FuzzRun) {
     let store = makeStore()
     for (index, request) in requests.map({ Request($0) }).enumerated() {
-        guard let command = Command(request), command.signature.target == .key,
+        guard let command = Command(request),
             command.signature.accepts(argumentCount: request.count)
         else { continue }
         let reply = RESPWriter.encode(.three) {
-            let key = CacheKey(request[1], partition: 0)
             store.execute(
                 command,
                 request,
-                on: key,
+                inDatabase: 1,
                 of: .default,
                 now: Int64(1_000 + index),
                 reply: &$0

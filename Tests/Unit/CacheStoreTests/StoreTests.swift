@@ -7,13 +7,14 @@ import Testing
 @testable import MartletCacheStore
 
 extension Store {
-    fileprivate convenience init(kilobytes: Int, _ kind: EvictionPolicy.Kind = .lru) {
+    convenience init(kilobytes: Int, _ kind: EvictionPolicy.Kind = .lru) {
         self.init(limitBytes: kilobytes << 10, policy: EvictionPolicy(kind, seed: 1))
     }
 
     @discardableResult
-    fileprivate func run(
+    func run(
         _ line: String,
+        in database: UInt8 = 0,
         of tenant: TenantID = .default,
         now: Int64 = 1_000
     ) throws -> Reply {
@@ -24,7 +25,7 @@ extension Store {
                 execute(
                     command,
                     request,
-                    on: CacheKey(request[1]),
+                    inDatabase: database,
                     of: tenant,
                     now: now,
                     reply: &$0
@@ -62,7 +63,7 @@ extension Store {
             )
             // The table grows and shrinks in turn.
             if random.random(below: 10) < (step / 1_500 % 2 == 0 ? 2 : 10) {
-                position.map(table.remove)
+                table.remove(key.bytes)
                 model[key.bytes] = nil
                 unseen.remove(key.bytes)
             } else {

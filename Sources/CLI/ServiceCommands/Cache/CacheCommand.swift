@@ -108,8 +108,12 @@ struct CacheCommand: AsyncParsableCommand {
             let fields: [Field]?
         }
 
+        private static let titles = [
+            "set": ["MEMBER"], "zset": ["MEMBER", "SCORE"], "list": ["INDEX", "VALUE"],
+        ]
+
         static let configuration = CommandConfiguration(
-            abstract: "Print a key's value, or the fields of a hash."
+            abstract: "Print a key's value, or the elements of a hash, set or list."
         )
 
         @Argument(help: "The key.") var key: ByteArgument
@@ -132,7 +136,8 @@ struct CacheCommand: AsyncParsableCommand {
             key.keyed(result).show(as: output.format) {
                 if let value = found.value { return Output.line(value.bytes) }
                 let rows = (found.fields ?? []).map { [$0.name.escaped, $0.value.escaped] }
-                Table.show([["FIELD", "VALUE"]] + rows)
+                let titles = Self.titles[found.type] ?? ["FIELD", "VALUE"]
+                Table.show([titles] + rows.map { Array($0.prefix(titles.count)) })
             }
         }
     }

@@ -1,29 +1,47 @@
+internal import MartletBytes
 public import MartletRESPWire
 
 /// The commands that the cache serves, and the operations into which it splits them.
+///
+/// The commands of each type of value are consecutive. Nodes exchange names, never raw values.
 public enum Command: UInt8, Sendable, CaseIterable {
     case get, set, setnx, setex, psetex, getset, getdel, getex, append, strlen, getrange, setrange,
-        delifeq, mget, mset
+        delifeq, mget, mset, msetnx
     case incr, decr, incrby, decrby, incrbyfloat
     case hset, hmset, hsetnx, hget, hmget, hgetall, hdel, hexists, hlen, hkeys, hvals, hstrlen,
-        hincrby, hincrbyfloat, hscan
+        hincrby, hincrbyfloat, hrandfield, hscan
+    case sadd, srem, scard, sismember, smismember, smembers, spop, srandmember, smove, sunion,
+        sinter, sdiff, sunionstore, sinterstore, sdiffstore, sintercard, sscan
+    case zadd, zincrby, zrem, zcard, zscore, zmscore, zrank, zrevrank, zcount, zlexcount, zrange,
+        zrevrange, zrangebyscore, zrevrangebyscore, zrangebylex, zrevrangebylex, zrangestore,
+        zremrangebyrank, zremrangebyscore, zremrangebylex, zpopmin, zpopmax, zmpop, zrandmember,
+        zunion, zinter, zdiff, zunionstore, zinterstore, zdiffstore, zintercard, zscan
+    case lpush, rpush, lpushx, rpushx, lpop, rpop, lmpop, llen, lindex, lrange, lpos, lset, linsert,
+        lrem, ltrim, rpoplpush, lmove
     case del, unlink, exists, touch, type, expire, pexpire, expireat, pexpireat, ttl, pttl,
-        expiretime, pexpiretime, persist
+        expiretime, pexpiretime, persist, rename, renamenx, copy
     case scan, keys, dbsize, flushdb, flushall
     case multi, exec, discard, watch, unwatch
+    case eval, evalsha, evalRO, evalshaRO, script
     case ping, echo, quit, reset, hello, auth, select, client, command, config, info, time
 
     /// The admin API's request for the size of each partition.
     case usage
 
-    /// One element of `MGET`, which is null for a hash.
+    /// One element of `MGET`, which is null for any other type.
     case getstring
 
     /// What `WATCH` reads, and what `EXEC` checks first.
     case keyversion, checkversion
 
+    /// Read and replace a whole key of any type, with its expiry.
+    case exportkey, importkey
+
     /// One partition's share of a command on all keys; the first argument is the partition.
-    case partusage, partscan, partkeys, partflush
+    case partusage, partscan, partkeys, partflush, partscript
+
+    /// Like `partusage` and `partflush`, but for one database instead of all.
+    case partcount, partclear
 
     /// What a command's arguments refer to.
     public enum Target: Sendable {
@@ -35,6 +53,12 @@ public enum Command: UInt8, Sendable, CaseIterable {
 
         /// Keys and values in turn.
         case pairs
+
+        /// Several keys that depend on each other; see `keys(in:)`.
+        case compound
+
+        /// The keys that a script declares.
+        case script
 
         /// All keys of the tenant.
         case partitions
@@ -68,9 +92,16 @@ public enum Command: UInt8, Sendable, CaseIterable {
         }
     }
 
-    private static let names = allCases.map { "\($0)" }
-    private static let byName = allCases.map { (Keyword(stringLiteral: $0.name), $0) }
-        .sorted { $0.0 < $1.0 }
+    private static let names = allCases.map { "\($0)".replacing("RO", with: "_ro") }
+    private static let byName = allCases.filter(\.isKeyword).map {
+        (Keyword(stringLiteral: $0.name), $0)
+    }
+    .sorted { $0.0 < $1.0 }
+    private static let otherNames = allCases.filter { !$0.isKeyword }.map {
+        (bytes: Array($0.name.utf8), command: $0)
+    }
+
+    private var isKeyword: Bool { name.count <= 12 && !name.utf8.contains(UInt8(ascii: "_")) }
 
     /// The command that a request names, in any case.
     public init?(_ request: Request) {
@@ -85,6 +116,16 @@ public enum Command: UInt8, Sendable, CaseIterable {
             }
             if candidate < name { lower = middle + 1 } else { upper = middle }
         }
+        let text = request[0]
+        for (bytes, command) in Self.otherNames where bytes.count == text.count {
+            let isEqual = bytes.indices.allSatisfy { position in
+                let byte = text[position]
+                return bytes[position] == (byte &- UInt8(ascii: "A") < 26 ? byte | 0x20 : byte)
+            }
+            guard isEqual else { continue }
+            self = command
+            return
+        }
         return nil
     }
 
@@ -94,35 +135,59 @@ public enum Command: UInt8, Sendable, CaseIterable {
     public var signature: Signature {
         switch self {
         case .get, .strlen, .hgetall, .hlen, .hkeys, .hvals, .type, .ttl, .pttl, .expiretime,
-            .pexpiretime, .getstring, .keyversion:
+            .pexpiretime, .getstring, .keyversion, .exportkey, .scard, .smembers, .zcard, .llen:
             Signature(2, .key, .read)
-        case .hget, .hexists, .hstrlen, .checkversion: Signature(3, .key, .read)
-        case .hmget, .hscan: Signature(-3, .key, .read)
-        case .getrange: Signature(4, .key, .read)
+        case .hget, .hexists, .hstrlen, .checkversion, .sismember, .zscore, .lindex:
+            Signature(3, .key, .read)
+        case .hmget, .hscan, .smismember, .sscan, .zmscore, .zrank, .zrevrank, .zscan, .lpos:
+            Signature(-3, .key, .read)
+        case .hrandfield, .srandmember, .zrandmember: Signature(-2, .key, .read)
+        case .zrange, .zrevrange, .zrangebyscore, .zrevrangebyscore, .zrangebylex, .zrevrangebylex:
+            Signature(-4, .key, .read)
+        case .getrange, .zcount, .zlexcount, .lrange: Signature(4, .key, .read)
         case .getdel, .incr, .decr: Signature(2, .key, [.read, .write])
-        case .getex: Signature(-2, .key, [.read, .write])
+        case .getex, .spop, .zpopmin, .zpopmax, .lpop, .rpop: Signature(-2, .key, [.read, .write])
         case .getset, .delifeq, .incrby, .decrby, .incrbyfloat: Signature(3, .key, [.read, .write])
-        case .hincrby, .hincrbyfloat: Signature(4, .key, [.read, .write])
+        case .hincrby, .hincrbyfloat, .zincrby: Signature(4, .key, [.read, .write])
         case .persist: Signature(2, .key, .write)
-        case .set, .hdel, .expire, .pexpire, .expireat, .pexpireat: Signature(-3, .key, .write)
-        case .setnx, .append: Signature(3, .key, .write)
-        case .setex, .psetex, .setrange, .hsetnx: Signature(4, .key, .write)
-        case .hset, .hmset: Signature(-4, .key, .write)
+        case .set, .hdel, .expire, .pexpire, .expireat, .pexpireat, .sadd, .srem, .zrem, .lpush,
+            .rpush, .lpushx, .rpushx:
+            Signature(-3, .key, .write)
+        case .setnx, .append, .importkey: Signature(3, .key, .write)
+        case .setex, .psetex, .setrange, .hsetnx, .zremrangebyrank, .zremrangebyscore,
+            .zremrangebylex, .lset, .lrem, .ltrim:
+            Signature(4, .key, .write)
+        case .hset, .hmset, .zadd: Signature(-4, .key, .write)
+        case .linsert: Signature(5, .key, .write)
         case .mget, .exists, .touch, .watch: Signature(-2, .keys, .read)
         case .del, .unlink: Signature(-2, .keys, .write)
         case .mset: Signature(-3, .pairs, .write)
+        case .msetnx: Signature(-3, .compound, .write)
+        case .sunion, .sinter, .sdiff: Signature(-2, .compound, .read)
+        case .sintercard, .zunion, .zinter, .zdiff, .zintercard: Signature(-3, .compound, .read)
+        case .rename, .renamenx, .rpoplpush: Signature(3, .compound, [.read, .write])
+        case .copy, .sunionstore, .sinterstore, .sdiffstore:
+            Signature(-3, .compound, [.read, .write])
+        case .smove: Signature(4, .compound, [.read, .write])
+        case .zunionstore, .zinterstore, .zdiffstore, .zmpop, .lmpop:
+            Signature(-4, .compound, [.read, .write])
+        case .lmove: Signature(5, .compound, [.read, .write])
+        case .zrangestore: Signature(-5, .compound, [.read, .write])
+        case .eval, .evalsha: Signature(-3, .script, [.read, .write])
+        case .evalRO, .evalshaRO: Signature(-3, .script, .read)
         case .dbsize, .usage: Signature(1, .partitions, .read)
         case .scan: Signature(-2, .partitions, .read)
         case .keys: Signature(2, .partitions, .read)
         case .flushdb, .flushall: Signature(-1, .partitions, .write)
-        case .partusage: Signature(2, .partition, .read)
+        case .partscript: Signature(-2, .partition, .read)
+        case .partusage, .partcount: Signature(2, .partition, .read)
         case .partkeys: Signature(3, .partition, .read)
         case .partscan: Signature(6, .partition, .read)
-        case .partflush: Signature(2, .partition, .write)
+        case .partflush, .partclear: Signature(2, .partition, .write)
         case .multi, .exec, .discard, .unwatch, .reset, .time: Signature(1, .connection, [])
         case .ping, .quit, .hello, .command, .info: Signature(-1, .connection, [])
         case .echo, .select: Signature(2, .connection, [])
-        case .auth, .client, .config: Signature(-2, .connection, [])
+        case .auth, .client, .config, .script: Signature(-2, .connection, [])
         }
     }
 
@@ -130,23 +195,44 @@ public enum Command: UInt8, Sendable, CaseIterable {
     public var isInternal: Bool {
         switch self {
         case .usage, .getstring, .keyversion, .checkversion, .partusage, .partscan, .partkeys,
-            .partflush:
+            .partflush, .partscript, .partcount, .partclear, .exportkey, .importkey:
             true
         default: false
         }
     }
 
-    public var isOnHash: Bool {
+    /// Whether the command works on hashes, sets, sorted sets or lists.
+    public var isOnCollection: Bool { valueType != .string }
+
+    /// Whether nodes below the feature level `isolation` lack the command.
+    public var needsIsolationLevel: Bool {
         switch self {
-        case .hset, .hmset, .hsetnx, .hget, .hmget, .hgetall, .hdel, .hexists, .hlen, .hkeys,
-            .hvals, .hstrlen, .hincrby, .hincrbyfloat, .hscan:
+        case .msetnx, .hrandfield, .rename, .renamenx, .copy, .eval, .evalsha, .evalRO, .evalshaRO,
+            .script, .exportkey, .importkey, .partscript, .partcount, .partclear:
             true
-        default: false
+        default: isOnCollection && valueType != .hash
         }
     }
 
-    /// What the request needs of its keys; options can make `SET` reveal the value.
+    /// A command that works on any type, or on no key, counts as one on strings.
+    var valueType: ValueType {
+        switch rawValue {
+        case Self.hset.rawValue...Self.hscan.rawValue: .hash
+        case Self.sadd.rawValue...Self.sscan.rawValue: .set
+        case Self.zadd.rawValue...Self.zscan.rawValue: .zset
+        case Self.lpush.rawValue...Self.lmove.rawValue: .list
+        default: .string
+        }
+    }
+
+    /// What the request needs of its keys; options can make `SET` and `ZADD` reveal the value.
     public func access(for request: Request) -> Access {
+        if self == .zadd {
+            let options = (2..<request.count).lazy.map(request.keyword).prefix(
+                while: Keyword.additionOptions.contains
+            )
+            return options.contains(.incr) ? [.read, .write] : .write
+        }
         guard self == .set, request.count > 3 else { return signature.access }
         let reads = (3..<request.count).contains {
             request.keyword($0) == .get || request.keyword($0) == .ifeq
@@ -175,4 +261,11 @@ extension Keyword {
     static let pxat: Keyword = "pxat"
     static let keepttl: Keyword = "keepttl"
     static let persist: Keyword = "persist"
+    static let ch: Keyword = "ch"
+    static let incr: Keyword = "incr"
+    static let limit: Keyword = "limit"
+    static let withscores: Keyword = "withscores"
+
+    /// What may precede the first score of `ZADD`.
+    static let additionOptions: [Keyword] = [.nx, .xx, .gt, .lt, .ch, .incr]
 }

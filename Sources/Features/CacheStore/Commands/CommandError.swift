@@ -13,6 +13,8 @@ public struct CommandError: Error, Sendable, Equatable {
     public static let keyTooLarge = CommandError(
         "ERR a key or field has at most \(CacheKey.bytesMax) bytes"
     )
+    static let memberTooLarge = CommandError("ERR a member has at most \(CacheKey.bytesMax) bytes")
+    static let noSuchKey = CommandError("ERR no such key")
     static let notFloat = CommandError("ERR value is not a valid float")
     static let overflow = CommandError("ERR increment or decrement would overflow")
     static let wrongType = CommandError(
@@ -35,6 +37,11 @@ public struct CommandError: Error, Sendable, Equatable {
     }
 
     public static func unknownCommand(_ request: Request) -> CommandError {
+        if let advice = advice(for: request.excerpt(0).lowercased()) {
+            return CommandError(
+                "ERR unknown command '\(request.excerpt(0))': the cache has no \(advice)"
+            )
+        }
         var arguments = ""
         for index in 1..<request.count where arguments.utf8.count < 128 {
             arguments += "'\(request.excerpt(index, limit: 128 - arguments.utf8.count))' "
@@ -43,12 +50,56 @@ public struct CommandError: Error, Sendable, Equatable {
             "ERR unknown command '\(request.excerpt(0))', with args beginning with: \(arguments)"
         )
     }
+
+    /// What to use instead of a command that is left out because a cache may lose its messages.
+    private static func advice(for name: String) -> String? {
+        switch name {
+        case "publish", "spublish", "pubsub", "subscribe", "psubscribe", "ssubscribe",
+            "unsubscribe", "punsubscribe", "sunsubscribe":
+            "pub/sub; use Martlet's topics"
+        case "xadd", "xread", "xreadgroup", "xrange", "xrevrange", "xlen", "xdel", "xtrim", "xack",
+            "xgroup", "xinfo", "xpending", "xclaim", "xautoclaim", "xsetid":
+            "streams; use Martlet's topics or queues"
+        case "blpop", "brpop", "brpoplpush", "blmove", "blmpop", "bzpopmin", "bzpopmax", "bzmpop":
+            "blocking commands; use Martlet's queues"
+        default: nil
+        }
+    }
 }
 
 extension Request {
     public func integer(_ index: Int) throws(CommandError) -> Int64 {
         guard let number = self[index].integer else { throw .notInteger }
         return number
+    }
+
+    /// An integer whose sign selects a direction or mode, and whose magnitude is an `Int` too.
+    func signedCount(_ index: Int) throws(CommandError) -> Int {
+        let count = try integer(index)
+        guard count != .min else {
+            throw CommandError(
+                "ERR value is out of range, value must between \(-Int64.max) and \(Int64.max)"
+            )
+        }
+        return Int(count)
+    }
+
+    func number(_ index: Int, atLeast least: Int64, _ message: String) throws(CommandError) -> Int {
+        guard let number = self[index].integer, number >= least else {
+            throw CommandError("ERR \(message)")
+        }
+        return Int(number)
+    }
+
+    /// The optional count after the key of `LPOP` and the like.
+    func popCount() throws(CommandError) -> Int? {
+        count > 2 ? try number(2, atLeast: 0, "value is out of range, must be positive") : nil
+    }
+
+    /// Which of two words an argument is.
+    func isSecond(_ index: Int, of first: Keyword, _ second: Keyword) throws(CommandError) -> Bool {
+        guard keyword(index) == first || keyword(index) == second else { throw .syntax }
+        return keyword(index) == second
     }
 
     /// The beginning of an argument, for an error message.

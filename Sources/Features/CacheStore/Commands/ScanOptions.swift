@@ -1,7 +1,7 @@
 public import MartletBytes
 public import MartletRESPWire
 
-/// The options of `SCAN` and `HSCAN`.
+/// The options of `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`.
 public struct ScanOptions: Sendable {
     /// A larger `COUNT` is lowered to this, which the protocol allows.
     static let countMax = 10_000
@@ -12,7 +12,7 @@ public struct ScanOptions: Sendable {
     public private(set) var pattern: ByteSlice = "*"
     public private(set) var count = 10
 
-    /// `string` or `hash`, another of Redis's types, which no key has, or `any`.
+    /// One of Redis's types, or `any`.
     public private(set) var type = "any"
     private(set) var omitsValues = false
 
@@ -30,7 +30,7 @@ public struct ScanOptions: Sendable {
                 guard ["string", "hash", "list", "set", "zset", "stream"].contains(type) else {
                     throw CommandError("ERR unknown type name '\(request.excerpt(index + 1))'")
                 }
-            case "novalues" where command == .hscan:
+            case "novalues" where command == .hscan, "noscores" where command == .zscan:
                 omitsValues = true
                 index -= 1
             default: throw .syntax

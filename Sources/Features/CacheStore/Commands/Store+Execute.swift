@@ -3,9 +3,6 @@ public import MartletController
 public import MartletRESPWire
 
 extension Store {
-    /// `KEYS` holds up the node while it runs, so it is rejected for a tenant with more keys here.
-    static let listedKeysMax = 100_000
-
     /// Executes a request with a valid arity on one key, and writes exactly one reply.
     public func execute(
         _ command: Command,
@@ -16,6 +13,7 @@ extension Store {
         reply: inout RESPWriter
     ) {
         guard key.bytes.count <= CacheKey.bytesMax else { return reply.error(.keyTooLarge) }
+        commandStartWork = workBytes
         withKey(key, of: tenant, now: now) { slot in
             do throws(CommandError) {
                 try slot.execute(command, request, &reply)
@@ -25,32 +23,85 @@ extension Store {
         }
     }
 
+    /// Executes a request with a valid arity whose keys are all here, and writes exactly one reply.
+    public func execute(
+        _ command: Command,
+        _ request: Request,
+        inDatabase database: UInt8,
+        of tenant: TenantID,
+        now: Int64,
+        reply: inout RESPWriter
+    ) {
+        func run(_ part: Command, on index: Int, _ reply: inout RESPWriter) {
+            let key = CacheKey(request[index], database: database)
+            execute(part, request, on: key, of: tenant, now: now, reply: &reply)
+        }
+        let target = command.signature.target
+        guard target != .key else { return run(command, on: 1, &reply) }
+        let wasDeferred = defersEviction
+        (defersEviction, commandStartWork) = (true, workBytes)
+        defer { defersEviction = wasDeferred }
+        let start = reply.count
+        do throws(CommandError) {
+            let keys = try command.keys(in: request).map(\.index)
+            guard keys.allSatisfy({ request[$0].count <= CacheKey.bytesMax }) else {
+                throw .keyTooLarge
+            }
+            charge(reading: keys.count)
+            switch target {
+            case .pairs, .compound:
+                try CompoundCommand(
+                    command: command,
+                    request: request,
+                    keys: keys,
+                    store: self,
+                    database: database,
+                    tenant: tenant,
+                    now: now
+                ).execute(&reply)
+            case .keys where command == .mget:
+                reply.array(keys.count)
+                for index in keys {
+                    run(.getstring, on: index, &reply)
+                    try KeySlot.requireSmallReply(reply.count - start)
+                }
+            case .keys where command != .watch:
+                var flags = RESPWriter()
+                for index in keys { run(command, on: index, &flags) }
+                reply.integer(flags.bytes.count { $0 == UInt8(ascii: "1") })
+            default: throw .unknownCommand(request)
+            }
+        } catch {
+            charge(bytes: reply.count - start)
+            reply.truncate(to: start)
+            reply.error(error)
+        }
+    }
+
     /// Executes one of the operations on a whole partition.
     public func execute(
         _ command: Command,
         _ request: Request,
         onPartition partition: Int,
+        database: UInt8 = 0,
         of tenant: TenantID,
         now: Int64,
         reply: inout RESPWriter
     ) {
-        if command == .partflush {
-            drop(partition: partition, of: tenant)
-            return reply.ok()
-        }
-        if command == .partkeys, usage(of: tenant).keys > Self.listedKeysMax {
-            return reply.error("ERR a node has more than \(Self.listedKeysMax) keys: use SCAN")
-        }
-        let table = table(partition, of: tenant) ?? EntryTable()
-        func keys(in range: Range<Int>, matching pattern: ByteSlice, type: Keyword) -> [ByteSlice] {
-            let (glob, isAnyType, isHash) = (Glob(pattern), type == "any", type == "hash")
+        let scope = command == .partflush || command == .partusage ? nil : database
+        let table = table(partition, in: database, of: tenant) ?? EntryTable()
+        func keys(in range: Range<Int>, matching pattern: ByteSlice, type: String) -> [ByteSlice] {
+            let (glob, isAnyType) = (Glob(pattern), type == "any")
+            let wanted = isAnyType ? nil : ValueType.allCases.first { $0.name == type }
             workBytes &+= glob.cost(ofMatching: table.entries[range])
             return table.entries[range].lazy.filter {
-                !$0.isExpired(at: now) && (isAnyType || ($0.fields != nil) == isHash)
-                    && glob.matches($0.key)
+                !$0.isExpired(at: now) && (isAnyType || $0.type == wanted) && glob.matches($0.key)
             }.map(\.key)
         }
         switch command {
+        case .partflush, .partclear:
+            drop(partition: partition, in: scope, of: tenant)
+            reply.ok()
         case .partkeys: reply.bulks(keys(in: 0..<table.count, matching: request[2], type: "any"))
         case .partscan:
             let cursor = UInt64(clamping: request[2].integer ?? 0)
@@ -59,11 +110,14 @@ extension Store {
             reply.array(3)
             reply.integer(range.lowerBound)
             reply.integer(range.count)
-            reply.bulks(keys(in: range, matching: request[4], type: request.keyword(5)))
+            reply.bulks(keys(in: range, matching: request[4], type: request.excerpt(5)))
         default:
+            let tables = CacheKey.databases(scope).compactMap {
+                self.table(partition, in: $0, of: tenant)
+            }
             reply.array(2)
-            reply.integer(table.count)
-            reply.integer(table.count == 0 ? 0 : table.byteCount)
+            reply.integer(tables.reduce(0) { $0 + $1.count })
+            reply.integer(tables.reduce(0) { $0 + ($1.count == 0 ? 0 : $1.byteCount) })
         }
     }
 }
@@ -90,10 +144,14 @@ extension KeySlot {
         case .touch:
             noteRead()
             reply.flag(exists)
-        case .type: reply.status(!exists ? "none" : isHash ? "hash" : "string")
+        case .type: reply.status(type?.name ?? "none")
+        case .exportkey: reply.bulk(try exported())
+        case .importkey:
+            try restore(request[2])
+            reply.ok()
         case .keyversion:
             store.lastVersion += 1
-            reply.integer(space.watch(key.hash, fresh: store.lastVersion))
+            reply.integer(space.watch(key.hash, in: key.database, fresh: store.lastVersion))
         case .checkversion: reply.flag(space.version(of: key.hash) == (try request.integer(2)))
         case .expire, .pexpire, .expireat, .pexpireat: try expire(command, request, &reply)
         case .ttl, .pttl, .expiretime, .pexpiretime: reply.integer(expiry(as: command))
@@ -101,8 +159,14 @@ extension KeySlot {
             reply.flag(expiresAt != 0)
             if expiresAt != 0 { update { $0.expiresAt = 0 } }
         case .incr, .decr, .incrby, .decrby, .incrbyfloat: try count(command, request, &reply)
-        case _ where command.isOnHash: try executeOnHash(command, request, &reply)
-        default: try executeOnString(command, request, &reply)
+        default:
+            switch command.valueType {
+            case .string: try executeOnString(command, request, &reply)
+            case .hash: try executeOnHash(command, request, &reply)
+            case .set: try executeOnSet(command, request, &reply)
+            case .zset: try executeOnSortedSet(command, request, &reply)
+            case .list: try executeOnList(command, request, &reply)
+            }
         }
     }
 }

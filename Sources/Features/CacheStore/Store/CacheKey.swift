@@ -2,24 +2,44 @@ public import MartletBytes
 internal import MartletController
 
 /// A key with its hashes, which are computed before the store is locked.
-public struct CacheKey: Sendable {
+public struct CacheKey: Sendable, Hashable {
     public static let bytesMax = Int(UInt16.max)
+    public static let databaseCount = 16
 
     public let bytes: ByteSlice
     public let partition: Int
 
+    /// Below `databaseCount`; it has no influence on the partition.
+    public let database: UInt8
+
     /// Seeded for each process, so that clients cannot choose keys that collide.
     let hash: UInt32
 
-    public init(_ bytes: ByteSlice) { self.init(bytes, partition: Self.partition(of: bytes)) }
+    public init(_ bytes: ByteSlice, database: UInt8 = 0) {
+        self.init(bytes, partition: Self.partition(of: bytes), database: database)
+    }
 
-    /// For a store that is not partitioned, and for the fields of a hash.
-    public init(_ bytes: ByteSlice, partition: Int) {
+    /// For a store that is not partitioned.
+    public init(_ bytes: ByteSlice, partition: Int, database: UInt8 = 0) {
         self.bytes = bytes
         self.partition = partition
+        self.database = database
         var hasher = Hasher()
         bytes.hash(into: &hasher)
-        hash = UInt32(truncatingIfNeeded: hasher.finalize())
+        hash = UInt32(truncatingIfNeeded: hasher.finalize()) ^ UInt32(database)
+    }
+
+    /// For a field or member.
+    init(element: ByteSlice) { self.init(element, partition: 0) }
+
+    /// For finding a field or member in another table, without hashing it again.
+    init(matching element: Entry) {
+        (bytes, partition, database, hash) = (element.key, 0, 0, element.hash)
+    }
+
+    /// One database, or all for nil.
+    static func databases(_ only: UInt8? = nil) -> Range<UInt8> {
+        only.map { $0..<$0 + 1 } ?? 0..<UInt8(databaseCount)
     }
 
     /// The partition of a key, which is part of the peer protocol.

@@ -1,13 +1,13 @@
 internal import MartletBytes
 internal import MartletRESPWire
 
-/// A key of the cache with its value, or a field of a hash.
+/// A key of the cache with its value, a field of a hash, or a member of a set.
 struct Entry {
     /// The key and then the value, in one allocation.
     private var bytes: [UInt8] = []
 
-    /// Nil unless the value is a hash.
-    var fields: EntryTable?
+    /// Nil if the value is a string.
+    var container: Container?
 
     /// In milliseconds since the Unix epoch; zero if the key does not expire.
     var expiresAt: Int64 = 0
@@ -32,8 +32,16 @@ struct Entry {
 
     var value: ByteSlice { ByteSlice(bytes)[Int(keyCount)..<bytes.count] }
 
+    var type: ValueType { container?.type ?? .string }
+
+    /// The score of a sorted set's member, which is never evicted alone and so needs no `lastUsed`.
+    var score: Double {
+        get { Double(bitPattern: lastUsed) }
+        set { lastUsed = newValue.bitPattern }
+    }
+
     /// The heap memory that the entry refers to.
-    var heapBytes: Int { bytes.heapBytes + (fields?.byteCount ?? 0) }
+    var heapBytes: Int { bytes.heapBytes + (container?.byteCount ?? 0) }
 
     func isExpired(at now: Int64) -> Bool { expiresAt != 0 && now > expiresAt }
 

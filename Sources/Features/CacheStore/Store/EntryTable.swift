@@ -70,10 +70,14 @@ final class EntryTable {
         entries = smaller
     }
 
-    /// Frees up to `limit` entries of a table that will not be used again.
-    func dismantle(_ limit: Int) {
+    /// Frees up to `limit` entries of a table that will not be used again, and passes on their containers.
+    func dismantle(_ limit: Int, nested: (Container) -> Void) {
         slots = []
-        for _ in 0..<min(limit, count) { account(for: entries.removeLast(), -1) }
+        for _ in 0..<min(limit, count) {
+            let entry = entries.removeLast()
+            account(for: entry, -1)
+            entry.container.map(nested)
+        }
     }
 
     /// The positions that a scan visits next; the lower bound is the next cursor, and zero is the end.
@@ -128,5 +132,25 @@ final class EntryTable {
         let former = slots
         slots = Array(repeating: 0, count: size)
         for content in former where content != 0 { place(content) }
+    }
+}
+
+// Fields and members by name; a member's value is empty.
+extension EntryTable {
+    subscript(name: ByteSlice) -> ByteSlice? {
+        position(of: CacheKey(element: name)).map { entries[$0].value }
+    }
+
+    func set(_ name: ByteSlice, to value: ByteSlice) {
+        let key = CacheKey(element: name)
+        if let position = position(of: key) {
+            update(at: position) { $0.setValue(value) }
+        } else {
+            _ = insert(Entry(key, value: value))
+        }
+    }
+
+    func remove(_ name: ByteSlice) {
+        if let position = position(of: CacheKey(element: name)) { remove(at: position) }
     }
 }

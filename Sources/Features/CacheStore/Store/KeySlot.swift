@@ -18,7 +18,7 @@ struct KeySlot {
         self.now = now
         position = table.position(of: key)
         if let position, table.entries[position].isExpired(at: now) {
-            store.counters.expired += 1
+            space.tally.counters.expired += 1
             remove()
         }
     }
@@ -30,27 +30,36 @@ struct KeySlot {
 
     var expiresAt: Int64 { position.map { table.entries[$0].expiresAt } ?? 0 }
 
-    var isHash: Bool { position.map { table.entries[$0].fields != nil } ?? false }
+    var type: ValueType? { position.map { table.entries[$0].type } }
 
     /// Counts a hit or a miss, and marks the key as used.
     func noteRead() {
-        guard let position else { return store.counters.misses += 1 }
-        store.counters.hits += 1
+        guard let position else { return space.tally.counters.misses += 1 }
+        space.tally.counters.hits += 1
         table.touch(at: position, by: &store.policy, now: now)
     }
+
+    func noteUse() { if let position { table.touch(at: position, by: &store.policy, now: now) } }
 
     /// The key's string, or nil if it is absent.
     func string() throws(CommandError) -> ByteSlice? {
         guard let position else { return nil }
-        guard table.entries[position].fields == nil else { throw .wrongType }
+        guard table.entries[position].container == nil else { throw .wrongType }
         return table.entries[position].value
     }
 
-    /// The key's fields, for reading; nil if it is absent.
-    func fields() throws(CommandError) -> EntryTable? {
+    /// Nil if the key is absent; the container may be changed only within `change`.
+    func container(of type: ValueType) throws(CommandError) -> Container? {
         guard let position else { return nil }
-        guard let fields = table.entries[position].fields else { throw .wrongType }
-        return fields
+        guard let container = table.entries[position].container, container.type == type else {
+            throw .wrongType
+        }
+        return container
+    }
+
+    /// The key's fields or members; nil if it is absent.
+    func elements(of type: ValueType) throws(CommandError) -> EntryTable? {
+        try container(of: type)?.table
     }
 
     /// Throws unless a string of this size may be stored.
@@ -59,25 +68,27 @@ struct KeySlot {
         try requireRoom(count)
     }
 
+    func hasRoom(_ count: Int) -> Bool { key.bytes.count + count <= store.entryBytesMax }
+
     func requireRoom(_ count: Int) throws(CommandError) {
-        guard key.bytes.count + count <= store.entryBytesMax else {
-            store.counters.oversized += 1
+        guard hasRoom(count) else {
+            space.tally.counters.oversized += 1
             throw .entryTooLarge(limit: store.entryBytesMax)
         }
     }
 
-    /// Replaces whatever the key holds by a string.
-    mutating func set(_ value: ByteSlice, expiresAt: Int64) {
-        guard position != nil else {
+    /// Replaces whatever the key holds by a string, or by a container and an empty `value`.
+    mutating func set(_ value: ByteSlice, container: Container? = nil, expiresAt: Int64) {
+        guard let existing = position else {
             var entry = Entry(key, value: value)
-            entry.expiresAt = expiresAt
+            (entry.container, entry.expiresAt) = (container, expiresAt)
             position = table.insert(entry)
             return noteWrite()
         }
+        store.discard(table.entries[existing].container)
         update {
             $0.setValue(value)
-            $0.fields = nil
-            $0.expiresAt = expiresAt
+            ($0.container, $0.expiresAt) = (container, expiresAt)
         }
     }
 
@@ -89,15 +100,13 @@ struct KeySlot {
         return table.update(at: position, body)
     }
 
-    /// Changes a hash, which is created if it is absent and removed if it ends up empty.
-    mutating func updateFields<Result>(_ body: (EntryTable) -> Result) -> Result {
-        let (result, count) = update { entry in
-            let fields = entry.fields ?? EntryTable()
-            entry.fields = fields
-            return (body(fields), fields.count)
+    /// Changes the key's container, or a new one for an absent key, and removes the key if it ends up empty.
+    mutating func change(_ container: Container, _ body: () -> Void) {
+        update { entry in
+            entry.container = container
+            body()
         }
-        if count == 0 { remove() }
-        return result
+        if container.count == 0 { remove() }
     }
 
     /// Sets the expiry of a key that exists; a time that has passed removes the key.
@@ -105,14 +114,15 @@ struct KeySlot {
         if time <= now { remove() } else { update { $0.expiresAt = time } }
     }
 
-    mutating func remove() {
-        guard let position = position.take() else { return }
-        table.remove(at: position)
-        space.noteChange(of: key.hash)
+    mutating func remove() { store.discard(take()) }
+
+    /// Removes the key, and leaves its container intact.
+    mutating func take() -> Container? {
+        position.take().flatMap { space.remove(at: $0, from: table) }
     }
 
     private func noteWrite() {
-        if let position { table.touch(at: position, by: &store.policy, now: now) }
+        noteUse()
         space.noteChange(of: key.hash)
     }
 }

@@ -18,6 +18,11 @@ public final class Store {
         public var oversized: UInt64 = 0
     }
 
+    /// A tenant's counters, which outlive its keys.
+    final class Tally {
+        var counters = Counters()
+    }
+
     /// A string and when it expires.
     public struct Value: Sendable, Equatable {
         public var bytes: ByteSlice
@@ -39,9 +44,12 @@ public final class Store {
     private static let examinedPerStep = 50_000
     private static let removedPerStep = 5_000
 
+    /// A container with more elements is freed in steps.
+    private static let freedAtOnceMax = 64
+
     public let limitBytes: Int
 
-    /// The size of one key with its value or fields.
+    /// The size of one key with its value or elements.
     public let entryBytesMax: Int
 
     /// The keys, values and indexes, including dropped tables that are not freed yet.
@@ -53,7 +61,11 @@ public final class Store {
     /// The bytes that commands have padded, searched or returned in batches.
     ///
     /// It wraps around.
-    var workBytes = 0
+    public internal(set) var workBytes = 0
+
+    /// `workBytes` at the start of the current command, and of its transaction or script if it has one.
+    var commandStartWork = 0
+    var unitStartWork: Int?
 
     /// Whether a batch's replies are so large that it replaces further long ones by an error.
     var discardsLongReplies = false
@@ -62,15 +74,15 @@ public final class Store {
     var defersEviction = false {
         didSet { evict() }
     }
-    public internal(set) var counters = Counters()
 
     var policy: EvictionPolicy
     var lastVersion: Int64
     private var spaces: [TenantID: TenantSpace] = [:]
+    private(set) var tallies: [TenantID: Tally] = [:]
     private var lastSpace: (tenant: TenantID, space: TenantSpace)?
 
-    /// Dropped tables, which are freed in steps.
-    private var garbage: [EntryTable] = []
+    /// Dropped tables and large values, which are freed in steps.
+    private var garbage: [Container] = []
 
     /// The tenant that evictions are taken from, for as long as it holds more than `floor` bytes.
     private var victim: (space: TenantSpace, floor: Int)?
@@ -115,7 +127,7 @@ public final class Store {
         }
     }
 
-    /// Removes a tenant's keys in one partition that begin with any of the prefixes.
+    /// Removes a tenant's keys in one partition of database 0 that begin with any of the prefixes.
     public func removeKeys(
         withPrefixes prefixes: [ByteSlice],
         in partition: Int,
@@ -125,23 +137,26 @@ public final class Store {
         withTable(partition, of: tenant) { space, table in
             for position in (0..<table.count).reversed()
             where prefixes.contains(where: table.entries[position].key.hasPrefix) {
-                space.noteChange(of: table.entries[position].hash)
-                table.remove(at: position)
+                discard(space.remove(at: position, from: table))
             }
         }
     }
 
-    /// Drops a partition of one tenant, or of all, and returns the number of its keys.
+    /// Drops a partition and returns the number of its keys; nil means all databases, or all tenants.
     @discardableResult
-    public func drop(partition: Int, of tenant: TenantID? = nil) -> Int {
+    public func drop(partition: Int, in database: UInt8? = nil, of tenant: TenantID? = nil) -> Int {
         let affected = tenant.map { spaces[$0].map { [$0] } ?? [] } ?? Array(spaces.values)
         var count = 0
         for space in affected {
             usedBytes -= space.byteCount
-            let table = space.removeTable(partition)
-            usedBytes += space.byteCount + (table?.byteCount ?? 0)
-            count += table?.count ?? 0
-            if let table { garbage.append(table) }
+            for database in CacheKey.databases(database) {
+                guard let table = space.removeTable(TenantSpace.index(of: partition, in: database))
+                else { continue }
+                usedBytes += table.byteCount
+                count += table.count
+                garbage.append(.hash(table))
+            }
+            usedBytes += space.byteCount
         }
         return count
     }
@@ -161,19 +176,26 @@ public final class Store {
         }
     }
 
-    func table(_ partition: Int, of tenant: TenantID) -> EntryTable? {
-        spaces[tenant]?.tables[partition]
+    func table(_ partition: Int, in database: UInt8 = 0, of tenant: TenantID) -> EntryTable? {
+        spaces[tenant]?.table(TenantSpace.index(of: partition, in: database))
     }
 
-    /// Runs `body` with a partition's table, and then evicts what exceeds the limit.
+    /// Takes over a container that no key refers to any longer.
+    func discard(_ container: Container?) {
+        guard let container, container.count > Self.freedAtOnceMax else { return }
+        usedBytes += container.byteCount
+        garbage.append(container)
+    }
+
+    /// Runs `body` with one of a tenant's tables, and then evicts what exceeds the limit.
     func withTable<Result>(
-        _ partition: Int,
+        _ index: Int,
         of tenant: TenantID,
         _ body: (TenantSpace, EntryTable) -> Result
     ) -> Result {
         let space = space(of: tenant)
         let formerBytes = space.byteCount
-        let result = space.withTable(partition) { body(space, $0) }
+        let result = space.withTable(index) { body(space, $0) }
         let growth = space.byteCount - formerBytes
         usedBytes += growth
         if growth > 0 { allocatedBytes &+= growth }
@@ -187,7 +209,9 @@ public final class Store {
         now: Int64,
         _ body: (inout KeySlot) -> Result
     ) -> Result {
-        withTable(key.partition, of: tenant) { space, table in
+        withTable(TenantSpace.index(of: key.partition, in: key.database), of: tenant) {
+            space,
+            table in
             var slot = KeySlot(key, in: table, of: space, store: self, now: now)
             return body(&slot)
         }
@@ -197,10 +221,13 @@ public final class Store {
         while usedBytes > limitBytes, !defersEviction, makeRoom() { continue }
     }
 
-    private func space(of tenant: TenantID) -> TenantSpace {
+    func space(of tenant: TenantID) -> TenantSpace {
         if let lastSpace, lastSpace.tenant == tenant { return lastSpace.space }
-        let space = spaces[tenant] ?? TenantSpace()
-        if spaces.updateValue(space, forKey: tenant) == nil { usedBytes += space.byteCount }
+        let space = spaces[tenant] ?? TenantSpace(tally: tallies[tenant] ?? Tally())
+        if spaces.updateValue(space, forKey: tenant) == nil {
+            usedBytes += space.byteCount
+            tallies[tenant] = space.tally
+        }
         lastSpace = (tenant, space)
         return space
     }
@@ -212,45 +239,51 @@ public final class Store {
 
     /// Returns the number of entries that it has freed, or one if there were none.
     private func collectGarbage(_ limit: Int) -> Int {
-        guard let table = garbage.last else { return 1 }
-        let count = min(limit, table.count)
-        usedBytes -= table.byteCount
-        table.dismantle(limit)
-        if table.count == 0 { garbage.removeLast() } else { usedBytes += table.byteCount }
+        guard let container = garbage.popLast() else { return 1 }
+        let (place, step) = (garbage.count, min(limit, container.count, Self.freedAtOnceMax))
+        var count = step
+        usedBytes -= container.byteCount
+        container.dismantle(step) { nested in
+            count += min(nested.count, Self.freedAtOnceMax)
+            discard(nested)
+        }
+        if container.count > 0 {
+            usedBytes += container.byteCount
+            garbage.insert(container, at: place)
+        }
         return max(1, count)
     }
 
     private func removeExpired(of tenant: TenantID, now: Int64, budget: inout Int) {
         guard let space = spaces[tenant] else { return }
         for _ in space.tables.indices where budget > 0 {
-            let (partition, cursor) = space.expiryCursor
+            let (index, cursor) = space.expiryCursor
             var next: UInt64 = 0
             budget -= 1
-            if let table = space.tables[partition], table.expiringCount > 0 {
+            if let table = space.tables[index], table.expiringCount > 0 {
                 let range = table.scanRange(from: cursor, count: Self.removedPerStep)
-                let count = removeExpired(in: range, partition, of: tenant, now: now)
+                let count = removeExpired(in: range, index, of: tenant, now: now)
                 budget -= range.count + count * (Self.examinedPerStep / Self.removedPerStep)
                 next = UInt64(range.lowerBound)
             }
             space.expiryCursor = (
-                next == 0 ? (partition + 1) % space.tables.count : partition, next
+                next == 0 ? (index + 1) % space.tables.count : index, next
             )
         }
     }
 
     private func removeExpired(
         in range: Range<Int>,
-        _ partition: Int,
+        _ index: Int,
         of tenant: TenantID,
         now: Int64
     ) -> Int {
-        withTable(partition, of: tenant) { space, table in
+        withTable(index, of: tenant) { space, table in
             let formerCount = table.count
             for position in range.reversed() where table.entries[position].isExpired(at: now) {
-                space.noteChange(of: table.entries[position].hash)
-                table.remove(at: position)
+                discard(space.remove(at: position, from: table))
             }
-            counters.expired += UInt64(formerCount - table.count)
+            space.tally.counters.expired += UInt64(formerCount - table.count)
             return formerCount - table.count
         }
     }
@@ -259,27 +292,26 @@ public final class Store {
     private func makeRoom() -> Bool {
         guard garbage.isEmpty else { return collectGarbage(16) > 0 }
         guard let space = chooseVictim() else { return false }
-        var worst: (partition: Int, position: Int, rank: (UInt8, UInt64))?
+        var worst: (index: Int, position: Int, rank: (UInt8, UInt64))?
         var samples = 0
         while samples < Self.samplesPerEviction {
-            let (partition, position) = space.locate(policy.random(below: space.count))
-            guard let table = space.tables[partition] else {
+            let (index, position) = space.locate(policy.random(below: space.count))
+            guard let table = space.tables[index] else {
                 preconditionFailure("sizes are wrong")
             }
             let rank = policy.rank(of: table.entries[position])
             // The key that was just written stays, even if LFU ranks it lowest.
             guard rank.1 != policy.clock || space.count == 1 else { continue }
             samples += 1
-            if worst.map({ rank < $0.rank }) ?? true { worst = (partition, position, rank) }
+            if worst.map({ rank < $0.rank }) ?? true { worst = (index, position, rank) }
         }
         guard let worst else { return false }
         usedBytes -= space.byteCount
-        space.withTable(worst.partition) { table in
-            space.noteChange(of: table.entries[worst.position].hash)
-            table.remove(at: worst.position)
+        space.withTable(worst.index) { table in
+            discard(space.remove(at: worst.position, from: table))
         }
         usedBytes += space.byteCount
-        counters.evicted += 1
+        space.tally.counters.evicted += 1
         return true
     }
 

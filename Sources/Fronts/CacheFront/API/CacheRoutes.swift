@@ -77,7 +77,7 @@ public struct CacheRoutes: APIRoutes {
             return try .json(["deleted": replies[0].integer ?? 0])
         }
         table.add(.delete, "cache/keys") { _, caller in
-            _ = try await connection.run([["flushdb"]], as: caller)
+            _ = try await connection.run([["flushall"]], as: caller)
             return .done
         }
         table.metered(as: .feature) {
@@ -134,16 +134,22 @@ public struct CacheRoutes: APIRoutes {
         if let value = replies[2].elements.first?.bytes {
             return Key(key: BytesField(key), type: "string", ttlMs: ttl, value: BytesField(value))
         }
-        guard replies[0] == .status("hash") else {
+        let readers: [String: [ByteSlice]] = [
+            "hash": ["hgetall", key], "set": ["smembers", key], "list": ["lrange", key, "0", "-1"],
+            "zset": ["zrange", key, "0", "-1", "withscores"],
+        ]
+        guard case .status(let type) = replies[0], let reader = readers[type] else {
             throw APIError(.notFound, "the key is not in the cache")
         }
-        let parts = try await connection.run([["hgetall", key]], as: caller)[0].elements.compactMap(
-            \.bytes
-        )
-        let fields = stride(from: 0, to: parts.count - 1, by: 2).map { (parts[$0], parts[$0 + 1]) }
-            .sorted { $0.0 < $1.0 }.map {
-                Key.Field(name: BytesField($0.0), value: BytesField($0.1))
+        let parts = try await connection.run([reader], as: caller)[0].elements.compactMap(\.bytes)
+        var pairs: [(name: ByteSlice, value: ByteSlice)] =
+            switch type {
+            case "set": parts.map { ($0, .empty) }
+            case "list": parts.enumerated().map { (ByteSlice(String($0)), $1) }
+            default: stride(from: 1, to: parts.count, by: 2).map { (parts[$0 - 1], parts[$0]) }
             }
-        return Key(key: BytesField(key), type: "hash", ttlMs: ttl, fields: fields)
+        if type == "hash" || type == "set" { pairs.sort { $0.name < $1.name } }
+        let fields = pairs.map { Key.Field(name: BytesField($0.name), value: BytesField($0.value)) }
+        return Key(key: BytesField(key), type: type, ttlMs: ttl, fields: fields)
     }
 }

@@ -3,7 +3,6 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
 internal import MartletRESPWire
-internal import Synchronization
 
 /// The arguments of `HELLO`.
 struct Hello {
@@ -36,12 +35,23 @@ struct Hello {
 
 /// Answers the commands that concern a connection or the server, and no key.
 struct ClientState {
-    /// The release of Redis whose replies clients can expect, and by which they choose commands.
-    private static let redisVersion = "7.2.4"
-
     let node: CacheNode
-    var id: UInt64 = 0
+    let id: UInt64
     var name: ByteSlice?
+    var database: UInt8 = 0
+
+    /// Nil until the client has been admitted.
+    private(set) var meter: Traffic.Meter?
+
+    init(node: CacheNode, id: UInt64) {
+        self.node = node
+        self.id = id
+    }
+
+    mutating func count(_ command: Command, _ request: Request, of tenant: TenantID) {
+        if meter?.tenant != tenant { meter = Traffic.Meter(tenant, in: node.traffic) }
+        meter?.count(command, byteCount: request.byteCount)
+    }
 
     static func validName(_ name: ByteSlice) throws(CommandError) -> ByteSlice {
         guard name.count <= Limits.clientNameBytes else {
@@ -59,7 +69,7 @@ struct ClientState {
         reply.version = hello.version ?? reply.version
         name = hello.name ?? name
         reply.map(7)
-        for text in ["server", "martlet", "version", Self.redisVersion, "proto"] {
+        for text in ["server", "martlet", "version", ServerInfo.redisVersion, "proto"] {
             reply.text(text)
         }
         reply.integer(Int(reply.version.rawValue))
@@ -81,9 +91,7 @@ struct ClientState {
         case .ping where request.count == 1: reply.status("PONG")
         case .ping, .echo: reply.bulk(request[1])
         case .select:
-            guard try request.integer(1) == 0 else {
-                throw CommandError("ERR DB index is out of range: the cache has only database 0")
-            }
+            database = try request.database(1)
             reply.ok()
         case .time:
             let (seconds, rest) = node.now().milliseconds.quotientAndRemainder(dividingBy: 1_000)
@@ -91,7 +99,7 @@ struct ClientState {
         case .client: try client(request, &reply)
         case .command: try Self.describeCommands(request, &reply)
         case .config: try config(request, &reply)
-        case .info: reply.verbatim(info(request, of: tenant))
+        case .info: reply.verbatim(ServerInfo(node: node, tenant: tenant).text(for: request))
         default: throw CommandError("ERR Command not allowed inside a transaction")
         }
     }
@@ -113,7 +121,7 @@ struct ClientState {
         [
             ("maxmemory", String(node.settings.memoryBytes)),
             ("maxmemory-policy", "allkeys-\(node.settings.eviction.rawValue)"),
-            ("databases", "1"), ("save", ""), ("appendonly", "no"),
+            ("databases", String(CacheKey.databaseCount)), ("save", ""), ("appendonly", "no"),
         ]
     }
 
@@ -131,34 +139,6 @@ struct ClientState {
             reply.bulk(name)
             reply.text(value)
         }
-    }
-
-    /// Shows nothing of other tenants.
-    private func info(_ request: Request, of tenant: TenantID) -> String {
-        let used = node.state.withLock { $0.store.usage(of: tenant).bytes }
-        let sections: [(title: String, lines: [String])] = [
-            (
-                "Server",
-                [
-                    "redis_version:\(Self.redisVersion)", "redis_mode:standalone",
-                    "server_name:martlet", "martlet_version:\(node.settings.version)",
-                ]
-            ),
-            (
-                "Memory",
-                ["used_memory:\(used)"]
-                    + settings[..<2].map { "\($0.name.text.replacing("-", with: "_")):\($0.value)" }
-            ),
-            ("Persistence", ["loading:0"]), ("Replication", ["role:master", "connected_slaves:0"]),
-            ("Cluster", ["cluster_enabled:0"]),
-        ]
-        let wanted = (1..<request.count).map(request.keyword)
-        let isAll =
-            wanted.isEmpty
-            || wanted.contains { $0 == "all" || $0 == "default" || $0 == "everything" }
-        return sections.filter { isAll || wanted.contains(Keyword(stringLiteral: $0.title)) }
-            .map { (["# \($0.title)"] + $0.lines + [""]).joined(separator: "\r\n") }
-            .joined(separator: "\r\n")
     }
 
     private static func describeCommands(
@@ -191,18 +171,13 @@ struct ClientState {
         reply.array(7)
         reply.bulk(command.encodedName)
         reply.integer(signature.arity)
-        reply.array(signature.access.isEmpty ? 0 : 1)
+        var flags = command.keyLayout.isCounted ? ["movablekeys"] : []
         if !signature.access.isEmpty {
-            reply.status(signature.access == .read ? "readonly" : "write")
+            flags.insert(signature.access == .read ? "readonly" : "write", at: 0)
         }
-        let keys =
-            switch signature.target {
-            case .key: [1, 1, 1]
-            case .keys: [1, -1, 1]
-            case .pairs: [1, -1, 2]
-            case .partitions, .partition, .connection: [0, 0, 0]
-            }
-        for number in keys { reply.integer(number) }
+        reply.array(flags.count)
+        for flag in flags { reply.status(flag) }
+        for number in command.keyLayout.positions { reply.integer(number) }
         reply.array(0)
     }
 

@@ -43,7 +43,7 @@ def gateway_paths():
 
 def cache_commands():
     cases = _find(r"The commands that the cache serves.*?{(.*?)public enum")
-    return set(re.findall(r"\w+", re.sub("///.*", "", cases).upper())) - {"CASE"}
+    return set(re.findall(r"\w+", re.sub("///.*", "", cases).replace("RO", "_ro").upper())) - {"CASE"}
 
 
 def _strings(expression, source):

@@ -5,7 +5,6 @@ client(tenants.root).set("a", 1)
 """
 
 import os
-import random
 import shutil
 import socket
 import sys
@@ -151,112 +150,6 @@ class RawConnection:
         kind, text = chr(line[0]), line[1:-2]
         if kind in "$=" and text != b"-1":
             return kind, self.file.read(int(text) + 2)[:-2]
-        if kind in "*%" and text != b"-1":
+        if kind in "*%~" and text != b"-1":
             return kind, [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
         return kind, text
-
-
-# A placeholder is replaced by one of its values, a part in brackets is optional, and `...` repeats the end.
-VALUES = {
-    "KEY": ["a", "b", "c", "{t}1", "{t}2", "user:1", "user:22", "", b"\x00\xff\r\n"],
-    "FIELD": ["f", "g", "h", ""],
-    "VALUE": ["0", "1", "-7", "x", "hello world", "", "007", "2.5", str(2**63 - 1), b"\x00\r\n", "y" * 300],
-    "NUMBER": [0, 1, -1, 2, 5, -3, 40, -40, 2**63 - 1, -(2**63), "x", "1.5", ""],
-    "OFFSET": [0, 1, 3, 20, -1, "x"],
-    "REAL": ["0.5", "-1.25", "3", "2e2", "x", ""],
-    "SECONDS": [10_000, 20_000, 0, -5, "x", 2**63 - 1],
-    "MILLIS": [10_000_000, 20_000_000, 0, -5, "x"],
-    "AT": [4_000_000_000, 4_100_000_000, 1, 0],
-    "ATMS": [4_000_000_000_000, 4_100_000_000_400, 1, -1],
-    "WHEN": ["NX", "XX", "GT", "LT", "nx", "soon"],
-    "IF": ["NX", "XX", "GET", "KEEPTTL", "bad"],
-    "PATTERN": ["*", "user:*", "?", "[a-b]", "[^a]*", "*1", "\\a", "{t}[12]", "*e*:?2"],
-}
-STRING_COMMANDS = """GET KEY, GET KEY, SET KEY VALUE, SET KEY VALUE [IF] [IF], SET KEY VALUE IFEQ VALUE [GET],
-SET KEY VALUE EX SECONDS [IF], SET KEY VALUE [IF] PX MILLIS, SET KEY VALUE EXAT AT, SET KEY VALUE PXAT ATMS,
-SETNX KEY VALUE, SETEX KEY SECONDS VALUE, PSETEX KEY MILLIS VALUE, GETSET KEY VALUE, GETDEL KEY,
-DELIFEQ KEY VALUE, GETEX KEY [PERSIST], GETEX KEY EXAT AT, GETEX KEY EX SECONDS, MGET KEY ...,
-MSET KEY VALUE [KEY] [VALUE], APPEND KEY VALUE, STRLEN KEY, GETRANGE KEY NUMBER NUMBER,
-SETRANGE KEY OFFSET VALUE, INCR KEY, DECR KEY, INCRBY KEY NUMBER, DECRBY KEY NUMBER, INCRBYFLOAT real REAL,
-DEL KEY ..., UNLINK KEY, EXISTS KEY ..., TOUCH KEY ..., TYPE KEY, EXPIRE KEY SECONDS, PEXPIRE KEY MILLIS,
-EXPIREAT KEY AT [WHEN] [WHEN], PEXPIREAT KEY ATMS, TTL KEY, PTTL KEY, EXPIRETIME KEY, PEXPIRETIME KEY,
-PERSIST KEY, PING [VALUE], ECHO VALUE, GET, NOSUCH KEY"""
-OTHER_COMMANDS = """HSET KEY FIELD VALUE [FIELD] [VALUE], HSET KEY FIELD VALUE, HMSET KEY FIELD VALUE,
-HSETNX KEY FIELD VALUE, HGET KEY FIELD, HMGET KEY FIELD ..., HGETALL KEY, HDEL KEY FIELD ..., HLEN KEY,
-HEXISTS KEY FIELD, HKEYS KEY, HVALS KEY, HSTRLEN KEY FIELD, HINCRBY KEY FIELD NUMBER,
-HINCRBYFLOAT reals FIELD REAL, HSCAN KEY 0 [NOVALUES], KEYS PATTERN, DBSIZE, SCAN 0 MATCH PATTERN COUNT 1000,
-PEXPIREAT KEY ATMS [WHEN]"""
-
-
-def random_commands(seed, count, prefix=None):
-    """Valid and invalid commands on a few keys. With a `prefix`, only those that a backed prefix serves."""
-    choose = random.Random(seed)
-    text = STRING_COMMANDS if prefix else f"{STRING_COMMANDS}, {OTHER_COMMANDS}"
-    templates = [template.split() for template in text.split(",")]
-
-    def fill(template):
-        if template[-1] == "...":
-            template = template[:-1] + template[-2:-1] * choose.randrange(3)
-        words = []
-        for part in template:
-            name = part.strip("[]")
-            if name == part or choose.random() < 0.5:
-                word = choose.choice(VALUES.get(name, [name]))
-                is_key = prefix and name in ("KEY", "real")
-                words.append(
-                    prefix + (word if isinstance(word, bytes) else word.encode()) if is_key else word
-                )
-        return words
-
-    commands = []
-    while len(commands) < count:
-        if choose.random() < 0.03:
-            body = [fill(choose.choice(templates)) for _ in range(choose.randrange(5))]
-            commands += [["MULTI"], *body, [choose.choice(["EXEC", "EXEC", "EXEC", "DISCARD"])]]
-        else:
-            commands.append(fill(choose.choice(templates)))
-    return commands
-
-
-def comparable(words, reply):
-    """A reply without what two servers may differ in: the order of unordered lists, and the current time."""
-    name, (kind, value) = words[0], reply
-    if kind == "-":
-        return kind, value.decode(errors="replace").partition(", with args")[0]
-    if name == "HGETALL" and kind != "+":
-        return kind, sorted(zip(value[::2], value[1::2], strict=True))
-    if name in ("HKEYS", "HVALS", "KEYS") and kind != "+":
-        return kind, sorted(value)
-    if name in ("SCAN", "HSCAN") and kind != "+":
-        return kind, (value[0], sorted(value[1][1]))
-    if name in ("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME") and kind == ":" and int(value) > 0:
-        return kind, Seconds(int(value) / (1000 if name[0] == "P" else 1))
-    return reply
-
-
-class Seconds(float):
-    """A time that equals those within the duration of a test."""
-
-    def __eq__(self, other):
-        return isinstance(other, Seconds) and abs(self - other) < 300
-
-    __hash__ = None
-
-
-def compare(ours, theirs, commands, batch=50):
-    """Send the same commands over two `RawConnection`s, and fail at the first different reply."""
-    queued = []
-    for start in range(0, len(commands), batch):
-        part = commands[start : start + batch]
-        for index, (words, *replies) in enumerate(
-            zip(part, ours.pipeline(part), theirs.pipeline(part), strict=True)
-        ):
-            if words == ["EXEC"] and all(kind == "*" for kind, _ in replies):
-                mine, wanted = (
-                    [comparable(*pair) for pair in zip(queued, each, strict=True)] for _, each in replies
-                )
-            else:
-                mine, wanted = (comparable(words, reply) for reply in replies)
-            queued = [] if words == ["MULTI"] else [*queued, words]
-            earlier = commands[max(0, start + index - 6) : start + index]
-            assert mine == wanted, f"{words} got {mine}, and from Valkey {wanted}; after {earlier}"

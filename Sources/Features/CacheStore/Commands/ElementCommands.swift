@@ -1,0 +1,125 @@
+internal import MartletBytes
+internal import MartletRESPWire
+
+// What hashes, sets and sorted sets have in common.
+extension KeySlot {
+    /// A scan returns a value of at most this many elements in one call, as Redis does.
+    private static let smallCount = 128
+
+    static func requireSmallReply(_ byteCount: Int) throws(CommandError) {
+        if byteCount > Batch.replyBytesMax { throw .replyTooLarge }
+    }
+
+    static func requireSmallReply<Element>(
+        of elements: [Element],
+        size: (Element) -> Int
+    ) throws(CommandError) {
+        // Each element has a header, and perhaps a score.
+        try requireSmallReply(elements.reduce(0) { $0 + size($1) + 32 })
+    }
+
+    /// Throws unless those of the members that are new may be added.
+    func requireRoom(
+        forMembers names: some Collection<ByteSlice>,
+        in container: Container
+    ) throws(CommandError) {
+        guard names.allSatisfy({ $0.count <= CacheKey.bytesMax }) else { throw .memberTooLarge }
+        store.charge(changing: names.count)
+        let cost = { (sum: Int, name: ByteSlice) in
+            sum + name.count + Container.elementOverheadBytes
+        }
+        if hasRoom(names.reduce(container.byteCount, cost)) { return }
+        let added = names.filter { container.table?[$0] == nil }
+        if !added.isEmpty { try requireRoom(added.reduce(container.byteCount, cost)) }
+    }
+
+    /// Returns how many of the elements were present.
+    @discardableResult
+    mutating func removeElements(
+        _ names: ArraySlice<ByteSlice>,
+        of type: ValueType
+    ) throws(CommandError) -> Int {
+        guard let container = try container(of: type), let table = container.table,
+            names.contains(where: { table[$0] != nil })
+        else { return 0 }
+        let formerCount = table.count
+        change(container) {
+            for name in names {
+                if case .zset(let set) = container { set.remove(name) } else { table.remove(name) }
+            }
+        }
+        return formerCount - table.count
+    }
+
+    /// Chooses up to `count` different elements, or exactly `-count` that may repeat.
+    func randomEntries(_ count: Int, of type: ValueType) throws(CommandError) -> [Entry] {
+        guard let table = try elements(of: type) else { return [] }
+        let wanted = count < 0 ? -count : min(count, table.count)
+        try store.spend(changing: wanted)
+        // A Fisher-Yates shuffle that records only the positions that it has swapped.
+        var swapped: [Int: Int] = [:]
+        let entries = (0..<wanted).map { step in
+            guard count > 1 else { return table.entries[store.policy.random(below: table.count)] }
+            let chosen = step + store.policy.random(below: table.count - step)
+            return table.entries[
+                swapped.updateValue(swapped[step] ?? step, forKey: chosen) ?? chosen
+            ]
+        }
+        try Self.requireSmallReply(of: entries) { $0.key.count }
+        return entries
+    }
+
+    /// Executes `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`.
+    func sample(
+        _ type: ValueType,
+        _ request: Request,
+        _ reply: inout RESPWriter
+    ) throws(CommandError) {
+        guard request.count > 2 else {
+            return reply.bulk(try randomEntries(1, of: type).first?.key)
+        }
+        guard type != .set || request.count == 3 else { throw .syntax }
+        let count = try request.signedCount(2)
+        guard request.count > 3 else {
+            return reply.bulks(try randomEntries(count, of: type).map(\.key))
+        }
+        guard request.count == 4, request.keyword(3) == (type == .hash ? "withvalues" : .withscores)
+        else { throw .syntax }
+        let entries = try randomEntries(count, of: type)
+        try Self.requireSmallReply(of: entries) { $0.key.count + $0.value.count }
+        reply.array(reply.version == .two ? 2 * entries.count : entries.count)
+        for entry in entries {
+            if reply.version == .three { reply.array(2) }
+            reply.bulk(entry.key)
+            type == .hash ? reply.bulk(entry.value) : reply.score(entry.score)
+        }
+    }
+
+    func scan(
+        _ type: ValueType,
+        _ command: Command,
+        _ request: Request,
+        _ reply: inout RESPWriter
+    ) throws(CommandError) {
+        let cursor = try ScanOptions.cursor(request[2])
+        var (next, found) = (0, [ByteSlice]())
+        if let table = try elements(of: type) {
+            let options = try ScanOptions(request, of: command)
+            let range =
+                table.count <= Self.smallCount
+                ? 0..<table.count : table.scanRange(from: cursor, count: options.count)
+            let glob = Glob(options.pattern)
+            store.workBytes &+= glob.cost(ofMatching: table.entries[range])
+            for entry in table.entries[range] where glob.matches(entry.key) {
+                found.append(entry.key)
+                guard type != .set, !options.omitsValues else { continue }
+                found.append(type == .hash ? entry.value : ByteSlice(entry.score.scoreText))
+            }
+            next = range.lowerBound
+        }
+        try Self.requireSmallReply(found.reduce(0) { $0 + $1.count })
+        reply.array(2)
+        reply.text(String(next))
+        reply.bulks(found)
+    }
+}

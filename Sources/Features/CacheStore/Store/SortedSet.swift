@@ -1,0 +1,63 @@
+internal import MartletBytes
+
+/// Members with scores, found by name in a hash table and by rank or score in a tree.
+final class SortedSet {
+    /// Ordered by score, which is never NaN, and then by name.
+    struct Member: Comparable {
+        let name: ByteSlice
+        let score: Double
+
+        static func < (left: Member, right: Member) -> Bool {
+            left.score == right.score ? left.name < right.name : left.score < right.score
+        }
+    }
+
+    private static let objectBytes = 64
+
+    let table = EntryTable()
+
+    /// The names share the allocations of the table's entries.
+    private(set) var order = RankTree<Member>()
+
+    var count: Int { table.count }
+
+    var byteCount: Int { Self.objectBytes + table.byteCount + order.byteCount }
+
+    func score(of name: ByteSlice) -> Double? {
+        table.position(of: CacheKey(element: name)).map { table.entries[$0].score }
+    }
+
+    func rank(of member: Member) -> Int { order.rank { $0 < member } }
+
+    func set(_ name: ByteSlice, score: Double) {
+        precondition(!score.isNaN, "scores must have an order")
+        let key = CacheKey(element: name)
+        let existing = table.position(of: key)
+        if let existing { order.remove(at: rank(of: member(at: existing))) }
+        let position = existing ?? table.insert(Entry(key, value: .empty))
+        table.update(at: position) { $0.score = score }
+        let member = member(at: position)
+        order.insert(member, at: rank(of: member))
+    }
+
+    func remove(_ name: ByteSlice) {
+        guard let position = table.position(of: CacheKey(element: name)) else { return }
+        order.remove(at: rank(of: member(at: position)))
+        table.remove(at: position)
+    }
+
+    func remove(ranks: Range<Int>) {
+        for rank in ranks.reversed() { table.remove(order.remove(at: rank).name) }
+    }
+
+    /// Frees up to `limit` members of a set that will not be used again.
+    func dismantle(_ limit: Int) {
+        // The tree goes first, because it would keep the entries' memory alive.
+        guard order.count > 0 else { return table.dismantle(limit) { _ in } }
+        for _ in 0..<min(limit, order.count) { order.remove(at: order.count - 1) }
+    }
+
+    private func member(at position: Int) -> Member {
+        Member(name: table.entries[position].key, score: table.entries[position].score)
+    }
+}

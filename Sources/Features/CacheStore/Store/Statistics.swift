@@ -1,0 +1,55 @@
+public import MartletController
+
+/// The keys of one database of a tenant on one node.
+public struct DatabaseSize: Sendable {
+    public let database: UInt8
+    public fileprivate(set) var keys = 0
+    public fileprivate(set) var expiring = 0
+
+    /// The mean time to live of a sample of the expiring keys, in milliseconds.
+    public fileprivate(set) var averageLifetime: Int64 = 0
+}
+
+extension Store {
+    private static let lifetimeSamplesPerTable = 4
+
+    /// The sums over all tenants.
+    public var counters: Counters {
+        tallies.values.map(\.counters).reduce(into: Counters()) { sum, part in
+            sum.hits += part.hits
+            sum.misses += part.misses
+            sum.evicted += part.evicted
+            sum.expired += part.expired
+            sum.oversized += part.oversized
+        }
+    }
+
+    public func counters(of tenant: TenantID) -> Counters {
+        tallies[tenant]?.counters ?? Counters()
+    }
+
+    /// Counts reads that a keyspace has answered.
+    public func noteMisses(_ count: UInt64, of tenant: TenantID) {
+        space(of: tenant).tally.counters.misses += count
+    }
+
+    /// The tenant's databases that have keys.
+    public func databases(of tenant: TenantID, now: Int64) -> [DatabaseSize] {
+        CacheKey.databases().compactMap { database in
+            var (size, samples) = (DatabaseSize(database: database), Int64(0))
+            for partition in 0..<CacheOwnership.partitionCount {
+                guard let table = table(partition, in: database, of: tenant) else { continue }
+                size.keys += table.count
+                size.expiring += table.expiringCount
+                let step = max(1, table.count / Self.lifetimeSamplesPerTable)
+                for position in stride(from: 0, to: table.count, by: step) {
+                    let lifetime = table.entries[position].expiresAt - now
+                    guard lifetime > 0 else { continue }
+                    samples += 1
+                    size.averageLifetime += (lifetime - size.averageLifetime) / samples
+                }
+            }
+            return size.keys > 0 ? size : nil
+        }
+    }
+}

@@ -1,0 +1,62 @@
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletModel
+internal import Synchronization
+
+/// What each tenant's connections have done on this node, for `INFO`.
+final class Traffic: Sendable {
+    struct Counts {
+        var openConnections = 0
+        var connections = 0
+        var inputBytes = 0
+        var outputBytes = 0
+
+        /// Indexed by the command's raw value.
+        var calls = [Int](repeating: 0, count: Command.allCases.count)
+    }
+
+    /// Counts one connection for one tenant, as open until the meter is released.
+    ///
+    /// It gathers the commands of a burst, so that shards rarely meet at the lock.
+    final class Meter {
+        let tenant: TenantID
+        private let traffic: Traffic
+        private var commands: [Command] = []
+        private var inputBytes = 0
+
+        init(_ tenant: TenantID, in traffic: Traffic) {
+            self.tenant = tenant
+            self.traffic = traffic
+            traffic.tenants.withLock {
+                $0[tenant, default: Counts()].openConnections += 1
+                $0[tenant]?.connections += 1
+            }
+        }
+
+        deinit { publish(outputBytes: 0, closing: 1) }
+
+        func count(_ command: Command, byteCount: Int) {
+            commands.append(command)
+            inputBytes += byteCount
+        }
+
+        func publish(outputBytes: Int, closing: Int = 0) {
+            func add(to counts: inout Counts) {
+                for command in commands { counts.calls[Int(command.rawValue)] += 1 }
+                counts.inputBytes += inputBytes
+                counts.outputBytes += outputBytes
+                counts.openConnections -= closing
+            }
+            traffic.tenants.withLock { add(to: &$0[tenant, default: Counts()]) }
+            commands.removeAll(keepingCapacity: true)
+            inputBytes = 0
+        }
+    }
+
+    let startedAt: Instant
+    private let tenants = Mutex<[TenantID: Counts]>([:])
+
+    init(startedAt: Instant) { self.startedAt = startedAt }
+
+    func counts(of tenant: TenantID) -> Counts { tenants.withLock { $0[tenant] } ?? Counts() }
+}
