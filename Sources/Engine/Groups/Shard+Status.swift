@@ -135,6 +135,7 @@ extension Shard {
     public var observations: ClusterObservations {
         var observations = livenessObservations
         observations.groupSizes = controlPlane.observations.groupSizes
+        observations.reportedSizes = controlPlane.loads.reportedSizes
         return observations
     }
 

@@ -1,4 +1,5 @@
 public import MartletControlPlane
+internal import MartletController
 public import MartletModel
 internal import Synchronization
 
@@ -23,6 +24,9 @@ public final class NodeResources: Sendable {
     /// Nil if keys may take any amount of memory.
     public let keyMemory: KeyMemory?
     private let recordBytesInMemory = Atomic(0)
+
+    /// The part of `recordBytes` that each tenant holds; empty unless budgets are divided.
+    private let recordBytesByTenant = Mutex<[TenantID: Int]>([:])
     private let usage: Mutex<[Usage]>
     private let reserve: Mutex<DiskReserve>
 
@@ -56,7 +60,18 @@ public final class NodeResources: Sendable {
 
     var diskReserve: DiskReserve { reserve.withLock { $0 } }
 
-    func addRecordBytes(_ count: Int) { recordBytesInMemory.add(count, ordering: .relaxed) }
+    func recordBytes(of tenant: TenantID) -> Int {
+        recordBytesByTenant.withLock { $0[tenant] ?? 0 }
+    }
+
+    func addRecordBytes(_ count: Int, for holder: BudgetHolder) {
+        recordBytesInMemory.add(count, ordering: .relaxed)
+        guard count != 0, case .tenant(let tenant) = holder else { return }
+        recordBytesByTenant.withLock {
+            let held = $0[tenant, default: 0] + count
+            $0[tenant] = held == 0 ? nil : held
+        }
+    }
 
     /// Publishes one shard's value, and returns the sum over all shards.
     @discardableResult

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletControlPlane
+internal import MartletController
 internal import MartletModel
 internal import MartletRaftCore
 internal import MartletReplication
@@ -22,6 +23,9 @@ final class PartitionMachine: BulkStateMachine {
 
     /// The bytes that `RecordMemory` has charged for the partition.
     var chargedBytes = 0
+
+    /// The holder of `chargedBytes`, and the version of the metadata that named it.
+    var payer: (holder: BudgetHolder, version: UInt64?) = (.soleTenant, nil)
 
     /// Whether the segments were read since the last snapshot began.
     var wasRead = false
@@ -107,7 +111,7 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
-        service.memory.accepts(append) && service.diskSpace.reserve(for: append)
+        service.memory.accepts(append, for: payer.holder) && service.diskSpace.reserve(for: append)
     }
 
     func hasSpace(forCopyOf byteCount: Int) -> Bool {

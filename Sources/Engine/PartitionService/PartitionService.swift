@@ -59,12 +59,11 @@ public final class PartitionService {
         self.output = output
         table = PartitionTable(engine.replicas)
         compactions = CompactionScheduler(engine, table: table)
-        let shard = plane.cluster.shard
         memory = RecordMemory(
             engine,
             table: table,
             resources: resources,
-            shard: shard,
+            cluster: plane.cluster,
             settings: settings
         )
         diskSpace = DiskSpaceGuard(

@@ -1,4 +1,5 @@
 internal import MartletControlPlane
+public import MartletController
 internal import MartletModel
 internal import MartletRaftCore
 internal import MartletReplication
@@ -15,7 +16,7 @@ public final class RecordMemory {
     private let engine: ReplicationEngine
     private let table: PartitionTable
     private let resources: NodeResources
-    private let shard: ShardID
+    private let cluster: ClusterState
     private let settings: PartitionSettings
 
     /// The sum of this shard's `chargedBytes`.
@@ -36,13 +37,13 @@ public final class RecordMemory {
         _ engine: ReplicationEngine,
         table: PartitionTable,
         resources: NodeResources,
-        shard: ShardID,
+        cluster: ClusterState,
         settings: PartitionSettings
     ) {
         self.engine = engine
         self.table = table
         self.resources = resources
-        self.shard = shard
+        self.cluster = cluster
         self.settings = settings
         share = settings.recordMemoryBytes / 4
     }
@@ -51,10 +52,20 @@ public final class RecordMemory {
     ///
     /// It is false on a full disk, which producers should rather hear of. The last sixth of the budget is for
     /// records in flight, which count only once they are applied.
-    public var isShort: Bool {
-        !engine.journal.isFull && resources.diskPressure == .normal
-            && (resources.recordBytes > budget / 6 * 5
-                || engine.journal.queuedBytes > ReplicationLimits.gatheredBytesMax / 2)
+    public var isShort: Bool { resources.recordBytes > budget / 6 * 5 && isDiskWritable }
+
+    /// Whether this shard's journal is so far behind that all producers should be paused.
+    public var isJournalBehind: Bool {
+        engine.journal.queuedBytes > ReplicationLimits.gatheredBytesMax / 2 && isDiskWritable
+    }
+
+    /// Whether a tenant holds so little that its records are taken although memory is short.
+    ///
+    /// Tenants divide one and a half budgets, which stays below the point at which producers are rejected.
+    public func hasShare(for holder: BudgetHolder) -> Bool {
+        guard case .tenant(let tenant) = holder else { return false }
+        let (used, held) = (resources.recordBytes, resources.recordBytes(of: tenant))
+        return holder.available(limit: budget / 2 * 3, used: used, held: held) > 0
     }
 
     /// Whether pausing was not enough, so that producers must be rejected.
@@ -76,8 +87,8 @@ public final class RecordMemory {
     ///
     /// Leaders continue with any majority, so nothing else slows what they send to a slow node. An append is
     /// dropped only while memory is being freed; otherwise there would be nothing to wait for.
-    func accepts(_ append: AppendEntries) -> Bool {
-        guard isFlushing, resources.recordBytes > budget,
+    func accepts(_ append: AppendEntries, for holder: BudgetHolder) -> Bool {
+        guard isFlushing, resources.recordBytes > budget, !hasShare(for: holder),
             append.entries.contains(where: { $0.kind == .command })
         else { return true }
         engine.context.counters.appendsDeclined += 1
@@ -106,6 +117,10 @@ public final class RecordMemory {
     }
 
     func recount(_ machine: PartitionMachine, in replica: Replica) {
+        if machine.payer.version != cluster.version {
+            forget(machine)
+            machine.payer = (cluster.image.holder(of: replica.id), cluster.version)
+        }
         // Deleted records stay in the log until the next snapshot.
         charge(max(machine.partition.byteCount, replica.snapshots.bytesSince), to: machine)
     }
@@ -134,6 +149,8 @@ public final class RecordMemory {
 
     private var budget: Int { settings.recordMemoryBytes }
 
+    private var isDiskWritable: Bool { !engine.journal.isFull && resources.diskPressure == .normal }
+
     /// The use above which memory is freed.
     ///
     /// A few partitions free theirs at once, when a long flush ends. Many free it gradually and need less
@@ -146,7 +163,7 @@ public final class RecordMemory {
         let change = byteCount - machine.chargedBytes
         machine.chargedBytes = byteCount
         shardBytes += change
-        resources.addRecordBytes(change)
+        resources.addRecordBytes(change, for: machine.payer.holder)
         precondition(shardBytes >= 0, "record memory was released twice")
     }
 
@@ -154,7 +171,7 @@ public final class RecordMemory {
         isFlushing = false
         guard resources.recordBytes > threshold else { return }
         let holders = table.all.filter { $0.machine.chargedBytes > 0 }
-        holderCount = resources.publish(holders.count, as: \.recordHolders, of: shard)
+        holderCount = resources.publish(holders.count, as: \.recordHolders, of: cluster.shard)
         share = budget / 4 / max(1, holderCount)
         for (machine, replica) in holders where machine.chargedBytes > share {
             machine.release(keeping: share)

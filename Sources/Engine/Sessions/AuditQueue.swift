@@ -57,6 +57,9 @@ public final class AuditQueue: Sendable {
     /// The unwritten changes at which their callers are throttled, long before any is dropped.
     public static let throttlingThreshold = 4_000
 
+    /// The unwritten changes that tenants divide; beyond a share, changes are rejected instead of dropped.
+    public static let unwrittenChangesMax = 20_000
+
     /// Longer text, which a client may have chosen, is cut and ends with `...`.
     public static let textBytesMax = 1_024
 
@@ -70,14 +73,34 @@ public final class AuditQueue: Sendable {
 
     /// The successful changes that are expected, queued or in the writer's backlog.
     private struct UnwrittenChanges {
-        private(set) var total = 0
         private(set) var byCaller: [Identity: Int] = [:]
+        private(set) var byTenant = BudgetTally(limit: AuditQueue.unwrittenChangesMax)
         var isDraining = false
+        var isDivided = false
 
         mutating func add(_ count: Int, for identity: Identity) {
             let held = byCaller[identity, default: 0] + count
             byCaller[identity] = held == 0 ? nil : held
-            total += count
+            byTenant.add(count, for: .tenant(identity.tenant))
+        }
+
+        func isOutrun(by identity: Identity) -> Bool {
+            let limit = AuditQueue.throttlingThreshold
+            return isDraining && byTenant.used >= limit
+                && byCaller[identity, default: 0] * byCaller.count >= limit
+        }
+
+        func isFull(for identity: Identity, isAdmin: Bool) -> Bool {
+            guard isAdmin || identity.isDelegate else {
+                return byTenant.available(to: isDivided ? .tenant(identity.tenant) : .soleTenant)
+                    <= 0
+            }
+            let held = byCaller[identity, default: 0]
+            return BudgetHolder.admin.available(
+                limit: byTenant.limit,
+                used: byTenant.used,
+                held: held
+            ) <= 0
         }
     }
 
@@ -109,14 +132,19 @@ public final class AuditQueue: Sendable {
         }
     }
 
-    /// Whether the caller must wait before its next audited change, because it outruns the log.
+    /// Whether the caller makes changes faster than the log takes them; false while the log is stalled.
     ///
-    /// A log that is not being written throttles nobody, since repairing it may need changes.
-    public func throttles(_ identity: Identity) -> Bool {
-        state.withLock { state in
-            let (unwritten, limit) = (state.unwritten, Self.throttlingThreshold)
-            return unwritten.isDraining && unwritten.total >= limit && !identity.isBackup
-                && unwritten.byCaller[identity, default: 0] * unwritten.byCaller.count >= limit
+    /// It passes soon, so it may also delay requests that turn out not to be audited.
+    public func isOutrun(by identity: Identity) -> Bool {
+        !identity.isBackup && state.withLock { $0.unwritten.isOutrun(by: identity) }
+    }
+
+    /// Whether the caller may make no audited change now: it outruns the log, or its share is full.
+    public func throttles(_ identity: Identity, isAdmin: Bool = false) -> Bool {
+        guard !identity.isBackup else { return false }
+        return state.withLock {
+            $0.unwritten.isOutrun(by: identity)
+                || $0.unwritten.isFull(for: identity, isAdmin: isAdmin)
         }
     }
 
@@ -128,6 +156,11 @@ public final class AuditQueue: Sendable {
     /// Tells whether the log is accepting this node's records.
     public func setDraining(_ isDraining: Bool) {
         state.withLock { $0.unwritten.isDraining = isDraining }
+    }
+
+    /// Tells whether tenants have shares of `unwrittenChangesMax`.
+    public func setDivided(_ isDivided: Bool) {
+        state.withLock { $0.unwritten.isDivided = isDivided }
     }
 
     /// Removes the events, oldest first, and the number dropped since the last call.

@@ -17,6 +17,9 @@ public final class EtcdBudgets: Sendable {
     /// The part of `connections` that tenants divide.
     let tenantConnections: SharedBudget
 
+    /// Calls that wait for current metadata, or otherwise for their caller or keyspace to be resolved.
+    let unresolvedCalls = SharedBudget(limit: Limits.metadataWaitersMax)
+
     let connections = SharedBudget(limit: Limits.connectionsMax)
     let recipes = SharedBudget(limit: Limits.recipesMax)
     let tokens = SharedBudget(limit: Limits.tokensMax)

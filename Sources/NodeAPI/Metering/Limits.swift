@@ -19,7 +19,9 @@ enum Limits {
     static let dropReportNanoseconds: UInt64 = 5_000_000_000
 
     /// Successful changes that wait to be written, and denials and failures that do.
-    static let auditChangesMax = 20_000
+    ///
+    /// Changes are rejected at half of this; the rest is for admins and for those already under way.
+    static let auditChangesMax = 40_000
     static let auditRejectionsMax = 5_000
 
     /// Denials, and likewise failures, that one node records per tenant and minute.

@@ -34,9 +34,10 @@ public final class MeteringFront: ProtocolFront {
     /// Returns the factory for the fronts of one node.
     public static func factory(
         nodeName: String,
-        usageIntervalNanoseconds: UInt64? = nil
+        usageIntervalNanoseconds: UInt64? = nil,
+        services: ServiceMeter? = nil
     ) -> FrontFactory {
-        let shared = MeteringNodeState()
+        let shared = MeteringNodeState(services: services)
         let interval = usageIntervalNanoseconds ?? defaultUsageIntervalNanoseconds
         return { MeteringFront($0, shared: shared, node: nodeName, usageInterval: interval) }
     }

@@ -7,6 +7,9 @@ final class MeteringNodeState: Sendable {
     typealias Sample = (minute: Int64, tenant: TenantID, usage: TenantUsage)
 
     private let state = Mutex<(samples: [Sample], isWriting: Bool)>(([], false))
+    let services: ServiceMeter?
+
+    init(services: ServiceMeter? = nil) { self.services = services }
 
     /// Whether any shard has collected something that is not committed yet.
     var hasUnwrittenRecords: Bool { state.withLock { $0.isWriting || !$0.samples.isEmpty } }

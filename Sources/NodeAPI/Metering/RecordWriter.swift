@@ -53,6 +53,7 @@ final class RecordWriter {
     /// Takes what the node has collected, and returns the submissions to send now.
     func poll(at now: Instant) -> [Delivery] {
         guard let image = context.shard.metadata else { return [] }
+        let services = shared.services?.take(of: image.tenancy, at: now, isFinal: isFlushing) ?? []
         guard SystemLog.isEnabled(in: image) else {
             _ = (context.audit.take(), shared.takeSamples())
             droppedChangeCount = context.audit.droppedChangeCount
@@ -62,8 +63,12 @@ final class RecordWriter {
         }
         names.update(image.tenancy)
         context.audit.setDraining(now < stallsAt)
+        context.audit.setDivided(image.tenancy.dividesBudgets)
         collectEvents()
         collectUsage()
+        for (tenant, traffic) in services {
+            add(traffic, of: tenant, in: UsageRecord.minute(of: context.wallClock.milliseconds))
+        }
         if context.shard.servingTerm(.control) != nil { maintain(image, at: now) }
         defer { shared.setWriting(SystemLog.allCases.contains { pendingCount(of: $0) > 0 }) }
         return SystemLog.allCases.compactMap { log in
@@ -98,16 +103,20 @@ final class RecordWriter {
                 bytesOut: used.readBytes,
                 throttledRequests: used.throttledRequests
             )
-            usage.add(
-                UsageRecord(
-                    minute: minute,
-                    tenant: names[tenant],
-                    tenantID: tenant.number,
-                    node: node,
-                    traffic: traffic
-                )
-            )
+            add(traffic, of: tenant, in: minute)
         }
+    }
+
+    private func add(_ traffic: UsageRecord.Traffic, of tenant: TenantID, in minute: Int64) {
+        usage.add(
+            UsageRecord(
+                minute: minute,
+                tenant: names[tenant],
+                tenantID: tenant.number,
+                node: node,
+                traffic: traffic
+            )
+        )
     }
 
     /// The duties of the control group's leader: creating the topics and sampling storage.

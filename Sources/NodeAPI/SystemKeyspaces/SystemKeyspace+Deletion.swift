@@ -14,6 +14,7 @@ extension SystemKeyspace {
         isDeletion: Bool,
         for caller: Caller
     ) async throws -> Bool {
+        try caller.requireAuditRoom()
         let tenant = caller.identity.tenant
         guard isDeletion, caller.metadata.tenancy[tenant]?.quotas[.storageBytes] != nil else {
             let response: TxnResponse = try await write(for: caller) {

@@ -8,6 +8,7 @@ internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
 internal import MartletKafkaTunnel
+internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
@@ -86,11 +87,11 @@ final class ShardHost: Sendable {
             storage: recovered,
             workers: reportWorkers
         )
-        let cache = configuration.cacheNode()
+        let (cache, meter) = (configuration.cacheNode(), ServiceMeter())
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
+            fronts: configuration.fronts(diagnostics, meter, tiering: tiering, schemas: schemaIDs)
                 + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
@@ -98,8 +99,7 @@ final class ShardHost: Sendable {
         let node = configuration.localNode(home: home)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
-        serviceMetrics.add(services.flags.writeMetrics)
-        serviceMetrics.add(services.discovery.writeMetrics)
+        services.report(to: serviceMetrics, meter)
         xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
         schemaIDs.attach(services.schemas)
         http = HTTPFront(
@@ -223,5 +223,13 @@ final class ShardHost: Sendable {
             memory: MemoryMonitor(configuration.memory),
             exposure: ExposureWarning(configuration)
         )
+    }
+}
+
+extension NodeServices {
+    fileprivate func report(to metrics: ServiceMetrics, _ meter: ServiceMeter) {
+        metrics.add(flags.writeMetrics)
+        metrics.add(discovery.writeMetrics)
+        meter.attach(takeDNSQueries: discovery.dnsQueries.take, cacheBytes: cache.byteCount)
     }
 }

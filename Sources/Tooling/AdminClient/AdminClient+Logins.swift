@@ -27,17 +27,29 @@ public struct UserGroupMembers: Decodable, Sendable {
 extension AdminClient {
     public func connections(
         of user: String?,
+        keyspace: String?,
         tenant: String?
     ) async throws(AdminError) -> UserConnections {
-        try await call(AdminRequest(.GET, "connections", query: ["user": user, "tenant": tenant]))
+        try await call(
+            AdminRequest(
+                .GET,
+                "connections",
+                query: ["user": user, "keyspace": keyspace, "tenant": tenant]
+            )
+        )
     }
 
     public func closeConnections(
         of user: String,
+        keyspace: String?,
         tenant: String?
     ) async throws(AdminError) -> UserConnections {
         try await call(
-            AdminRequest(.DELETE, "connections", query: ["user": user, "tenant": tenant])
+            AdminRequest(
+                .DELETE,
+                "connections",
+                query: ["user": user, "keyspace": keyspace, "tenant": tenant]
+            )
         )
     }
 

@@ -32,7 +32,7 @@ class PausedClient:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.headers = [(":method", "POST"), (":scheme", "http"), (":authority", host)]
         self.headers += [("content-type", "application/grpc"), *metadata]
-        self.errors, self.answered = [], set()
+        self.errors, self.answered, self.received = [], set(), 0
         self.http = h2.connection.H2Connection()
         self.http.initiate_connection()
         self.http.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: window})
@@ -58,6 +58,7 @@ class PausedClient:
                 self.errors += [v for k, v in getattr(event, "headers", ()) if k == b"grpc-message"]
                 if isinstance(event, h2.events.DataReceived):
                     self.answered.add(event.stream_id)
+                    self.received += len(event.data)
             if any(isinstance(event, h2.events.PingAckReceived) for event in events):
                 return self.errors
         raise ConnectionError("the server closed the connection")
@@ -215,6 +216,21 @@ def fetch_sessions(site, stack):
     return check
 
 
+def fetch_session_partitions(site, stack):
+    """A partition of a topic with such a name counts 118 times."""
+    connection = stack.enter_context(site.hog.raw_kafka())
+    partitions = b"".join(struct.pack(">iqqi", index, 0, -1, 1) for index in range(100))
+    body = struct.pack(">iiiibiii", -1, 0, 0, 1, 0, 0, 0, 1) + string("n" * 30_000)
+    body += struct.pack(">i", 100) + partitions + bytes(4)
+    sessions = [connection.call_bytes(1, 7, body)[6:10] for _ in range(20)]
+    assert sessions[0] != bytes(4) == sessions[-1]
+
+    def check():
+        assert site.other.raw_kafka().call_bytes(1, 7, fetch_body(0))[6:10] != bytes(4)
+
+    return check
+
+
 def settled(request, connection, size):
     """The error code of a request about a new ID, once its coordinator serves."""
 
@@ -282,6 +298,7 @@ WAYS = {
     "kafka-requests": kafka_requests,
     "kafka-responses": kafka_responses,
     "fetch-sessions": fetch_sessions,
+    "fetch-session-partitions": fetch_session_partitions,
     "share-sessions": partial(kafka_state, open_share_session, 100, SHARE_SESSION_LIMIT_REACHED),
     "transactional-ids": partial(kafka_state, init_producer, 1200, POLICY_VIOLATION),
     "groups": partial(kafka_state, commit_offset, 1200, POLICY_VIOLATION),

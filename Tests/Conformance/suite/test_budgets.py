@@ -14,6 +14,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 import grpc
+import h2.settings
 import pytest
 
 from budget_site import DESCRIPTORS, MEMORY, Site
@@ -112,6 +113,17 @@ def test_forwarded_watchers_get_events_that_exceed_the_budget_together(make_clus
         paused.watch(b"wide", 60)
         check_fan_out([client] * 4)
         assert not paused.sync()
+    # Their flow-control windows exceed the budget together, and the events are too small to be shared.
+    with closing(PausedClient(cluster.host, origin.ports["etcd"], metadata=keyspace)) as paused:
+        paused.watch(b"small", 300)
+        stream = open_watch(client, b"small")
+        for number in range(70):
+            client.put(b"small", b"%04d" % number * 900)
+            assert next(stream).events[0].kv.version == number + 1
+        paused.http.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: 1 << 20})
+        paused.http.increment_flow_control_window(1 << 30)
+        wait_until(lambda: paused.sync() or paused.received > 300 * 70 * 3600, "the events", timeout=120)
+        assert not paused.errors
 
 
 @pytest.mark.long

@@ -114,6 +114,12 @@ def test_a_node_without_a_kafka_listener_serves_topics(make_cluster, monkeypatch
     )
     wait_until(lambda: api.get("topics/orders/messages")["items"], "the message", ignore=APIError)
     assert len(api.get("topics/orders")["partitions"]) == 2
+    reset = {"topic": "orders", "to": "start"}
+    wait_until(lambda: api.post("groups/readers/offsets", reset), "a coordinator", ignore=APIError)
+    assert "readers" in str(api.get("groups")["items"]) and "orders" in str(api.get("groups/readers"))
+    api.delete("groups/readers")
     api.delete("topics/orders")
     assert api.get("groups")["items"] == []
+    for listing in ("cluster", "keyspaces", "topics", "queues", "users", "acls", "tenants", "connections"):
+        assert api.status("GET", listing) == 200, listing
     wait_until(lambda: "DeleteTopics" in str(api.get("audit")), "the audit record", ignore=APIError)

@@ -25,6 +25,13 @@ struct KeyMemoryTests {
         #expect(fill(2) == 100 && memory.usage.bytes == 400)
     }
 
+    @Test func aViewCountsOnNodesWithoutItsKeyspace() {
+        memory.setLimits(ofPeers: [(NodeID(2), 400)], isDivided: false)
+        let claim = KeyMemory.Claim(bytes: 0, tenant: .default, nodes: [NodeID(1)], isSystem: true)
+        let added = [201, 200].map { memory.extend(claim, of: GroupID(1), by: $0) }
+        #expect(added + [memory.usage.bytes, fill(2, on: [NodeID(1)])] == [0, 200, 600, 400])
+    }
+
     @Test func aTenantLeavesRoomForOthers() {
         memory.setLimits(ofPeers: [], isDivided: true)
         #expect([fill(1, tenant: 1), fill(2, tenant: 1), fill(3, tenant: 2)] == [500, 0, 250])

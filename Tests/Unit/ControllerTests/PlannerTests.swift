@@ -224,6 +224,29 @@ import Testing
         #expect(cluster.replicaCounts().suffix(3) == [0, 2, 0])
     }
 
+    @Test func aNodeGetsOnlyTheKeyspacesThatFitItsMemory() throws {
+        var cluster = PlacedCluster("---")
+        for number in 0..<12 {
+            cluster.apply(.placedKeyspaceCreated("k\(number)", PlacementPolicy(replicas: 3)))
+        }
+        for keyspace in cluster.image.keyspaces where keyspace.placed != nil {
+            cluster.observations.reportedSizes[keyspace.group] = KeyBudget.limitBytes(
+                replicaCapacity: 400
+            )
+        }
+        cluster.add("-")
+        var small = try #require(cluster.image.node(NodeID(4)))
+        small.replicaCapacity = 1_000
+        for change in [ClusterRecord.nodeRegistered(small), .memberDrained(NodeID(1), true)] {
+            cluster.apply(change)
+            cluster.settle()
+            let held = cluster.image.keyspaces.filter {
+                $0.placed?.replicas.contains(small.id) == true
+            }
+            #expect(held.count == 2)
+        }
+    }
+
     @Test func batchesRespectTheLimitPerNodeAndSkipOvertakenMoves() throws {
         var cluster = PlacedCluster("---")
         cluster.createTopic(40, name: "t")

@@ -10,8 +10,8 @@ import Testing
 
 extension Broker {
     /// A broker that requires authentication; `root` and each tenant's `admin` need no ACL.
-    convenience init(tenants: [String]) {
-        self.init()
+    convenience init(tenants: [String], recordMemoryBytes: Int = 256 << 20) {
+        self.init(recordMemoryBytes: recordMemoryBytes)
         shard.propose(.coordinatorsFounded)
         change(.authenticationSet(isRequired: true, admins: ["root"]))
         for name in tenants {

@@ -138,8 +138,26 @@ import Testing
         #expect(backlog.droppedCount == 1)
         for isDraining in [false, true] {
             queue.setDraining(isDraining)
-            #expect(queue.throttles(Identity(user: "alice")) == isDraining)
+            #expect(queue.isOutrun(by: Identity(user: "alice")) == isDraining)
         }
+    }
+
+    @Test func aStalledLogRejectsChangesBeforeItWouldDropThem() {
+        let queue = AuditQueue()
+        func fill(_ tenant: UInt32, isAdmin: Bool = false) -> Int {
+            let caller = Identity(tenant: TenantID(tenant), user: "u")
+            var count = 0
+            while count < Limits.auditChangesMax, !queue.throttles(caller, isAdmin: isAdmin) {
+                queue.hold(100, for: caller)
+                count += 100
+            }
+            return count
+        }
+        queue.setDivided(true)
+        var counts = [fill(1), fill(2)]
+        queue.setDivided(false)
+        counts += [fill(1), fill(0, isAdmin: true)]
+        #expect(counts == [10_000, 5_000, 5_000, 2_500])
     }
 
     @Test func eachTenantHasItsOwnAllowanceOfDenials() {

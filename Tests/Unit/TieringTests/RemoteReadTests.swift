@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletController
 import MartletGroups
 import MartletModel
 import MartletStreams
@@ -39,6 +40,21 @@ struct RemoteReadTests {
             #expect(try query.latestBatch(from: offset, before: end)?.baseOffset == Offset(19))
         }
         #expect(query.upcoming(from: Offset(8), before: end).map(\.key.block) == [4, 0, 1, 2, 3])
+    }
+
+    @Test func aTenantsScanEvictsOnlyItsOwnBlocks() {
+        let size = TieringLimits.cacheEntryBytesMin
+        var cache = RemoteCache(capacity: 9 * size)
+        let keys = (0..<20).map {
+            RemoteCache.Key(segment: RemoteSegment.ID(generation: 1, nonce: 1), block: $0)
+        }
+        for key in keys {
+            let holder = BudgetHolder.tenant(TenantID(key.block == 0 ? 1 : 2))
+            _ = cache.reserve(key, byteCount: size, for: holder, isReadAhead: false, at: Instant(9))
+            cache.finish(key, with: .index(RemoteIndex()), at: Instant(9))
+        }
+        let kept = keys.indices.filter { cache.contains(keys[$0]) }
+        #expect(kept == [0, 16, 17, 18, 19])
     }
 
     @Test func theCacheStaysWithinItsCapacity() {

@@ -39,7 +39,8 @@ struct TenantUsage: AsyncParsableCommand {
     private static let rowsMax = 1_000_000
     private static let defaultRangeMilliseconds: Int64 = 3_600_000
 
-    private static let columns = [
+    private static let serviceColumns = ["dns_queries", "cache_byte_seconds"]
+    private static let basicColumns = [
         "time", "tenant", "tenant_id", "requests", "bytes_in", "bytes_out", "throttled_requests",
         "storage_bytes", "partitions",
     ]
@@ -55,7 +56,12 @@ struct TenantUsage: AsyncParsableCommand {
     @Option(name: [.customShort("o"), .customLong("output")], help: "The output format.")
     var format = Format.table
 
+    @Flag(help: "Add the columns for DNS queries and cache memory.")
+    var services = false
+
     @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+    private var columns: [String] { Self.basicColumns + (services ? Self.serviceColumns : []) }
 
     func run() async throws {
         let end = range.to?.milliseconds
@@ -78,7 +84,7 @@ struct TenantUsage: AsyncParsableCommand {
                 return true
             }
         }
-        try show(report.rows.map(Self.cells))
+        try show(report.rows.map { Array(Self.cells(of: $0).prefix(columns.count)) })
         if report.rowCount == 0 {
             Output.note(
                 "no usage\(name.map { " of tenant '\($0)'" } ?? "") is recorded in this range"
@@ -100,20 +106,21 @@ struct TenantUsage: AsyncParsableCommand {
             .integer(row.tenantID), .integer(row.traffic.requests), .integer(row.traffic.bytesIn),
             .integer(row.traffic.bytesOut), .integer(row.traffic.throttledRequests),
             .integer(row.storage?.bytes), .integer(row.storage?.partitions),
+            .integer(row.traffic.dnsQueries ?? 0), .integer(row.traffic.cacheByteSeconds ?? 0),
         ]
     }
 
     private func show(_ rows: [[OutputValue]]) throws {
         switch format {
         case .table:
-            let header = Self.columns.map { $0.uppercased().replacing("_", with: " ") }
+            let header = columns.map { $0.uppercased().replacing("_", with: " ") }
             Table.show([header] + rows.map { $0.map(Self.tableCell) })
         case .csv:
-            try Output.send(line: CSV.line(Self.columns.map { .text($0) }))
+            try Output.send(line: CSV.line(columns.map { .text($0) }))
             for row in rows { try Output.send(line: CSV.line(row)) }
         case .json, .yaml:
             let value = OutputValue.list(
-                rows.map { .fields(zip(Self.columns, $0).map { .init(name: $0, value: $1) }) }
+                rows.map { .fields(zip(columns, $0).map { .init(name: $0, value: $1) }) }
             )
             try Output.send(line: format == .json ? value.json : value.yaml)
         }

@@ -49,6 +49,9 @@ final class Assignment {
     /// Replicas that leave do not add to it, because they occupy the node until their moves end.
     private(set) var room: [Int]
 
+    /// Nil unless the groups are keyspaces.
+    var keyBudget: KeyBudget?
+
     /// The nodes that take replicas and leadership of this kind now.
     let availableNodes: [Int]
 
@@ -109,9 +112,17 @@ final class Assignment {
         if let new {
             groups[group].nodes.insert(new, at: position)
             holds[new] += 1
-            if !groups[group].origin.contains(new) { room[new] -= 1 }
+            if !groups[group].origin.contains(new) {
+                room[new] -= 1
+                keyBudget?.add(groups[group].id, to: new)
+            }
         }
         note(reason, in: group)
+    }
+
+    /// Whether the node has memory for a copy of the group's keys.
+    func fits(_ group: Int, on node: Int) -> Bool {
+        keyBudget?.fits(groups[group].id, on: node) ?? true
     }
 
     func makeLeader(_ node: Int, of group: Int, because reason: MoveReason) {

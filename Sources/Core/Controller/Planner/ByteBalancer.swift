@@ -78,6 +78,7 @@ struct ByteBalancer {
         candidates[source].filter {
             assignment.groups[$0].reason == nil && !assignment.groups[$0].nodes.contains(target)
                 && assignment.allowsZone(of: target, for: $0, from: source)
+                && assignment.fits($0, on: target)
         }
     }
 }

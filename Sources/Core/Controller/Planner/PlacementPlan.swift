@@ -14,6 +14,9 @@ public struct ClusterObservations: Sendable, Equatable {
     /// The sizes of all groups that are not negligible; empty while a node's report is missing.
     public var groupSizes: [GroupID: Int]
 
+    /// Like `groupSizes`, but with what is known while a report is missing, such as that of a new node.
+    public var reportedSizes: [GroupID: Int] = [:]
+
     public init(
         down: [NodeID] = [],
         dead: [NodeID] = [],

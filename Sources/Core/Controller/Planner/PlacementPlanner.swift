@@ -62,6 +62,13 @@ public struct PlacementPlanner {
 
     private mutating func assignment(of kind: GroupKind, room: [Int]) -> Assignment {
         let assignment = Assignment(kind, topology, room: room)
+        if kind == .keyspace {
+            assignment.keyBudget = KeyBudget(
+                self.image,
+                topology,
+                reportedSizes: observations.reportedSizes
+            )
+        }
         let image = image
         rules.forEachGroup(kind, in: image) { group, rule, unplaced in
             guard let unplaced else { return assignment.add(group, rule) }

@@ -153,7 +153,8 @@ struct RepairPass {
                 excess(node), hasCopy ? 0 : 1, needsLeader && !group.rule.mayLead[node] ? 1 : 0,
                 assignment.holds[node]
             )
-            guard hasCopy || assignment.room[node] > 0, rank.0 <= excessMax,
+            guard hasCopy || assignment.room[node] > 0 && assignment.fits(index, on: node),
+                rank.0 <= excessMax,
                 !keepsLeader || group.rule.mayLead[node]
             else { continue }
             if best.map({ rank < $0.rank }) ?? true { best = (node, rank) }

@@ -71,7 +71,11 @@ struct ReplicaBalancer {
             if assignment.groups[group].nodes.contains(source),
                 assignment.allowsZone(of: target, for: group, from: source)
             {
-                if !assignment.groups[group].nodes.contains(target) { return group }
+                if !assignment.groups[group].nodes.contains(target),
+                    assignment.fits(group, on: target)
+                {
+                    return group
+                }
             } else if zoneCursors[zone] == position - 1 {
                 zoneCursors[zone] = position
             }

@@ -18,6 +18,9 @@ public final class KeyMemory: Sendable {
 
         /// Whether a service keeps its state in the keyspace.
         public var isSystem = false
+
+        /// The multiple of `bytes` that every node sets aside, since any may load the service's view.
+        fileprivate var viewFactor: Int { isSystem ? KeyBudget.viewFactor : 0 }
     }
 
     /// What this node holds.
@@ -52,6 +55,7 @@ public final class KeyMemory: Sendable {
         mutating func count(_ claim: Claim?, times sign: Int) {
             guard let claim else { return }
             let bytes = sign * claim.bytes
+            if claim.isSystem { everywhere.add(bytes * claim.viewFactor, for: claim.tenant) }
             guard let nodes = claim.nodes else { return everywhere.add(bytes, for: claim.tenant) }
             for node in nodes { placed[node, default: Totals()].add(bytes, for: claim.tenant) }
         }
@@ -67,13 +71,15 @@ public final class KeyMemory: Sendable {
             let holder: BudgetHolder = isDivided ? .tenant(claim.tenant) : .soleTenant
             let heldEverywhere = everywhere.byTenant[claim.tenant] ?? 0
             var least = Int.max
-            for (node, limit) in limits where claim.nodes?.contains(node) != false {
+            for (node, limit) in limits {
+                let copies = claim.viewFactor + (claim.nodes?.contains(node) == false ? 0 : 1)
+                guard copies > 0 else { continue }
                 let room = holder.available(
                     limit: usesReserve ? limit + limit / 16 : limit,
                     used: everywhere.bytes + (placed[node]?.bytes ?? 0),
                     held: heldEverywhere + (placed[node]?.byTenant[claim.tenant] ?? 0)
                 )
-                least = min(least, room)
+                least = min(least, room / copies)
             }
             return least
         }
@@ -84,18 +90,13 @@ public final class KeyMemory: Sendable {
     private let node: NodeID
     private let state: Mutex<State>
 
-    /// A node's budget for keys: 3/8 of its memory, of which it registers 1/4 in units of 8 KiB.
-    public static func limitBytes(replicaCapacity: Int) -> Int {
-        min(replicaCapacity, 1 << 40) * (12 << 10)
-    }
-
     public init(node: NodeID, limitBytes: Int) {
         self.node = node
         self.limitBytes = limitBytes
         state = Mutex(State(limits: [(node, limitBytes)]))
     }
 
-    /// The bytes of the keyspaces that the metadata places on this node; it takes constant time.
+    /// The bytes of views, and of the keyspaces that are placed on this node; it takes constant time.
     public var byteCount: Int {
         state.withLock { $0.everywhere.bytes + ($0.placed[node]?.bytes ?? 0) }
     }
@@ -103,7 +104,12 @@ public final class KeyMemory: Sendable {
     public var usage: Usage {
         state.withLock { state in
             var totals = Totals()
-            for claim in state.local.values { totals.add(claim.bytes, for: claim.tenant) }
+            for claim in state.local.values {
+                totals.add(claim.bytes * (1 + claim.viewFactor), for: claim.tenant)
+            }
+            for claim in state.remote.values {
+                totals.add(claim.bytes * claim.viewFactor, for: claim.tenant)
+            }
             let largest = totals.byTenant.max { ($0.value, $0.key) < ($1.value, $1.key) }
             return Usage(
                 bytes: totals.bytes,
@@ -147,7 +153,7 @@ public final class KeyMemory: Sendable {
     public func follow(_ image: MetadataImage) {
         let peers = image.nodes.filter { $0.id != node && image.member($0.id) != nil }
         let limits = peers.compactMap { peer in
-            peer.replicaCapacity.map { (peer.id, Self.limitBytes(replicaCapacity: $0)) }
+            peer.replicaCapacity.map { (peer.id, KeyBudget.limitBytes(replicaCapacity: $0)) }
         }
         setLimits(ofPeers: limits, isDivided: image.tenancy.dividesBudgets)
     }

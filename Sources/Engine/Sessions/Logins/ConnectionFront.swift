@@ -17,6 +17,9 @@ public struct ConnectionQuery: PeerRequest, Sendable, Equatable {
     /// The number of the asking client's own connection, which must stay open for the response, or zero.
     public var spared: UInt64 = 0
 
+    /// One of the tenant's keyspaces, whose own users are meant instead of the tenant's.
+    public var keyspace: GroupID?
+
     public init(tenant: TenantID, user: String, closes: Bool) {
         self.tenant = tenant
         self.user = user
@@ -28,6 +31,7 @@ public struct ConnectionQuery: PeerRequest, Sendable, Equatable {
         user = try reader.lengthPrefixed().text
         closes = try reader.byte() != 0
         spared = try reader.varint()
+        if !reader.isAtEnd { keyspace = GroupID(try reader.varint()) }
     }
 
     public func write(to writer: inout ByteWriter) {
@@ -35,6 +39,7 @@ public struct ConnectionQuery: PeerRequest, Sendable, Equatable {
         writer.lengthPrefixed(ByteSlice(user))
         writer.byte(closes ? 1 : 0)
         writer.varint(spared)
+        if let keyspace { writer.varint(keyspace.number) }
     }
 }
 
@@ -147,7 +152,7 @@ public final class ConnectionFront: ProtocolFront {
     ) -> ConnectionList {
         var list = ConnectionList()
         for connection in directory.all where connection.number != query.spared {
-            for login in connection.logins where login.tenant == query.tenant {
+            for login in connection.logins(in: query) {
                 guard let user = login.user,
                     query.user.isEmpty || ExactName(user) == ExactName(query.user)
                 else { continue }

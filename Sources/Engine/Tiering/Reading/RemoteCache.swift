@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletModel
 internal import MartletStreams
 
@@ -29,16 +30,22 @@ struct RemoteCache {
 
         /// The last use or the start of the download; zero once a consumer has read past it.
         var usedAt: Instant
+        let holder: BudgetHolder
+
+        func isIdle(at now: Instant) -> Bool {
+            usedAt == .zero || usedAt + TieringLimits.cacheIdleNanoseconds <= now
+        }
     }
 
-    private let capacity: Int
+    private var tally: BudgetTally
     private var entries: [Key: Entry] = [:]
 
     /// The keys in the order of insertion, which breaks ties between equally old entries.
     private var order: [Key] = []
-    private(set) var byteCount = 0
 
-    init(capacity: Int) { self.capacity = capacity }
+    init(capacity: Int) { tally = BudgetTally(limit: capacity) }
+
+    var byteCount: Int { tally.used }
 
     func contains(_ key: Key) -> Bool { entries[key] != nil }
 
@@ -60,55 +67,71 @@ struct RemoteCache {
 
     /// Reserves space for a download; returns false if there is none.
     ///
-    /// Read-ahead evicts only what is consumed or idle. One entry may exceed the capacity.
+    /// Read-ahead evicts only what is consumed or idle. A holder's only entry may exceed its share.
     mutating func reserve(
         _ key: Key,
         byteCount size: Int,
+        for holder: BudgetHolder = .soleTenant,
         isReadAhead: Bool,
         at now: Instant
     ) -> Bool {
         let size = max(size, TieringLimits.cacheEntryBytesMin)
         guard
-            evict(downTo: capacity - size, onlyIdle: isReadAhead, at: now)
-                || (entries.isEmpty && !isReadAhead)
+            makeRoom(size, for: holder, onlyIdle: isReadAhead, at: now)
+                || !isReadAhead && tally.held(by: holder) == 0 && tally.used <= tally.limit
         else { return false }
-        entries[key] = Entry(item: nil, byteCount: size, usedAt: now)
+        entries[key] = Entry(item: nil, byteCount: size, usedAt: now, holder: holder)
         order.append(key)
-        byteCount += size
+        tally.add(size, for: holder)
         return true
     }
 
     /// Ends a download; `item` is nil if it failed.
     mutating func finish(_ key: Key, with item: Item?, at now: Instant) {
-        guard let item, let reserved = entries[key]?.byteCount else { return remove(key) }
+        guard let item, let reserved = entries[key] else { return remove(key) }
         let size = max(item.memoryBytes, TieringLimits.cacheEntryBytesMin)
-        byteCount += size - reserved
-        _ = evict(downTo: capacity, onlyIdle: false, at: now)
-        entries[key] = Entry(item: item, byteCount: size, usedAt: now)
+        tally.add(size - reserved.byteCount, for: reserved.holder)
+        _ = makeRoom(0, for: reserved.holder, onlyIdle: false, at: now)
+        entries[key] = Entry(item: item, byteCount: size, usedAt: now, holder: reserved.holder)
     }
 
     /// Frees the entries that have not been used lately.
-    mutating func removeIdle(at now: Instant) { _ = evict(downTo: 0, onlyIdle: true, at: now) }
+    mutating func removeIdle(at now: Instant) {
+        while let key = oldest(where: { $0.isIdle(at: now) }) { remove(key) }
+    }
 
-    private mutating func evict(downTo limit: Int, onlyIdle: Bool, at now: Instant) -> Bool {
-        while byteCount > limit {
-            var oldest: (key: Key, usedAt: Instant)?
-            for key in order {
-                guard let entry = entries[key], entry.item != nil,
-                    entry.usedAt < oldest?.usedAt ?? Instant(.max)
-                else { continue }
-                oldest = (key, entry.usedAt)
+    /// An entry that is in use is never evicted for a holder that has more than the entry's own.
+    private mutating func makeRoom(
+        _ size: Int,
+        for holder: BudgetHolder,
+        onlyIdle: Bool,
+        at now: Instant
+    ) -> Bool {
+        while tally.available(to: holder) < size {
+            let held = tally.held(by: holder)
+            let victim = oldest {
+                $0.isIdle(at: now) || !onlyIdle && tally.held(by: $0.holder) >= held
             }
-            guard let (key, usedAt) = oldest,
-                !onlyIdle || usedAt == .zero || usedAt + TieringLimits.cacheIdleNanoseconds <= now
-            else { return false }
-            remove(key)
+            guard let victim else { return false }
+            remove(victim)
         }
         return true
     }
 
+    private func oldest(where isEvictable: (Entry) -> Bool) -> Key? {
+        var oldest: (key: Key, usedAt: Instant)?
+        for key in order {
+            guard let entry = entries[key], entry.item != nil,
+                entry.usedAt < oldest?.usedAt ?? Instant(.max), isEvictable(entry)
+            else { continue }
+            oldest = (key, entry.usedAt)
+        }
+        return oldest?.key
+    }
+
     private mutating func remove(_ key: Key) {
-        byteCount -= entries.removeValue(forKey: key)?.byteCount ?? 0
+        guard let entry = entries.removeValue(forKey: key) else { return }
+        tally.add(-entry.byteCount, for: entry.holder)
         order.removeAll { $0 == key }
     }
 }

@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletStreams
@@ -162,8 +163,16 @@ final class RemoteReader {
     /// Starts a download, unless it is under way or done, or the cache has no room.
     private func load(_ need: RemoteNeed, in group: GroupID, isReadAhead: Bool) {
         let size = need.block.map { $0.index.blocks[$0.number].range.count } ?? 0
-        guard !cache.contains(need.key),
-            cache.reserve(need.key, byteCount: size, isReadAhead: isReadAhead, at: context.now)
+        guard !cache.contains(need.key) else { return }
+        let holder = context.shard.metadata?.holder(of: group) ?? .soleTenant
+        guard
+            cache.reserve(
+                need.key,
+                byteCount: size,
+                for: holder,
+                isReadAhead: isReadAhead,
+                at: context.now
+            )
         else { return }
         guard let (number, index) = need.block else {
             return context.loadIndex(of: need.segment, in: group) { [self] in

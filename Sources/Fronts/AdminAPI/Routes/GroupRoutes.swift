@@ -70,6 +70,7 @@ enum GroupRoutes {
         }
         table.add(.post, "groups/{name}/offsets") { request, caller in
             let (name, body) = try await (request.exactName(), request.body(Reset.self))
+            if body.dryRun != true { try caller.requireAuditRoom() }
             let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
             // To the Kafka front a reset is an ordinary commit, and those are not audited.
             if body.dryRun != true {

@@ -53,10 +53,10 @@ struct LoginRoutes: Sendable {
 
     func add(to table: inout RouteTable) {
         let paged = PageRequest.parameters + ["tenant"]
-        table.add(.get, "connections", query: ["tenant", "user"]) {
+        table.add(.get, "connections", query: ["tenant", "user", "keyspace"]) {
             try .json(await connections($0, $1, closes: false))
         }
-        table.add(.delete, "connections", query: ["tenant", "user"]) {
+        table.add(.delete, "connections", query: ["tenant", "user", "keyspace"]) {
             try .json(await connections($0, $1, closes: true))
         }
         table.add(.get, "revocations", query: paged) { request, caller in
@@ -106,9 +106,26 @@ struct LoginRoutes: Sendable {
         _ request: APIRequest,
         _ caller: Caller
     ) async throws -> DescribeAccess.Output {
-        try await caller.client.perform(
-            DescribeAccess(for: action, tenant: tenant(of: request), user: request["user"])
+        // The names of a keyspace's own users have neither rules nor a tenant's prefix.
+        let user = request["keyspace"] == nil ? request["user"] : nil
+        let found = try await caller.client.perform(
+            DescribeAccess(for: action, tenant: tenant(of: request), user: user)
         )
+        guard request["user"] != "" else {
+            throw APIError(.invalidRequest, "user must not be empty")
+        }
+        return (found.tenant, found.user ?? request["user"])
+    }
+
+    private func keyspace(
+        _ name: String,
+        of tenant: TenantRecord,
+        in image: MetadataImage
+    ) throws -> GroupID {
+        if tenant.isDefault, name == KeyspaceName.ofDefault { return .defaultKeyspace }
+        guard KeyspaceName.isUsable(name), let record = image.keyspace(named: tenant.qualify(name))
+        else { throw APIError(.notFound, "the tenant has no such keyspace") }
+        return record.group
     }
 
     private func connections(
@@ -129,7 +146,11 @@ struct LoginRoutes: Sendable {
             )
         }
         var query = ConnectionQuery(tenant: tenant.id, user: user ?? "", closes: closes)
-        if closes { query.spared = request.connection.tracked?.number ?? 0 }
+        query.keyspace = try request["keyspace"].map { try keyspace($0, of: tenant, in: image) }
+        if closes {
+            try caller.requireAuditRoom()
+            query.spared = request.connection.tracked?.number ?? 0
+        }
         let nodes = image.nodes.filter { !image.isFounded || image.member($0.id) != nil }
         let lists = await caller.node.connections(query, at: nodes.map(\.id))
         var result = Connections(unreachableNodes: nodes.filter { lists[$0.id] == nil }.map(\.name))
@@ -150,7 +171,8 @@ struct LoginRoutes: Sendable {
         if closes, let user {
             caller.audit(
                 action,
-                "user \(tenant.qualify(user))",
+                request["keyspace"].map { "user \(user) in keyspace \(tenant.qualify($0))" }
+                    ?? "user \(tenant.qualify(user))",
                 result.unreachableNodes.isEmpty ? .succeeded : .failed
             )
         }

@@ -275,7 +275,7 @@ final class CallDispatcher {
             return false
         }
         if method.priority != .interactive, method != .leaseKeepAlive,
-            context.auditQueue.throttles(call.request.identity)
+            context.auditQueue.isOutrun(by: call.request.identity)
         {
             calls.end(call, ErrorMapping.throttled)
             return false
@@ -307,7 +307,7 @@ final class CallDispatcher {
             let call = calls.insert(head, .none, request, as: .forwarding, from: origin)
             timers.trackDeadline(of: call)
             if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
-            forwarder.begin(call, metadata)
+            forwarder.begin(call, metadata, on: head.connection)
             return call.id
         } catch {
             calls.end(origin, error)

@@ -46,6 +46,9 @@ struct CallHead: Sendable {
 
     /// Who pays for the call; nil if another node forwards it.
     var holder: BudgetHolder?
+
+    /// The client's connection to this node, if the caller may be one of the keyspace's own users.
+    var connection: TrackedConnection?
 }
 
 /// The request headers that only some calls need; a session looks them up on demand.

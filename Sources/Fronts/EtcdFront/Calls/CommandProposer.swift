@@ -59,6 +59,7 @@ struct CommandProposer {
 
     /// Proposes the payload that was prepared last for the call's keyspace.
     func submit(_ call: Call, _ payload: ByteSlice) {
+        guard calls.reserveForElection(payload.count, call) else { return }
         context.shard.propose(payload, to: call.group, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
         context.requestTurn()

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
@@ -12,6 +13,7 @@ final class CallForwarder: CallHandler {
     private struct Forwarded {
         let metadata: StoredCallMetadata
         let trace: ForwardedTrace?
+        let connection: TrackedConnection?
 
         /// Nil while the call waits for a link, which it does until `giveUpAt`.
         var link: OutboundLinks.Link?
@@ -24,7 +26,13 @@ final class CallForwarder: CallHandler {
 
         /// The cost of the responses for which the holder has not been given credit.
         var uncreditedBytes = 0
+
+        /// Whether the holder has been asked to stop the events until the client reads again.
+        var isPaused = false
     }
+
+    /// The newly held bytes after which all calls are searched for watches to pause.
+    private static let pauseStepBytes = 512 << 10
 
     let links: OutboundLinks
 
@@ -34,6 +42,7 @@ final class CallForwarder: CallHandler {
     private let locator: KeyspaceLocator
     private var forwarded = SlotMap<Forwarded>()
     private var held: HeldMessages
+    private var bytesHeldSincePause = 0
 
     /// The calls without a link, oldest first; those that have ended stay until the next tick.
     private var waiting: [Call] = []
@@ -54,14 +63,17 @@ final class CallForwarder: CallHandler {
     }
 
     /// Starts to forward a call that was admitted without authorization.
-    func begin(_ call: Call, _ metadata: StoredCallMetadata) {
+    func begin(_ call: Call, _ metadata: StoredCallMetadata, on connection: TrackedConnection?) {
         context.counters.forwardedCalls &+= 1
         var metadata = metadata
         // The holder trusts this node's verification of a cluster identity's token.
         if call.caller.isClusterIdentity { metadata.authorization = nil }
         metadata.isTokenInUse = renewToken(of: metadata, in: call.group)
         let trace = calls.tracer.willForward(call)
-        forwarded.insert(Forwarded(metadata: metadata, trace: trace), for: call.id)
+        forwarded.insert(
+            Forwarded(metadata: metadata, trace: trace, connection: connection),
+            for: call.id
+        )
         let cost = Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
         if retain(cost, for: call) { startAttempt(call) }
     }
@@ -83,6 +95,7 @@ final class CallForwarder: CallHandler {
             relay(output, of: call)
         }
         sendCredit(call)
+        if forwarded[call.id]?.isPaused == true, calls.isWritable(call) { setPaused(call, false) }
     }
 
     func shutDown(_ call: Call) {
@@ -170,6 +183,7 @@ final class CallForwarder: CallHandler {
     private func detach(_ call: Call) -> OutboundLinks.Link? {
         guard let link = forwarded[call.id]?.link else { return nil }
         forwarded[call.id]?.link = nil
+        forwarded[call.id]?.isPaused = false
         link.callCount -= 1
         return link
     }
@@ -199,6 +213,8 @@ final class CallForwarder: CallHandler {
             if let token = forwarded[call.id]?.metadata.token {
                 authenticator.remember(token, in: call.group)
             }
+        case .user(let name):
+            forwarded[call.id]?.connection?.note(KeyspaceLogin(name, in: call.group))
         case .declined:
             detach(call)
             links.retire(link)
@@ -219,9 +235,31 @@ final class CallForwarder: CallHandler {
     /// Returns true if the output is a message that now waits for `resume`.
     private func hold(_ output: CallOutput, of call: Call) -> Bool {
         guard case .message(let message, let tail) = output, tail.isEmpty else { return false }
-        let isLarge = message.count >= HeldMessages.messageBytesMin
-        guard held.contains(call) || isLarge && !calls.isWritable(call) else { return false }
+        let mayWait =
+            message.count >= HeldMessages.messageBytesMin
+            || call.method == .watch && calls.hasBacklog(call)
+        guard held.contains(call) || mayWait && !calls.isWritable(call) else { return false }
+        bytesHeldSincePause += output.cost
+        if bytesHeldSincePause >= Self.pauseStepBytes { pauseBlockedWatches() }
         return held.append(message, for: call)
+    }
+
+    /// Credit bounds one call, but the windows of many watches together exceed any budget.
+    private func pauseBlockedWatches() {
+        bytesHeldSincePause = 0
+        guard (context.shard.metadata?.level ?? .first) >= .isolation else { return }
+        for id in forwarded.ids where forwarded[id]?.isPaused == false {
+            guard let call = calls[id], call.method == .watch, !calls.isWritable(call) else {
+                continue
+            }
+            setPaused(call, true)
+        }
+    }
+
+    private func setPaused(_ call: Call, _ isPaused: Bool) {
+        guard let link = forwarded[call.id]?.link else { return }
+        forwarded[call.id]?.isPaused = isPaused
+        link.send(.pause(isPaused), of: call)
     }
 
     private func relay(_ output: CallOutput, of call: Call) {

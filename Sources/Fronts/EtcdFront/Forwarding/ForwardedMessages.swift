@@ -33,6 +33,9 @@ struct ForwardedRequest: Equatable, Sendable {
         /// The client has taken responses of this `CallOutput.cost`.
         case credit(Int)
         case cancel
+
+        /// Stops or restarts a watch's events, whatever its credit; from feature level `isolation`.
+        case pause(Bool)
     }
 
     var call: UInt64
@@ -58,6 +61,9 @@ struct ForwardedResponse: Equatable, Sendable {
 
         /// The call was not started, so the origin may send it to another holder.
         case declined
+
+        /// The caller is this one of the keyspace's own users; from feature level `isolation`.
+        case user(String)
     }
 
     var call: UInt64
@@ -70,7 +76,7 @@ extension ForwardedRequest {
 
     private enum Kind: UInt8 {
         case open = 1
-        case message, halfClose, credit, cancel
+        case message, halfClose, credit, cancel, pause
     }
 
     init(decoding bytes: ByteSlice) throws(DecodeError) {
@@ -96,6 +102,7 @@ extension ForwardedRequest {
         case .halfClose: content = .halfClose
         case .credit: content = .credit(Int(clamping: try reader.varint()))
         case .cancel: content = .cancel
+        case .pause: content = .pause(try reader.flag())
         }
     }
 
@@ -130,6 +137,9 @@ extension ForwardedRequest {
             writer.byte(Kind.credit.rawValue)
             writer.varint(UInt64(count))
         case .cancel: writer.byte(Kind.cancel.rawValue)
+        case .pause(let isPaused):
+            writer.byte(Kind.pause.rawValue)
+            writer.flag(isPaused)
         }
         return writer.slice
     }
@@ -138,7 +148,7 @@ extension ForwardedRequest {
 extension ForwardedResponse {
     private enum Kind: UInt8 {
         case headers = 1
-        case message, body, reply, end, tokenAccepted, declined
+        case message, body, reply, end, tokenAccepted, declined, user
     }
 
     /// Decodes a response; a stream's message arrives with its tail appended.
@@ -158,6 +168,7 @@ extension ForwardedResponse {
             content = .output(.end(GRPCStatus(code, try reader.lengthPrefixed().text)))
         case .tokenAccepted: content = .tokenAccepted
         case .declined: content = .declined
+        case .user: content = .user(try reader.lengthPrefixed().text)
         }
     }
 
@@ -183,6 +194,9 @@ extension ForwardedResponse {
             writer.lengthPrefixed(ByteSlice(status.message))
         case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
         case .declined: writer.byte(Kind.declined.rawValue)
+        case .user(let name):
+            writer.byte(Kind.user.rawValue)
+            writer.lengthPrefixed(ByteSlice(name))
         }
         return writer.slice
     }

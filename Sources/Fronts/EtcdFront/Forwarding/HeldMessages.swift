@@ -26,7 +26,7 @@ struct HeldMessages {
         let lease: BudgetLease
     }
 
-    /// A smaller message waits only behind another.
+    /// A smaller message waits only behind another, or behind a watcher's unread output.
     static let messageBytesMin = 4 << 10
 
     /// More than a watch response has before its events.

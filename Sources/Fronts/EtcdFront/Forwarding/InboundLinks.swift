@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
@@ -162,6 +163,9 @@ final class InboundLinks {
         case .credit(let count):
             if calls.credit(call, byteCount: count) { dispatcher.resume(call.id) }
         case .cancel: calls.cancel(call.id)
+        case .pause(let isPaused):
+            calls.setPaused(call, isPaused)
+            if calls.isWritable(call) { dispatcher.resume(call.id) }
         }
     }
 
@@ -191,6 +195,11 @@ final class InboundLinks {
             let call = calls[id]
         else { return }
         link.openCalls[number] = InboundLink.OpenCall(id: id)
+        if call.isOfKeyspaceUser, let name = call.request.identity.user,
+            (context.shard.metadata?.level ?? .first) >= .isolation
+        {
+            link.send(.user(KeyspaceLogin(name, in: group).user.text), of: number)
+        }
         if open.metadata.token != nil, !open.metadata.isTokenInUse, call.login > .ended {
             link.send(.tokenAccepted, of: number)
         }

@@ -112,7 +112,8 @@ final class AuthHandler: CallHandler {
 
     private func propose(_ call: Call, _ change: AccessChange, by login: Login) {
         if let subject = change.change?.subject {
-            calls.audit(call, changing: "\(subject) in \(calls.auditor.keyspace(call.group))")
+            guard calls.beginChange(call, of: "\(subject) in \(calls.auditor.keyspace(call.group))")
+            else { return }
         }
         let names = [change.change?.existingNames.user, change.change?.existingNames.role]
         if names.contains(where: { ExactName($0 ?? "").mayHaveLookalikes }) {

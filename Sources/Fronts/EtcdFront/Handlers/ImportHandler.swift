@@ -28,7 +28,7 @@ final class ImportHandler: CallHandler {
         if let step = request.step?.auditedName {
             let isOwn = owner?.id == call.request.identity.tenant
             let resource = isOwn ? calls.auditor.keyspace(call.group) : "keyspace \(name)"
-            calls.audit(call, changing: "\(resource) (\(step))")
+            guard calls.beginChange(call, of: "\(resource) (\(step))") else { return }
         }
         do throws(KeyspaceError) {
             try check(request, of: call, against: keyspace, ownedBy: owner)

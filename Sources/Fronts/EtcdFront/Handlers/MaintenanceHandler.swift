@@ -33,12 +33,13 @@ final class MaintenanceHandler: CallHandler {
         case .snapshot:
             // As in etcd, a follower's snapshot may lack the latest writes.
             guard let machine = calls.requireMachine(call) else { return }
-            calls.audit(call, changing: calls.auditor.keyspace(call.group))
+            guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
             responses.stream(call, StreamedResponse(snapshotOf: machine.keyspace))
         case .moveLeader:
             guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }
             let target = NodeID(request.targetID)
-            calls.audit(call, changing: "leader of \(calls.auditor.keyspace(call.group))")
+            guard calls.beginChange(call, of: "leader of \(calls.auditor.keyspace(call.group))")
+            else { return }
             context.shard.transferLeadership(of: call.group, to: target, for: call.waiter)
             context.requestTurn()
         case .downgrade: downgrade(call, message)
@@ -95,7 +96,9 @@ final class MaintenanceHandler: CallHandler {
         }
         // The state machine does not authorize alarms, because the server raises some itself.
         guard calls.requireRoot(call, in: call.group) else { return }
-        calls.audit(call, changing: "alarms of \(calls.auditor.keyspace(call.group))")
+        guard calls.beginChange(call, of: "alarms of \(calls.auditor.keyspace(call.group))") else {
+            return
+        }
         CommandProposer(calls).propose(call, .alarm, request)
     }
 

@@ -12,6 +12,7 @@ final class ResponsePacer {
     struct Client: Hashable {
         let unread: UnreadBytes
         let holder: BudgetHolder
+        let isLink: Bool
     }
 
     /// Continues a call that had to wait.
@@ -81,6 +82,8 @@ final class ResponsePacer {
     private func hasRoom(for client: Client) -> Bool {
         let room =
             registry.responses.available(to: client.holder) - registry.responses.limitBytes / 16
-        return client.unread.count < min(room, Limits.pacedBytesMax)
+        // What a link has queued still arrives after its origin has paused the calls, so it must be little.
+        let linkBytes = max(ReliableStream.windowBytes, registry.responses.limitBytes / 32)
+        return client.unread.count < min(room, client.isLink ? linkBytes : Limits.pacedBytesMax)
     }
 }

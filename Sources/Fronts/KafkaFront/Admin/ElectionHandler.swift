@@ -39,7 +39,7 @@ struct ElectionHandler: RequestHandler {
             UInt64(max(0, request.timeoutMs)) * 1_000_000,
             Limits.electionNanosecondsMax
         )
-        context.deferred.run(when: isDone, by: now + timeout) {
+        context.deferred.run(when: isDone, by: now + timeout, for: call.scope.holder) {
             for election in pending {
                 response.topics[election.topic].partitions[election.partition].fail()
             }

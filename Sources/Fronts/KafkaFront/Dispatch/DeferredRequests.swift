@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletModel
 
 /// Requests that wait for a condition, such as the end of an election; each is checked once per tick.
@@ -6,17 +7,24 @@ internal import MartletModel
 final class DeferredRequests {
     private struct Entry {
         let deadline: Instant
+        let holder: BudgetHolder
         let isReady: () -> Bool
         let run: () -> Void
     }
 
     private var entries: [Entry] = []
+    private var tally = BudgetTally(limit: Limits.deferredRequestsMax)
 
-    /// Calls `body` once `isReady` is true or the deadline has passed, and at once if too many wait.
-    func run(when isReady: @escaping () -> Bool, by deadline: Instant, _ body: @escaping () -> Void)
-    {
-        guard !isReady(), entries.count < Limits.deferredRequestsMax else { return body() }
-        entries.append(Entry(deadline: deadline, isReady: isReady, run: body))
+    /// Calls `body` once `isReady` is true or the deadline has passed, and at once beyond the holder's share.
+    func run(
+        when isReady: @escaping () -> Bool,
+        by deadline: Instant,
+        for holder: BudgetHolder,
+        _ body: @escaping () -> Void
+    ) {
+        guard !isReady(), tally.available(to: holder) > 0 else { return body() }
+        tally.add(1, for: holder)
+        entries.append(Entry(deadline: deadline, holder: holder, isReady: isReady, run: body))
     }
 
     func runReady(at now: Instant) {
@@ -25,6 +33,7 @@ final class DeferredRequests {
         entries = []
         for entry in waiting {
             if entry.isReady() || entry.deadline <= now {
+                tally.add(-1, for: entry.holder)
                 entry.run()
             } else {
                 entries.append(entry)

@@ -30,7 +30,7 @@ final class HandlerContext {
     var traffic = TrafficTable()
 
     /// The bytes of disk reads that this shard's share groups keep.
-    var shareCacheBytes = 0
+    var shareCacheBytes = BudgetTally(limit: Limits.shareReadCacheBytesMax)
     private(set) var admission = Admission()
 
     /// The time of the latest tick.

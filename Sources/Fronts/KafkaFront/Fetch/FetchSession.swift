@@ -15,8 +15,10 @@ final class FetchSession {
         let topicID: KafkaUUID
         let index: Int32
 
-        /// The partitions that it counts for: more than one if its name is longer than a topic's can be.
-        var weight: Int { 1 + topic.count / 256 }
+        var weight: Int { Self.weight(ofTopic: topic) }
+
+        /// The partitions that a key counts for: more than one if its name is longer than a topic's can be.
+        static func weight(ofTopic name: ByteSlice) -> Int { 1 + name.count / 256 }
     }
 
     /// A dirty partition at the start of a pass; it can be marked clean only if it has not changed since.

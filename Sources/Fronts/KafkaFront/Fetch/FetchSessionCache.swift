@@ -54,7 +54,7 @@ final class FetchSessionCache {
             )
             session.holder = call.scope.holder
             let count = request.topics.reduce(0) {
-                $0 + $1.partitions.count * (1 + $1.name.count / 256)
+                $0 + $1.partitions.count * FetchSession.Key.weight(ofTopic: $1.name)
             }
             guard insert(session, partitionCount: count) else { return nil }
             update(session, from: request, Authorizer(context: context, call: call))

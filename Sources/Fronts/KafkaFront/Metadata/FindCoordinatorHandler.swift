@@ -19,7 +19,11 @@ struct FindCoordinatorHandler: RequestHandler {
         }
         let mayWait = request.keys(call.version).count <= Limits.coordinatorsAwaitedMax
         let isReady = { !mayWait || isEachCoordinatorKnown(request, call) }
-        context.deferred.run(when: isReady, by: now + Limits.deferralNanoseconds) {
+        context.deferred.run(
+            when: isReady,
+            by: now + Limits.deferralNanoseconds,
+            for: call.scope.holder
+        ) {
             answer(request, call)
         }
     }

@@ -11,7 +11,11 @@ struct MetadataHandler: RequestHandler {
 
     func metadata(_ request: MetadataRequest, _ call: Call) {
         let isReady = { isClusterKnown(on: call.listener) }
-        context.deferred.run(when: isReady, by: now + Limits.deferralNanoseconds) {
+        context.deferred.run(
+            when: isReady,
+            by: now + Limits.deferralNanoseconds,
+            for: call.scope.holder
+        ) {
             answer(request, call)
         }
     }

@@ -37,7 +37,7 @@ struct OffsetHandler: RequestHandler {
         }
         context.router.scatter(lookups) { front, lookups, completion in
             let owner = OffsetHandler(context: front.context)
-            owner.whenServing(lookups) { owner.lookUp(lookups, request, call, completion) }
+            owner.whenServing(lookups, call) { owner.lookUp(lookups, request, call, completion) }
         } completion: { (partitions: [ListOffsetsResponse.Partition]) in
             let topics = partitions.grouped(by: found, count: { $0.0.partitions.count }) {
                 ListOffsetsResponse.Topic(
@@ -59,7 +59,7 @@ struct OffsetHandler: RequestHandler {
         }
         context.router.scatter(queries) { front, queries, completion in
             let owner = OffsetHandler(context: front.context)
-            owner.whenServing(queries) { completion(queries.map(owner.epochEnd)) }
+            owner.whenServing(queries, call) { completion(queries.map(owner.epochEnd)) }
         } completion: { (partitions: [OffsetForLeaderEpochResponse.Partition]) in
             let topics = partitions.grouped(by: found, count: { $0.0.partitions.count }) {
                 OffsetForLeaderEpochResponse.Topic(
@@ -102,12 +102,21 @@ struct OffsetHandler: RequestHandler {
     }
 
     /// Runs `body` once every newly elected leader among the partitions has applied an entry of its term.
-    private func whenServing(_ partitions: [some PartitionWork], _ body: @escaping () -> Void) {
+    private func whenServing(
+        _ partitions: [some PartitionWork],
+        _ call: Call,
+        _ body: @escaping () -> Void
+    ) {
         let groups = partitions.compactMap(\.group)
         let isServing = {
             groups.allSatisfy { shard.status($0)?.isLeader != true || shard.servingTerm($0) != nil }
         }
-        context.deferred.run(when: isServing, by: now + Limits.deferralNanoseconds, body)
+        context.deferred.run(
+            when: isServing,
+            by: now + Limits.deferralNanoseconds,
+            for: call.scope.holder,
+            body
+        )
     }
 
     private func lookUp(

@@ -54,10 +54,11 @@ final class PartitionAppender: RequestHandler {
         startValidations()
     }
 
-    /// Whether a shard gets records faster than it writes them, or the holder's wait for validation.
+    /// Whether a journal is behind, or the holder's records fill their share of memory or of validation.
     func shouldPauseProducers(of holder: BudgetHolder) -> Bool {
         let congested = context.shared.congestedShards.load(ordering: .relaxed)
         return congested > (isCongestionPublished ? 1 : 0) || isCongested
+            || shard.isRecordMemoryShort && !shard.partitions.memory.hasShare(for: holder)
             || validations.isBacklogged(for: holder)
     }
 
@@ -71,7 +72,7 @@ final class PartitionAppender: RequestHandler {
     /// Resumes validations that waited for record memory.
     func tick() { startValidations() }
 
-    private var isCongested: Bool { shard.isRecordMemoryShort }
+    private var isCongested: Bool { shard.partitions.memory.isJournalBehind }
 
     /// Checks that the partition can take a batch now.
     private func admit(

@@ -40,7 +40,12 @@ struct SharePeers: RequestHandler {
         let collector = ResultCollector<SharePeerResult>(count: requests.count) { results in
             let failed = results.indices.filter { results[$0].mayBeRetried }
             guard attempts > 1, !failed.isEmpty else { return completion(results) }
-            context.deferred.run(when: { false }, by: now + Limits.shareRetryNanoseconds) {
+            let holder = context.quotas.tenancy.holder(of: TenantID(owning: group))
+            context.deferred.run(
+                when: { false },
+                by: now + Limits.shareRetryNanoseconds,
+                for: holder
+            ) {
                 send(failed.map { requests[$0] }, of: group, attempts: attempts - 1) { retried in
                     var merged = results
                     for (slot, result) in zip(failed, retried) { merged[slot] = result }

@@ -109,13 +109,11 @@ public struct Caller: Sendable {
         throw APIError(.forbidden, "only a cluster admin may name another tenant")
     }
 
-    /// Throws if the caller's earlier changes outrun the audit log.
+    /// Throws if the audit log has no room for a change by this caller.
     public func requireAuditRoom() throws(APIError) {
-        guard auditQueue.throttles(identity) else { return }
-        throw APIError(
-            .throttled,
-            "too many of your changes are waiting for the audit log: try again"
-        )
+        if auditQueue.throttles(identity, isAdmin: permissions.isClusterAdmin) {
+            throw .auditBacklog
+        }
     }
 
     /// Records an event that no front records.

@@ -23,7 +23,11 @@ struct RouteAdmission: Sendable {
         _ handler: RouteTable.Handler
     ) async throws -> Response {
         let (identity, tenancy) = (caller.identity, caller.metadata.tenancy)
-        if method != .get, metering != .heartbeat { try caller.requireAuditRoom() }
+        if metering == .feature, !isRead {
+            try caller.requireAuditRoom()
+        } else if method != .get, metering != .heartbeat, caller.auditQueue.isOutrun(by: identity) {
+            throw APIError.auditBacklog
+        }
         let isLongPoll = method == .get && request["wait_ms"] != nil
         let isAdministration =
             audience == .operators && metering == .fronts && !isLongPoll
@@ -96,6 +100,11 @@ struct RouteAdmission: Sendable {
 }
 
 extension APIError {
+    static let auditBacklog = APIError(
+        .throttled,
+        "too many of your changes are waiting for the audit log: try again"
+    )
+
     static let outOfMemory = APIError(
         .throttled,
         "too many large requests and unread responses are in progress: wait for some to finish"

@@ -104,10 +104,11 @@ extension OperationRunner {
         _ completion: @escaping ([Result<Output, OperationError>]) -> Void
     ) {
         let shard = environment.shard
-        let shares = (try? authority()).flatMap { MetadataShares(of: $0, on: shard) }
+        let rights = try? authority()
+        let shares = rights.flatMap { MetadataShares(of: $0, on: shard) }
         // Pipelined requests must count before they have committed.
         let (queue, caller) = (environment.audit, trail.identity)
-        let isThrottled = queue.throttles(caller)
+        let isThrottled = queue.throttles(caller, isAdmin: rights?.isClusterAdmin == true)
         let eventCount = AuditTrail.eventCount(of: plans.compactMap { try? $0.get() })
         queue.hold(eventCount, for: caller)
         let results = ResultCollector<Result<Output, OperationError>>(count: plans.count) {

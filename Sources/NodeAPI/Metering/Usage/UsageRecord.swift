@@ -29,11 +29,17 @@ public struct UsageRecord: Sendable, Equatable, Codable {
         public var bytesOut: UInt64 = 0
         public var throttledRequests: UInt64 = 0
 
+        /// Nil instead of zero, as in the records of earlier releases.
+        public var dnsQueries: UInt64?
+        public var cacheByteSeconds: UInt64?
+
         private enum CodingKeys: String, CodingKey {
             case requests
             case bytesIn = "bytes_in"
             case bytesOut = "bytes_out"
             case throttledRequests = "throttled_requests"
+            case dnsQueries = "dns_queries"
+            case cacheByteSeconds = "cache_byte_seconds"
         }
 
         mutating func add(_ other: Traffic) {
@@ -41,6 +47,10 @@ public struct UsageRecord: Sendable, Equatable, Codable {
             bytesIn &+= other.bytesIn
             bytesOut &+= other.bytesOut
             throttledRequests &+= other.throttledRequests
+            if let count = other.dnsQueries { dnsQueries = (dnsQueries ?? 0) &+ count }
+            if let held = other.cacheByteSeconds {
+                cacheByteSeconds = (cacheByteSeconds ?? 0) &+ held
+            }
         }
     }
 

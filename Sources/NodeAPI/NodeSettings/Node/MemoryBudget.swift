@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletGroups
 
 /// The memory that a node may use, and the origin of that number.
@@ -56,7 +57,7 @@ public struct MemoryBudget: Sendable, Equatable {
     public let replicaCapacity: Int
 
     /// The keys, history, leases and users of all keyspaces; other nodes derive it in the same way.
-    public var keyBytes: Int { KeyMemory.limitBytes(replicaCapacity: replicaCapacity) }
+    public var keyBytes: Int { KeyBudget.limitBytes(replicaCapacity: replicaCapacity) }
 
     /// The part of `kafkaBufferBytes` above which fetches return no records.
     public var kafkaResponseBytes: Int { kafkaBufferBytes / 2 }

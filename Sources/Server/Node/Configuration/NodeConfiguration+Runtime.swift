@@ -3,6 +3,7 @@ internal import MartletClusterMetrics
 internal import MartletController
 internal import MartletDiagnostics
 internal import MartletKafkaTunnel
+internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
@@ -46,13 +47,15 @@ extension NodeConfiguration {
 
     /// The protocols that the node serves.
     func fronts(
-        with diagnostics: DiagnosticsService,
+        _ diagnostics: DiagnosticsService,
+        _ meter: ServiceMeter,
         tiering: TieringSettings,
         schemas: any SchemaIDVerifier
     ) -> [FrontFactory] {
         [
             { ConnectionFront($0) },
-            etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas), meteringFront,
+            etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas),
+            meteringFront(meter),
             diagnostics.front,
             { TunnelFront($0) }, { AdministrationFront($0) },
         ]

@@ -3,7 +3,11 @@ internal import MartletNodeSettings
 internal import MartletSessions
 
 extension NodeConfiguration {
-    var meteringFront: FrontFactory {
-        MeteringFront.factory(nodeName: name, usageIntervalNanoseconds: usageIntervalNanoseconds)
+    func meteringFront(_ services: ServiceMeter) -> FrontFactory {
+        MeteringFront.factory(
+            nodeName: name,
+            usageIntervalNanoseconds: usageIntervalNanoseconds,
+            services: services
+        )
     }
 }

@@ -1,0 +1,43 @@
+import MartletBytes
+import MartletController
+import MartletKafkaWire
+import MartletModel
+import Testing
+
+@testable import MartletKafkaFront
+
+struct TenantShareTests {
+    @Test func onlyTheTenantThatFillsTheRecordMemoryIsPaused() throws {
+        let names = ["hog", "other"]
+        let broker = Broker(tenants: names, recordMemoryBytes: 100_000)
+        for name in names { try broker.create("t", as: "\(name)/admin") }
+        _ = try broker.client("hog/admin").write(
+            ByteSlice(String(repeating: "x", count: 90_000)),
+            to: "t"
+        )
+        let other = broker.client("other/admin")
+        let codes = try [other.write("a", to: "t"), other.write("b", to: "t")]
+        let paused = try names.map {
+            broker.front.appender.shouldPauseProducers(of: .tenant(try broker.tenant($0)))
+        }
+        #expect(paused == [true, false])
+        #expect(codes == [KafkaErrorCode.none, .none])
+    }
+
+    @Test func aTenantLeavesRoomForOthersToWait() {
+        let deferred = DeferredRequests()
+        var answered = [0, 0]
+        for tenant in 0..<2 {
+            for _ in 0..<5_001 {
+                deferred.run(
+                    when: { false },
+                    by: Instant(1),
+                    for: .tenant(TenantID(UInt32(tenant)))
+                ) {
+                    answered[tenant] += 1
+                }
+            }
+        }
+        #expect(answered == [1, 2_501])
+    }
+}
