@@ -11,6 +11,7 @@ struct QueryResult: Encodable, Sendable {
 
     private enum CodingKeys: CodingKey {
         case columns, rows, truncated, recordsRead, keysRead, bytesRead, durationMs
+        case undecodedValues, expiredOffsets
     }
 
     private var columns: [String] = []
@@ -20,6 +21,8 @@ struct QueryResult: Encodable, Sendable {
     private var keysRead = 0
     private var bytesRead = 0
     private var durationMs = 0
+    private var undecodedValues = 0
+    private var expiredOffsets: Int64 = 0
     private var byteCount = 0
 
     /// Returns false once the result is full.
@@ -40,6 +43,8 @@ struct QueryResult: Encodable, Sendable {
         recordsRead = statistics.recordsRead
         keysRead = statistics.keysRead
         bytesRead = statistics.bytesRead
+        undecodedValues = statistics.undecodedValues
+        expiredOffsets = statistics.expiredOffsets
         durationMs = Int(duration / .milliseconds(1))
     }
 }

@@ -15,8 +15,7 @@ int martlet_sqlite_restrict(sqlite3 *db) {
         int code = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
         if (code != SQLITE_OK) return code;
     }
-    const char *kept[] = {"json_each", "json_tree", NULL};
-    return sqlite3_drop_modules(db, kept);
+    return sqlite3_drop_modules(db, NULL);
 }
 
 // SQLite's own heap limit is one for the process, with which one tenant's query could make another's

@@ -75,6 +75,6 @@ public struct QueryStatistics: Sendable, Equatable {
     /// The offsets that retention deleted before the query reached them.
     public internal(set) var expiredOffsets: Int64 = 0
 
-    /// The keys and values that name a schema, but could not be decoded with it.
+    /// The keys and values that stayed bytes because the schema they name is unknown or does not match.
     public internal(set) var undecodedValues = 0
 }

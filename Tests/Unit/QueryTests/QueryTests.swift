@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletClientCore
+import MartletJSON
 import MartletKeyspaceModel
 import Testing
 
@@ -38,7 +39,7 @@ import Testing
     @Test func schemaEncodedValuesAreJSONAndOthersStayBytes() async throws {
         cluster.decoders[1] = { bytes in
             guard bytes.count == 6 else { throw CancellationError() }
-            return Array("{\"n\":\(bytes[5])}".utf8)
+            return ["n": .integer(bytes[5])]
         }
         let values: [[UInt8]] = [
             [0, 0, 0, 0, 1, 9], [0, 0, 0, 0, 1, 200, 200], [0, 0, 0, 0, 2, 200],
@@ -48,7 +49,7 @@ import Testing
         #expect(cluster.schemaLookups == 0)
         let result = try await cluster.run(Query("SELECT schema_id, value FROM t"))
         #expect(result.rows == [[1, #"{"n":9}"#], [1, .blob(values[1])], [2, .blob(values[2])]])
-        #expect(result.statistics.undecodedValues == 1)
+        #expect(result.statistics.undecodedValues == 2)
         #expect(cluster.schemaLookups == 2)
     }
 
@@ -137,6 +138,11 @@ extension QueryTests {
         "SELECT * FROM pragma_database_list", "SELECT * FROM topic", "SELECT * FROM topic('a b')",
         "SELECT * FROM keyspace('a\nb')", "SELECT * FROM t WHERE timestamp > '2026-01-01'",
         "SELECT * FROM t WHERE time > '2026-01-01T10:00:00Z'", "SELECT * FROM t WHERE time > 5",
+        "SELECT * FROM t WHERE time > '1970-01-01T00:00:00Z' OR key = 'x'",
+        "SELECT count(*) FILTER (WHERE time > '1970-01-01 01:00+02:00') FROM t",
+        "SELECT max(time) /* ' */ > '1970-01-01T00:00' FROM t", "SELECT time > 1767268800 FROM t",
+        "SELECT time IN ('1970-01-01' || 'T00:00') FROM t",
+        "SELECT timestamp >= '1970-01-01' FROM t",
     ])
     func isRejected(sql: String) async throws {
         cluster.addNumbers(count: 1)
@@ -165,11 +171,11 @@ extension QueryTests {
         #expect(try await cluster.error("SELECT printf('%d', 1)", limits: limits) != nil)
     }
 
-    @Test(arguments: ["json_set", "JSON_INSERT"])
-    func aNodeRejectsFunctionsThatCanOverflowItsStack(name: String) async throws {
-        let sql = "SELECT \(name)('{}', '$.a', 1)"
-        #expect(try await cluster.error(sql, limits: QueryLimits())?.code == .invalidQuery)
-        #expect(try await cluster.error(sql) == nil)
+    @Test func theDeepestJSONFitsANodesStack() async throws {
+        func deep(_ steps: Int) -> String { "'$' || replace(hex(zeroblob(\(steps))), '00', '.a')" }
+        let sql = "SELECT json_set('{}', \(deep(1_000)), json_set('{}', \(deep(1_000)), 1))"
+        #expect(try await cluster.error(sql, limits: QueryLimits()) == nil)
+        #expect(try await cluster.error("SELECT json_valid((\(sql)))")?.code == .limitExceeded)
     }
 
     @Test(arguments: ["json_set", "json_insert"], ["'.a'", "'[0]'"])
@@ -179,7 +185,7 @@ extension QueryTests {
         #expect(try await cluster.error(sql)?.code == .limitExceeded)
     }
 
-    @Test func guardedJSONFunctionsStillTellJSONFromText() async throws {
+    @Test func jsonFunctionsTellJSONFromText() async throws {
         let query = Query(
             "SELECT json_set('{}', '$.a.b', json('[1]'), '$.c', '[1]'), json_set(NULL, '$.a', 1), "
                 + "json_array(json_insert('[1]', '$[0]', 2, '$[1]', json_set('[]', '$[0]', 3)))"

@@ -115,7 +115,10 @@ struct QueryCommand: AsyncParsableCommand {
         }
         if statistics.undecodedValues > 0 {
             let values = Count.of(statistics.undecodedValues, "value")
-            Output.warn("\(values) did not match the schema in their header, and stayed as bytes")
+            Output.warn(
+                "\(values) stayed as bytes, so conditions may have missed them: the schema in their "
+                    + "header is unknown or does not match; read other binary data as raw_key or raw_value"
+            )
         }
         guard stats else { return }
         Output.writeError(

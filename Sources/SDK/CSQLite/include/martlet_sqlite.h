@@ -21,7 +21,7 @@ typedef struct {
     void *_Nonnull object;
 } martlet_sqlite_cursor;
 
-// Turns off extensions, double-quoted strings and all table modules except the JSON ones.
+// Turns off extensions, double-quoted strings and all table modules.
 int martlet_sqlite_restrict(sqlite3 *_Nonnull db);
 
 // Limits the memory that SQLite allocates on the calling thread, which must not have a connection yet.

@@ -22,13 +22,24 @@ struct Execution {
     private init(_ session: QuerySession) throws {
         self.session = session
         database = try Sandbox.open(limits: session.query.limits, session.channel)
+        try JSONFunctions.install(in: database, session)
+        try database.defineCollation(TimeCollation.name, TimeCollation.compare)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)
         try TableModule.register(KeyTable(isNamed: false, session), as: "keys", in: database)
     }
 
     private func run() throws {
-        let statement = try prepare()
+        var statement = try prepare()
+        // A column without an alias is named by its SQL text, which the collations would change.
+        session.columns = statement.columnNames
+        if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
+            case let sql = try TimeCollation.applied(to: session.query),
+            sql.utf8.count > session.query.sql.utf8.count
+        {
+            database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
+            statement = try Statement(sql, in: database) ?? statement
+        }
         let parameters = session.query.parameters
         guard statement.parameterCount == parameters.count else {
             throw QueryError(
@@ -39,7 +50,6 @@ struct Execution {
             )
         }
         try statement.bind(parameters.map(\.sqlValue))
-        session.columns = statement.columnNames
         do {
             let rowBytesMax = session.query.limits?.valueBytesMax ?? .max
             while let row = try statement.next(bytesMax: rowBytesMax) { try session.emit(row) }
@@ -111,13 +121,6 @@ struct Execution {
         default: break
         }
         if message.hasSuffix("may not be modified") { return notASelect }
-        if message == "malformed JSON" {
-            return QueryError(
-                .failed,
-                message + (session.lastValueOrigin.map { " near \($0)" } ?? ""),
-                hint: "skip such values with: WHERE json_valid(value) AND ..."
-            )
-        }
         return QueryError(code, message, hint: hint(for: message))
     }
 

@@ -21,6 +21,9 @@ enum Limits {
     /// The schemas that a query remembers; it starts over beyond that.
     static let schemasMax = 1_000
 
+    /// The nesting of a JSON value, and the steps of a path into it.
+    static let jsonDepthMax = 1_000
+
     /// The SQLite instructions between two checks for cancellation.
     static let instructionsPerCheck: Int32 = 200
 }

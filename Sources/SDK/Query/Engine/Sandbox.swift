@@ -8,9 +8,7 @@ enum Sandbox {
     ]
 
     /// SQLite cannot interrupt a function, and these can run for minutes on short arguments.
-    private static let unboundedFunctions: Set = [
-        "printf", "format", "json_patch", "jsonb_patch", "unhex",
-    ]
+    private static let unboundedFunctions: Set = ["printf", "format", "unhex"]
 
     /// The functions whose time grows with the product of their first two arguments' lengths.
     private static let quadraticFunctions: [(name: String, argumentCount: Int32)] = [
@@ -45,14 +43,13 @@ enum Sandbox {
         } else {
             try database.execute("PRAGMA temp_store = FILE")
             try database.execute("PRAGMA cache_size = -\(Limits.sortKibibytes)")
-            try JSONPathGuard.install(in: database, originals: connect())
         }
         database.poll(
             everyInstructions: limits == nil
                 ? Limits.instructionsPerCheck : limitedInstructionsPerCheck,
             channel.checkCancellation
         )
-        let deniedInNode = deniedFunctions.union(unboundedFunctions).union(JSONPathGuard.functions)
+        let deniedInNode = deniedFunctions.union(unboundedFunctions)
         database.allowOnlyReading(deniedFunctions: limits == nil ? deniedFunctions : deniedInNode)
         return database
     }

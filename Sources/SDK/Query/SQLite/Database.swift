@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletCSQLite
 
 /// An error that SQLite reported.
@@ -12,6 +13,9 @@ final class Database {
 
     /// The error of a callback, of which SQLite passes on only that there was one.
     var callbackError: (any Error)?
+
+    /// The names of the tables' columns that the prepared statements use.
+    private(set) var readColumns: Set<String> = []
 
     private var isDeclaringTable = false
 
@@ -68,12 +72,11 @@ final class Database {
         limit(SQLITE_LIMIT_ATTACHED, to: 0)
         let isAllowed = Callback<(action: Int32, names: [String]), Bool> { [unowned self] request in
             let (action, names) = request
+            if action == SQLITE_READ { readColumns.insert(names[1]) }
             return switch action {
             case _ where isDeclaringTable: true
             case SQLITE_SELECT, SQLITE_READ, SQLITE_RECURSIVE: true
             case SQLITE_FUNCTION: !deniedFunctions.contains(names[1].lowercased())
-            // Declaring `json_each` compiles an update of the schema that never runs.
-            case SQLITE_UPDATE: names[0] == "sqlite_master"
             default: false
             }
         }
@@ -117,21 +120,44 @@ final class Database {
         }
     }
 
-    /// Replaces a built-in function that returns JSON; `body` also learns which arguments are JSON.
+    /// Defines a function that tells JSON from other text; a count of -1 allows any arguments.
     func defineJSONFunction(
         _ name: String,
-        _ body: @escaping (_ arguments: [SQLValue], _ areJSON: [Bool]) throws -> SQLValue
+        argumentCount: Int32,
+        _ body: @escaping ([SQLResult]) throws -> SQLResult
     ) throws {
-        try define(name, argumentCount: -1, flags: Self.subtypeFlags) { call, arguments in
-            let areJSON = arguments.map { sqlite3_value_subtype($0) == Self.jsonSubtype }
-            let result = try body(arguments.map(SQLValue.init), areJSON)
-            result.setAsResult(of: call)
-            if case .text = result { sqlite3_result_subtype(call, Self.jsonSubtype) }
+        try define(name, argumentCount: argumentCount, flags: Self.subtypeFlags) {
+            call,
+            arguments in
+            try body(arguments.map { SQLResult($0) }).setAsResult(of: call)
         }
     }
 
-    /// The subtype with which SQLite tells JSON from other text.
-    private static let jsonSubtype = UInt32(UInt8(ascii: "J"))
+    /// Defines an order of texts; an error of `compare` ends the statement before its next row.
+    func defineCollation(
+        _ name: String,
+        _ compare: @escaping (ByteSlice, ByteSlice) throws -> Int
+    ) throws {
+        typealias Comparison = Callback<(ByteSlice, ByteSlice), Int32>
+        let callback = Comparison { [unowned self] left, right in
+            var order = 0
+            if resultCode(of: { order = try compare(left, right) }) != SQLITE_OK {
+                sqlite3_interrupt(handle)
+            }
+            return Int32(order.signum())
+        }
+        let code = sqlite3_create_collation(handle, name, SQLITE_UTF8, context(for: callback)) {
+            context,
+            leftCount,
+            left,
+            rightCount,
+            right in
+            Comparison.at(context).call(
+                (ByteSlice(left, count: leftCount), ByteSlice(right, count: rightCount))
+            )
+        }
+        try check(code)
+    }
 
     /// `SQLITE_SUBTYPE`, and `SQLITE_RESULT_SUBTYPE`, which versions before 3.45 lack and ignore.
     private static let subtypeFlags = SQLITE_SUBTYPE | 0x100_0000

@@ -21,9 +21,7 @@ enum SQLValue: Equatable {
     }
 
     private static func bytes(of value: OpaquePointer?) -> ByteSlice {
-        guard let start = sqlite3_value_blob(value) else { return .empty }
-        let count = Int(sqlite3_value_bytes(value))
-        return ByteSlice(copying: UnsafeRawBufferPointer(start: start, count: count))
+        ByteSlice(sqlite3_value_blob(value), count: sqlite3_value_bytes(value))
     }
 
     /// Makes this the result of a function or column, given its `sqlite3_context`.
@@ -52,6 +50,16 @@ enum SQLValue: Equatable {
         }
     }
 
+    /// The value as a function that takes text sees it; nil for `NULL`.
+    var text: ByteSlice? {
+        switch self {
+        case .null: nil
+        case .integer(let number): ByteSlice("\(number)")
+        case .real(let number): ByteSlice("\(number)")
+        case .text(let bytes), .blob(let bytes): bytes
+        }
+    }
+
     private var isText: Bool { if case .text = self { true } else { false } }
 
     /// The length of a text or blob, and 0 for other values.
@@ -60,5 +68,37 @@ enum SQLValue: Equatable {
         case .text(let bytes), .blob(let bytes): bytes.count
         case .null, .integer, .real: 0
         }
+    }
+}
+
+/// A value, and whether JSON functions embed it as JSON instead of quoting it.
+struct SQLResult {
+    static let null = SQLResult(value: .null)
+
+    /// The subtype with which SQLite tells JSON from other text.
+    private static let jsonSubtype = UInt32(UInt8(ascii: "J"))
+
+    let value: SQLValue
+    var isJSON = false
+
+    func setAsResult(of context: OpaquePointer?) {
+        value.setAsResult(of: context)
+        if isJSON { sqlite3_result_subtype(context, Self.jsonSubtype) }
+    }
+}
+
+extension SQLResult {
+    /// Copies an `sqlite3_value`.
+    init(_ value: OpaquePointer?) {
+        self.init(value: SQLValue(value), isJSON: sqlite3_value_subtype(value) == Self.jsonSubtype)
+    }
+}
+
+extension ByteSlice {
+    /// Copies bytes that SQLite owns.
+    init(_ start: UnsafeRawPointer?, count: Int32) {
+        self.init(
+            copying: UnsafeRawBufferPointer(start: start, count: start == nil ? 0 : Int(count))
+        )
     }
 }

@@ -46,6 +46,7 @@ final class Statement {
     /// Many columns can share one large value inside SQLite, so their copies have a limit of their own.
     func next(bytesMax: Int = .max) throws -> [SQLValue]? {
         let code = sqlite3_step(handle)
+        if let error = database.callbackError.take() { throw error }
         guard code == SQLITE_ROW else {
             if code != SQLITE_DONE { try database.check(code) }
             return nil

@@ -4,6 +4,7 @@ internal import MartletCSQLite
 final class TableModule {
     /// The size that the planner assumes for a table, so that it prefers narrowed scans.
     private static let assumedRows = 1e6
+    private static let assumedLocalRows = 25.0
 
     /// What starting a scan costs, in rows: it is a round trip.
     private static let startCost = 100.0
@@ -51,26 +52,31 @@ final class TableModule {
 
     private func choosePlan(_ pointer: UnsafeMutablePointer<sqlite3_index_info>) -> Int32 {
         let request = pointer.pointee
-        let argument = Constraint(column: 0, comparison: .equal)
         var plan = ScanPlan(usedColumns: request.colUsed)
-        var rows = Self.assumedRows
-        var awaitsArgument = false
+        var rows = table.isRemote ? Self.assumedRows : Self.assumedLocalRows
+        var arguments: Set<Constraint> = []
         for index in 0..<Int(request.nConstraint) {
             let offered = request.aConstraint[index]
             guard let comparison = Self.operators[Int32(offered.op)] else { continue }
             let constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
-            let isArgument = table.takesArgument && constraint == argument
-            if isArgument { awaitsArgument = true }
+            let isArgument =
+                comparison == .equal && (0..<table.argumentCount).contains(constraint.column)
+            if isArgument { arguments.insert(constraint) }
             let collation = sqlite3_vtab_collation(pointer, Int32(index))
-            guard offered.usable != 0, sqlite3_stricmp(collation, "BINARY") == 0,
+            let isOrdered = ["BINARY", TimeCollation.name].contains { (name: String) in
+                sqlite3_stricmp(collation, name) == 0
+            }
+            guard offered.usable != 0,
+                isArgument ? !plan.constraints.contains(constraint) : isOrdered,
                 let selectivity = isArgument ? 1 : table.selectivity(of: constraint)
             else { continue }
             plan.constraints.append(constraint)
             request.aConstraintUsage[index].argvIndex = Int32(plan.constraints.count)
+            request.aConstraintUsage[index].omit = isArgument ? 1 : 0
             rows *= selectivity
         }
-        if table.takesArgument, !plan.constraints.contains(argument) {
-            guard !awaitsArgument else { return SQLITE_CONSTRAINT }
+        guard arguments.isSubset(of: plan.constraints) else { return SQLITE_CONSTRAINT }
+        if table.argumentCount > 0, !arguments.contains(where: { $0.column == 0 }) {
             // The cursor reports the missing argument, if SQLite finds no better plan.
             rows = Self.assumedRows * Self.assumedRows
         }
@@ -85,7 +91,7 @@ final class TableModule {
         pointer.pointee.needToFreeIdxStr = 1
         pointer.pointee.orderByConsumed = isSorted ? 1 : 0
         pointer.pointee.estimatedRows = Int64(max(1, rows))
-        pointer.pointee.estimatedCost = Self.startCost + rows
+        pointer.pointee.estimatedCost = (table.isRemote ? Self.startCost : 0) + rows
         return SQLITE_OK
     }
 
@@ -129,7 +135,12 @@ final class TableModule {
         methods.xNext = { Scan.at($0).run { try $0.advance() } }
         methods.xEof = { Scan.at($0).cursor.isAtEnd ? 1 : 0 }
         methods.xColumn = { cursor, context, column in
-            Scan.at(cursor).run { try $0.value(ofColumn: Int(column)).setAsResult(of: context) }
+            Scan.at(cursor).run {
+                let value = try $0.value(ofColumn: Int(column))
+                SQLResult(value: value, isJSON: $0.isJSON(column: Int(column))).setAsResult(
+                    of: context
+                )
+            }
         }
     }
 

@@ -54,14 +54,17 @@ struct ColumnDefinition {
 ///
 /// SQLite checks every constraint again, so a cursor may return more rows than match, but never fewer.
 protocol VirtualTable: AnyObject {
-    /// The columns; the first is hidden and names the topic or keyspace.
+    /// The columns; the first is hidden and holds the topic, keyspace or document.
     var columns: [ColumnDefinition] { get }
 
     /// The columns that identify a row within one topic or keyspace, and by which rows are sorted.
     var sortColumns: [Int] { get }
 
-    /// Whether the first column needs a value, which is the argument in `topic('orders')`.
-    var takesArgument: Bool { get }
+    /// The number of leading columns that are arguments, as in `topic('orders')`; the first is required.
+    var argumentCount: Int { get }
+
+    /// Whether a scan needs requests to the cluster.
+    var isRemote: Bool { get }
 
     /// Estimates the fraction of the rows that remain; nil if the constraint cannot narrow a scan.
     func selectivity(of constraint: Constraint) -> Double?
@@ -79,4 +82,11 @@ protocol TableCursor: AnyObject {
     var isAtEnd: Bool { get }
 
     func value(ofColumn column: Int) throws -> SQLValue
+
+    /// Whether JSON functions embed the column's value instead of quoting it.
+    func isJSON(column: Int) -> Bool
+}
+
+extension TableCursor {
+    func isJSON(column: Int) -> Bool { false }
 }

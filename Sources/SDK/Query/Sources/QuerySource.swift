@@ -1,9 +1,10 @@
 package import MartletClientCore
+package import MartletJSON
 package import MartletKeyspaceModel
 internal import MartletRecords
 
 /// Converts a key or value in Confluent's wire format, including its five-byte header, to JSON.
-package typealias SchemaDecoder = @Sendable ([UInt8]) throws -> [UInt8]
+package typealias SchemaDecoder = @Sendable ([UInt8]) throws -> JSONValue
 
 /// The cluster that a query reads; calls never overlap.
 package protocol QuerySource {

@@ -3,6 +3,6 @@ package import MartletSchemas
 extension Schema {
     /// Converts this schema's keys and values for a query.
     package var queryDecoder: SchemaDecoder {
-        { [self] bytes in try decode(WireRecord(bytes)?.payload ?? []).utf8 }
+        { [self] bytes in try decode(WireRecord(bytes)?.payload ?? []) }
     }
 }

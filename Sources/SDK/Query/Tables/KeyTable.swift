@@ -23,13 +23,14 @@ final class KeyTable: VirtualTable {
 
     let columns = Column.allCases.map(\.definition)
     let sortColumns = [Column.key.rawValue]
-    let takesArgument: Bool
+    let argumentCount: Int
+    let isRemote = true
 
     private let session: QuerySession
 
     /// Creates the function `keyspace('NAME')`, or else the table of the selected keyspace.
     init(isNamed: Bool, _ session: QuerySession) {
-        takesArgument = isNamed
+        argumentCount = isNamed ? 1 : 0
         self.session = session
     }
 
@@ -38,7 +39,7 @@ final class KeyTable: VirtualTable {
         return constraint.comparison == .equal ? 1e-6 : 0.2
     }
 
-    func makeCursor() -> any TableCursor { KeyCursor(isNamed: takesArgument, session) }
+    func makeCursor() -> any TableCursor { KeyCursor(isNamed: argumentCount > 0, session) }
 }
 
 /// The keys of one response.

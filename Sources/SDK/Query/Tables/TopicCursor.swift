@@ -32,8 +32,9 @@ final class TopicCursor: TableCursor {
     private var reader: RecordReader?
     private var record: Record?
 
-    /// A query asks for the value once for each expression that uses it.
+    /// A query asks for a column once for each expression that uses it.
     private var decodedValue: SQLValue?
+    private var decodedKey: SQLValue?
 
     init(topic: String?, _ session: QuerySession) {
         fixedTopic = topic
@@ -76,7 +77,7 @@ final class TopicCursor: TableCursor {
     }
 
     func advance() throws {
-        (record, decodedValue) = (nil, nil)
+        (record, decodedKey, decodedValue) = (nil, nil, nil)
         while true {
             if let next = try nextInBatch() {
                 guard wanted.contains(next.offset.number) else { continue }
@@ -144,7 +145,10 @@ final class TopicCursor: TableCursor {
         case .offset: return .integer(record.offset.number)
         case .time: return timeText.text(of: record.timestamp).map { .text($0) } ?? .null
         case .timestamp: return .integer(record.timestamp)
-        case .key: return try decoded(record.key)
+        case .key:
+            let key = try decodedKey ?? decoded(record.key)
+            decodedKey = key
+            return key
         case .value:
             session.lastValueOrigin = .record(partition, offset: record.offset.number)
             let value = try decodedValue ?? decoded(record.value)
@@ -157,17 +161,17 @@ final class TopicCursor: TableCursor {
         }
     }
 
-    /// Returns JSON for bytes that name a registered schema and fit it, and otherwise the bytes.
+    /// Decodes bytes that name a registered schema and fit it; others may be any binary data, and stay.
     private func decoded(_ bytes: ByteSlice?) throws -> SQLValue {
         guard let bytes else { return .null }
-        guard let id = bytes.schemaID, let decode = try session.decoder(ofSchema: id) else {
-            return .text(bytes)
-        }
-        guard let json = try? decode(bytes.array) else {
+        guard let id = bytes.schemaID else { return .text(bytes) }
+        guard let decode = try session.decoder(ofSchema: id), let json = try? decode(bytes.array)
+        else {
             session.statistics.undecodedValues += 1
             return .text(bytes)
         }
-        return .text(ByteSlice(json))
+        if case .null = json { return .null }
+        return .text(ByteSlice(json.string ?? JSONWriter().text(json)))
     }
 
     /// Of headers with the same name the last one counts, as with `lastHeader` in Kafka's clients.
@@ -183,7 +187,7 @@ final class TopicCursor: TableCursor {
 
 extension ByteSlice {
     /// The schema ID in the header of Confluent's wire format: a zero byte and a positive 32-bit number.
-    fileprivate var schemaID: Int32? {
+    var schemaID: Int32? {
         guard count >= 5, self[0] == 0 else { return nil }
         let id = (1...4).reduce(Int32(0)) { $0 << 8 | Int32(self[$1]) }
         return id > 0 ? id : nil

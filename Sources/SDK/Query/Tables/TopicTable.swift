@@ -11,7 +11,7 @@ final class TopicTable: VirtualTable {
             case .topic: .init(name: "topic", type: "TEXT", isHidden: true)
             case .partition: .init(name: "partition", type: "INTEGER")
             case .offset: .init(name: "offset", type: "INTEGER")
-            case .time: .init(name: "time", type: "TEXT")
+            case .time: .init(name: "time", type: "TEXT COLLATE \(TimeCollation.name)")
             case .key: .init(name: "key", type: "TEXT")
             case .value: .init(name: "value", type: "TEXT")
             case .headers: .init(name: "headers", type: "TEXT")
@@ -25,6 +25,7 @@ final class TopicTable: VirtualTable {
 
     let columns = Column.allCases.map(\.definition)
     let sortColumns = [Column.partition.rawValue, Column.offset.rawValue]
+    let isRemote = true
 
     private let name: String?
     private let session: QuerySession
@@ -35,7 +36,7 @@ final class TopicTable: VirtualTable {
         self.session = session
     }
 
-    var takesArgument: Bool { name == nil }
+    var argumentCount: Int { name == nil ? 1 : 0 }
 
     func selectivity(of constraint: Constraint) -> Double? {
         switch (Column(rawValue: constraint.column), constraint.comparison) {
@@ -78,40 +79,23 @@ struct TopicBounds {
         throws
     {
         if case .text(let text) = value, Double(text.text) == nil {
-            throw QueryError(
-                .invalidQuery,
-                "timestamp is a number of milliseconds, but is compared with text",
-                hint: "use the column time, as in: time >= '2026-12-30 09:00'"
-            )
+            throw TimeCollation.textForNumber
         }
         times.narrow(comparison, value)
     }
 
     private mutating func narrowTime(_ comparison: Constraint.Operator, _ value: SQLValue) throws {
         guard value != .null else { return times.narrow(comparison, value) }
-        guard case .text(let text) = value, Self.isPrefixOfTime(text) else {
-            throw QueryError(
-                .invalidQuery,
-                "time is text such as '2026-12-30 09:15:00.250', but is compared with another format",
-                hint: "convert it with datetime('2026-12-30T09:15:00+01:00'), or compare "
-                    + "milliseconds with the column timestamp"
-            )
+        guard case .text(let text) = value, TimeCollation.isPrefixOfTime(text) else {
+            throw TimeCollation.otherFormat
         }
+        // The bounds hold for both collations: `>` keeps more without the trailing zeros, `<=` with them.
+        let last = comparison == .greater ? text : TimeCollation.completed(text)
         var format = TimeText()
         times.narrow(
             comparison,
             firstNotBelow: format.firstTime { $0 >= text },
-            firstAbove: format.firstTime { $0 > text }
+            firstAbove: format.firstTime { $0 > last }
         )
-    }
-
-    /// The last character may be any, because SQLite makes the bounds of a `LIKE` by incrementing it.
-    private static func isPrefixOfTime(_ text: ByteSlice) -> Bool {
-        let shape = "0000-00-00 00:00:00.000".utf8
-        let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
-        return text.count <= shape.count
-            && zip(text.array.dropLast(), shape).allSatisfy {
-                $1 == digits.lowerBound ? digits.contains($0) : $0 == $1
-            }
     }
 }

@@ -1,0 +1,111 @@
+internal import MartletBytes
+
+/// Orders the `time` column's text as times, and rejects a comparison with a time in another format.
+///
+/// SQLite has no type for times, and as text `2026-01-01 12:00` is before `2026-01-01T09:00`.
+enum TimeCollation {
+    static let name = "utc_time"
+
+    static let otherFormat = QueryError(
+        .invalidQuery,
+        "time is text such as '2026-12-30 09:15:00.250', but is compared with another format",
+        hint: "convert it with datetime('2026-12-30T09:15:00+01:00'), or compare "
+            + "milliseconds with the column timestamp"
+    )
+
+    static let textForNumber = QueryError(
+        .invalidQuery,
+        "timestamp is a number of milliseconds, but is compared with text",
+        hint: "use the column time, as in: time >= '2026-12-30 09:00'"
+    )
+
+    private static let shape: ByteSlice = "0000-00-00 00:00:00.000"
+    private static let dateLength = 10
+    private static let secondsLength = 19
+
+    /// Returns a negative number, zero or a positive number.
+    static func compare(_ left: ByteSlice, _ right: ByteSlice) throws -> Int {
+        let (leftLength, rightLength) = (matchingLength(left), matchingLength(right))
+        if leftLength == left.count, rightLength == right.count, leftLength == rightLength {
+            return left.order(against: right)
+        }
+        if min(leftLength, rightLength) > 0 {
+            for (time, other) in [(left, right), (right, left)] where time.count >= secondsLength {
+                if matchingLength(time) == time.count, !isPrefixOfTime(other) { throw otherFormat }
+            }
+        }
+        return completed(left).order(against: completed(right))
+    }
+
+    /// Fills a date or a shortened time up with zeros.
+    static func completed(_ text: ByteSlice) -> ByteSlice {
+        guard text.count >= dateLength, matchingLength(text) == text.count else { return text }
+        return ByteSlice(text.array + shape[text.count..<shape.count].array)
+    }
+
+    /// Also accepts the upper bound that SQLite makes for a `LIKE` by incrementing the last character.
+    static func isPrefixOfTime(_ text: ByteSlice) -> Bool {
+        let length = matchingLength(text)
+        return length == text.count
+            || length == text.count - 1 && length < shape.count && text[length] <= UInt8(ascii: ";")
+    }
+
+    /// Adds the collation to each literal and parameter that may be a time in another format.
+    ///
+    /// A column's collation does not reach an expression of it, such as `max(time)`.
+    static func applied(to query: Query) throws(QueryError) -> String {
+        let tokens = SQLTokens.split(query.sql)
+        try checkTimestamps(tokens)
+        let hasOtherParameter = query.parameters.contains {
+            $0.sqlValue.text.map(isOtherFormat) == true
+        }
+        let marked = tokens.map { token in
+            let isOther =
+                "?:@$".utf8.contains(token[0])
+                ? hasOtherParameter : token.literal.map(isOtherFormat) == true
+            return isOther ? "\(token.text) COLLATE \(name) " : token.text
+        }
+        return marked.joined()
+    }
+
+    /// Rejects `timestamp > '2026-01-01'`: SQLite orders every number before any text, without a collation.
+    private static func checkTimestamps(_ tokens: [ByteSlice]) throws(QueryError) {
+        // Each token becomes one letter, or none.
+        let outline = tokens.map { token -> String in
+            if let text = token.literal { return matchingLength(text) >= dateLength ? "d" : "x" }
+            switch token.text.lowercased() {
+            case "timestamp", "\"timestamp\"": return "t"
+            case "as": return "a"
+            case "<", ">", "=", "!", "between": return "="
+            default: return token[0] <= UInt8(ascii: " ") ? "" : "x"
+            }
+        }.joined()
+        let isAlias = outline.contains("at")
+        if !isAlias, ["t=d", "t==d", "d=t", "d==t"].contains(where: { outline.contains($0) }) {
+            throw textForNumber
+        }
+    }
+
+    private static func isOtherFormat(_ text: ByteSlice) -> Bool {
+        matchingLength(text) >= dateLength && !isPrefixOfTime(text)
+    }
+
+    /// The number of leading bytes that have the column's format.
+    private static func matchingLength(_ text: ByteSlice) -> Int {
+        let (zero, end) = (UInt8(ascii: "0"), min(text.count, shape.count))
+        var length = 0
+        while length < end,
+            shape[length] == zero ? text[length] &- zero < 10 : text[length] == shape[length]
+        {
+            length += 1
+        }
+        return length
+    }
+}
+
+extension ByteSlice {
+    /// The contents of a token that is a text literal.
+    fileprivate var literal: ByteSlice? {
+        count >= 2 && self[0] == UInt8(ascii: "'") ? self[1..<count - 1] : nil
+    }
+}

@@ -1,0 +1,140 @@
+"""Generated queries give the same answers as DuckDB, and the JSON functions the same as SQLite's own."""
+
+import json
+import random
+import sqlite3
+import struct
+
+import duckdb
+import pytest
+from confluent_kafka import Producer
+
+from harness import create_topic, produce
+from harness.admin import AdminAPI, APIError, with_admin_api
+
+NOON = 1_767_268_800_000
+NUMBERS = ["n", "größe", "km/h", "a.b", "🐦", "two words"]
+TEXTS = ["s", "città"]
+WORDS = ["", "a", "A", "é", "a/b", 'say "x"', "back\\slash", "🐦", "10", "9"]
+TIMES = ["2026-01-01", "2026-01-01 12:01", "2026-01-01 12:00:30", "2026-01-01 12:00:10.5"]
+
+
+@pytest.fixture(scope="module")
+def account(make_module_cluster):
+    return with_admin_api(make_module_cluster(1, secured=True, start=False)).root
+
+
+@pytest.fixture(scope="module")
+def query(account):
+    api = AdminAPI.of(account)
+    return lambda sql: api.post("query", {"sql": sql})
+
+
+def document(rng):
+    fields = {name: rng.choice([None, rng.randint(-9, 9), 1 << 40]) for name in rng.sample(NUMBERS, 4)}
+    fields |= {name: rng.choice(WORDS) for name in TEXTS if rng.random() < 0.8}
+    fields["lïst"] = [{"n": rng.randint(0, 5)} for _ in range(rng.randint(0, 3))]
+    text = json.dumps(fields, ensure_ascii=rng.random() < 0.5, indent=rng.choice([None, 1]))
+    return text.replace("/", "\\/") if rng.random() < 0.5 else text
+
+
+def number(rng):
+    fields = [f"CAST(value ->> '{name}' AS BIGINT)" for name in [*NUMBERS, "$.lïst[0].n", "$.lïst[#-1].n"]]
+    return rng.choice([*fields, '"offset"', "json_array_length(value, '$.lïst')"])
+
+
+def text(rng):
+    return rng.choice(["key", *(f"(value ->> '{name}')" for name in TEXTS)])
+
+
+def condition(rng, depth=2):
+    if depth and rng.random() < 0.6:
+        joiner = rng.choice([" AND ", " OR ", " AND NOT "])
+        return f"({condition(rng, depth - 1)}{joiner}{condition(rng, depth - 1)})"
+    comparison = rng.choice(["=", "<>", "<", "<=", ">", ">="])
+    return rng.choice(
+        [
+            f"{number(rng)} {comparison} {rng.randint(0, 9)}",
+            f"{text(rng)} {comparison} '{rng.choice(WORDS)}'",
+            f"time {comparison} '{rng.choice(TIMES)}'",
+            f"time BETWEEN '{rng.choice(TIMES)}' AND '{rng.choice(TIMES)}'",
+            f"{number(rng)} IS NULL",
+            f"{text(rng)} LIKE 'a%'",
+        ]
+    )
+
+
+def statement(rng):
+    total = f"{rng.choice(['sum', 'min', 'max', 'count'])}({number(rng)})"
+    rows = f"FROM t WHERE {condition(rng)}"
+    return rng.choice(
+        [
+            f"SELECT {text(rng)}, {number(rng)} {rows}",
+            f"SELECT {text(rng)}, {total} {rows} GROUP BY 1",
+            f"SELECT count(DISTINCT {text(rng)}), {total} FILTER (WHERE {condition(rng)}) {rows}",
+            f"SELECT sum(CAST(e.value ->> 'n' AS INT)) FROM (SELECT value v {rows}), "
+            "json_each(v, '$.lïst') e",
+        ]
+    )
+
+
+def test_generated_queries_match_duckdb(account, query):
+    rng = random.Random(1)
+    rows = [(offset, NOON + offset * 1500, rng.choice(WORDS), document(rng)) for offset in range(60)]
+    create_topic(account, "t", partitions=1, config={"retention.ms": "-1"})
+    producer = Producer(account.kafka_config({"enable.idempotence": True}))
+    for _, timestamp, key, value in rows:
+        producer.produce("t", value, key, timestamp=timestamp)
+    assert producer.flush(120) == 0
+    peer = duckdb.connect(config={"autoinstall_known_extensions": False, "threads": 1})
+    peer.execute('CREATE TABLE t("offset" BIGINT, time TIMESTAMP, key TEXT, value JSON)')
+    peer.executemany("INSERT INTO t VALUES (?, epoch_ms(?::BIGINT), ?, ?)", rows)
+    for sql in (statement(rng) for _ in range(150)):
+        expected = [list(row) for row in peer.execute(sql).fetchall()]
+        assert sorted(query(sql)["rows"], key=repr) == sorted(expected, key=repr), sql
+
+
+def test_json_functions_match_sqlite_where_its_versions_agree(query):
+    peer = sqlite3.connect(":memory:")
+    doc = """'{"a":[1,2.5,{"b":null}],"c":"x","d":true,"e f":{}}'"""
+    calls = [f"{name}(D, P)" for name in ("json_extract", "json_type", "json_array_length", "json_remove")]
+    calls += [f"json_{name}(D, P, json('[1]'), '$.z', '[1]')" for name in ("set", "insert", "replace")]
+    calls += ["json_extract(D, P, '$.c')", "json_array(D -> P, D ->> P, json_extract(D, P))"]
+    calls += ["(SELECT json_group_array(json_array(key, value, type, atom)) FROM json_each(D, P))"]
+    paths = ["a", "a[1]", "a[#-1]", "a[#]", "a[9]", "a[2].b", "c", "c.x", "d", '"e f"', "q[0].r"]
+    sqls = ["SELECT " + ", ".join(calls).replace("P", f"'$.{path}'").replace("D", doc) for path in paths]
+    sqls += [
+        f"SELECT key, value, type, atom, fullkey, path FROM json_tree({doc})",
+        f"""SELECT json_patch({doc}, '{{"a":null,"c":{{"x":null,"y":1}}}}'), json(' [ 1 ] '), json(NULL)""",
+    ]
+    for sql in sqls:
+        assert query(sql)["rows"] == [list(row) for row in peer.execute(sql)], sql
+
+
+def test_json_that_sqlite_gets_wrong(query):
+    answers = {
+        r"""'{"a":"x\u0000y"}' ->> 'a'""": "x\0y",
+        r"""'{"a\"b":1}' ->> '$."a\"b"'""": 1,
+        r"""json_remove('{"\u00e9":1}', '$.é')""": "{}",
+        """'{"0":1}' ->> '0'""": 1,
+        """'{"a":{"b":2}}' ->> 'a.b'""": 2,
+        "'[1,2]' ->> -1": 2,
+        "json_valid('{a:1}')": 0,
+        "'[18446744073709551615]' -> 0": "18446744073709551615",
+    }
+    assert query("SELECT " + ", ".join(answers))["rows"] == [list(answers.values())]
+    for sql in ("'[9223372036854775808]' ->> 0", "value FROM json_each('[18446744073709551615]')"):
+        with pytest.raises(APIError, match="does not fit"):
+            query("SELECT " + sql)
+
+
+def test_string_keys_have_no_quotes_and_unknown_schemas_are_reported(account, query):
+    body, headers = json.dumps({"schema": '"string"'}), {"Content-Type": "application/json"}
+    _, _, reply = AdminAPI.of(account).send("POST", "/subjects/u-key/versions", body, headers)
+    key = struct.pack(">bi", 0, json.loads(reply)["id"]) + b"\x04ab"
+    create_topic(account, "u", partitions=1)
+    produce(account, "u", [(key, b"\0\0\0\0\x63\x02a"), (struct.pack(">q", NOON), b"{}")])
+    assert query("SELECT hex(key) FROM u")["rows"] == [["6162"], [f"{NOON:016X}"]]
+    assert query("SELECT count(*) FROM u WHERE json_valid(value)")["undecoded_values"] == 1
+    with pytest.raises(APIError, match="names schema 99"):
+        query("SELECT value ->> 'a' FROM u")
