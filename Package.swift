@@ -76,7 +76,7 @@ let table = """
     Resilience          CoreMetrics Logging |
     SchemaDecoding      Client JSON Schemas
     Schemas             Bytes CPCRE2 CProtobuf JSON |
-    ServiceModel
+    ServiceModel        Bytes
 
     [Engine]
     ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
@@ -94,13 +94,14 @@ let table = """
                         RaftCore Replication
     NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
                         Sessions Telemetry | SystemEnvironment
-    PartitionService    Bytes ControlPlane Environment Model RaftCore Replication Segments Streams
+    PartitionService    Bytes ControlPlane Controller Environment Model RaftCore Replication
+                        Segments Streams
     Replication         Bytes Environment Journal Model PeerWire RaftCore |
     Segments            Bytes Compression Environment Model Streams | SystemEnvironment
     Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
                         TraceWire DequeModule |
-    SessionsNIO         Bytes Controller Environment Sessions Transport DequeModule NIOCore NIOSSL |
-                        NIOEmbedded
+    SessionsNIO         Bytes Controller Environment Model Sessions Transport DequeModule HeapModule
+                        NIOCore NIOSSL | NIOEmbedded
     Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
     Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
                         Streams Telemetry Crypto |
@@ -136,17 +137,19 @@ let table = """
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
                         Credentials EtcdWire Groups KafkaWire KeyspaceModel KeyspaceWire Model
                         NodeClient NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
+    CLua
     CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
-    CacheStore          Bytes Controller Model RESPWire |
+    CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
+    CacheStore          Bytes CacheScripts Controller Model RESPWire |
     Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
-                        KeyspaceModel NodeClient ServiceModel Sessions SystemKeyspaces Telemetry
-                        HTTPTypes Hummingbird NIOCore NIOPosix |
+                        KeyspaceModel Model NodeClient ServiceModel Sessions Sockets SystemKeyspaces
+                        Telemetry HTTPTypes Hummingbird NIOCore NIOPosix |
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
-                        KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
+                        KeyspaceModel Model NodeClient Schemas Sessions SystemKeyspaces DequeModule
                         HTTPTypes Hummingbird |
 
     [Fronts]
@@ -155,9 +158,9 @@ let table = """
                         JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
                         SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
                         Hummingbird NIOCore NIOSSL |
-    CacheFront          APIKit Bytes CacheCluster CacheStore ClientCore Controller Environment
-                        EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
-                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore Controller
+                        Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime
+                        RESPWire Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
     EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
                         Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
                         Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
@@ -281,7 +284,7 @@ let withoutTraits = ["async-http-client", "hummingbird", "swift-http-types"]
 /// The system libraries that modules link; Tools/build makes the linker take their archives.
 let libraries = [
     "Compression": "lz4 snappy z zstd", "Query": "sqlite3", "Schemas": "pcre2-8 protobuf",
-    "XML": "expat", "YAML": "yaml",
+    "CacheScripts": "lua5.1", "XML": "expat", "YAML": "yaml",
 ]
 
 /// Modules that consist of a system library's headers.
