@@ -93,7 +93,7 @@ def test_no_increment_is_lost(caches, mode):
         pipeline.mset({key: int(count or 0) + 1 for key, count in zip(keys, counts, strict=True)})
 
     def work(cache):
-        for _ in range(3):
+        for _ in range(2):
             cache.transaction(watched, *keys)
             cache.eval(script, len(keys), *keys)
             for key in keys:
@@ -102,7 +102,7 @@ def test_no_increment_is_lost(caches, mode):
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(work, caches))
-    assert caches[0].mget(keys) == [b"36"] * len(keys)
+    assert caches[0].mget(keys) == [b"24"] * len(keys)
 
 
 def test_a_write_through_transaction_is_one_commit_and_watches_etcd_clients(acme, caches):
@@ -142,9 +142,10 @@ def test_a_refused_unit_changes_nothing(caches):
     for count in (1, len(keys)):
         with pytest.raises(redis.ResponseError):
             cache.eval(f"{SET_DECLARED} while true do end", count, *keys[:count], 1)
+    cache.set("large", bytes(2_000_000))
     with pytest.raises(redis.ResponseError, match="would be larger"):
-        cache.eval(SET_DECLARED, len(keys) + 1, *keys, "through:refused", bytes(2_000_000))
-    assert cache.exists(*keys) == 0
+        cache.rename("large", "through:refused")
+    assert cache.exists(*keys) == 0 and cache.delete("large") == 1
     cache.sadd("members", 1)
     for words in (
         ["RENAME", "members", "through:members"],

@@ -42,6 +42,8 @@ private final class Cluster: CoordinatorContext {
         for number: UInt64 in 1...3 { _ = ownership.apply(.joined(NodeID(number))) }
     }
 
+    var isThrottled: Bool { isFaulty() }
+
     var isIdle: Bool { network.isEmpty && waiting.isEmpty && tables.allSatisfy(\.isEmpty) }
 
     func site(of key: CacheKey) -> Site {

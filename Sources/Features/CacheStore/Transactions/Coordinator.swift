@@ -11,6 +11,9 @@ public protocol CoordinatorContext {
     var entryBytesMax: Int { get }
     var scripts: ScriptEngine { get }
 
+    /// Whether the tenant has used up its share of this node's time.
+    var isThrottled: Bool { get }
+
     func site(of key: CacheKey) -> Site
     func isWriteThrough(prefix: Int) -> Bool
 
@@ -161,7 +164,9 @@ public final class Coordinator {
             read(workspace.wantedReads(), as: .fetching(workspace))
         case .fetching(let workspace):
             if let error = exchange.firstError { throw error }
-            guard !isLate else { return finish(.rejected) }
+            // Many units can get this far before the first of them has been charged for its script.
+            let isCostly = workspace.isCostly || exchange.replyBytes > Batch.softReplyBytes
+            guard !isLate, isCostly || !context.isThrottled else { return finish(.rejected) }
             try compute(in: workspace, milliseconds: milliseconds)
         case .announcing: executeBacked(mayJoin: true)
         case .executingBacked(let guardCount, let isJoint):

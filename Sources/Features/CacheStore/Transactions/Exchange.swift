@@ -59,7 +59,7 @@ struct Exchange {
 
     /// Empty for an operation that has none.
     private(set) var replies: [ByteSlice]
-    private var replyBytes = 0
+    private(set) var replyBytes = 0
     private var dropsLongReplies = false
 
     /// Whether a write was or may have been executed.

@@ -62,6 +62,13 @@ final class Workspace: ScriptScope {
         scratch = Self.makeStore(context, seed: 0)
     }
 
+    /// Whether the runs so far may have throttled the tenant, so that starting again would not help.
+    var isCostly: Bool {
+        budget.spentNanoseconds > 10 * TimeShares.costlyNanoseconds
+            || spent.work > Batch.softWorkBytes
+            || spent.bytes > Batch.softReplyBytes
+    }
+
     /// The operations whose replies the next run needs.
     func wantedReads() -> [Operation] {
         var reads: [Operation] = []

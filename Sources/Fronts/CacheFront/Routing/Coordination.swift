@@ -16,6 +16,7 @@ final class Coordination {
         var commitLimits: CommitLimits { node.commitLimits }
         var entryBytesMax: Int { node.settings.memoryBytes / 2 }
         var scripts: ScriptEngine { node.scripts }
+        var isThrottled: Bool { node.mustWait(access.identity.tenant, at: node.now()) }
 
         func site(of key: CacheKey) -> Site {
             routing.site(of: key.bytes, in: key.database, partition: key.partition)
