@@ -138,3 +138,28 @@ def test_string_keys_have_no_quotes_and_unknown_schemas_are_reported(account, qu
     assert query("SELECT count(*) FROM u WHERE json_valid(value)")["undecoded_values"] == 1
     with pytest.raises(APIError, match="names schema 99"):
         query("SELECT value ->> 'a' FROM u")
+
+
+def test_expressions_of_times_compare_correctly_or_fail(account, query):
+    create_topic(account, "w", partitions=1, config={"retention.ms": "-1"})
+    producer = Producer(account.kafka_config({"enable.idempotence": True}))
+    producer.produce("w", '{"at":"2026-01-01T09:00:00Z","ms":1}', timestamp=NOON)
+    assert producer.flush(120) == 0
+    for true in (
+        "max(w.time) = '2026-01-01 12:00:00' FROM w",
+        "date(time) >= datetime('2026-01-01') FROM w",
+        "max(time(time)) = '12:00:00' FROM w",
+        "value ->> 'ms' < timestamp AND timestamp > unixepoch('2026-01-01') * 1000 FROM w",
+        "timestamp > '2026-01-01' FROM (SELECT time timestamp FROM w)",
+        "timestamp = '2026-01-01' FROM (SELECT date(timestamp / 1000, 'unixepoch') timestamp FROM w)",
+    ):
+        assert query("SELECT " + true)["rows"] == [[1]], true
+    for mixed in (
+        "timestamp > datetime('now', '-1 hour')",
+        "'2025-01' <= max(w.timestamp)",
+        "(timestamp) NOT BETWEEN '2025-01-01' AND '2027-01-01'",
+        "date(time) >= '2026-01-01T00:00:00Z'",
+        "datetime(time) > value ->> 'at'",
+    ):
+        with pytest.raises(APIError, match="is compared with"):
+            query(f"SELECT {mixed} FROM w")

@@ -34,7 +34,10 @@ struct Execution {
         // A column without an alias is named by its SQL text, which the collations would change.
         session.columns = statement.columnNames
         if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
-            case let sql = try TimeCollation.applied(to: session.query),
+            case let sql = try TimeCollation.applied(
+                to: session.query,
+                readsTimestamp: database.readColumns.contains("timestamp")
+            ),
             sql.utf8.count > session.query.sql.utf8.count
         {
             database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)

@@ -50,48 +50,31 @@ enum TimeCollation {
             || length == text.count - 1 && length < shape.count && text[length] <= UInt8(ascii: ";")
     }
 
-    /// Adds the collation to each literal and parameter that may be a time in another format.
+    /// Adds the collation to compared calls of `time`, and to literals and parameters in another format.
     ///
     /// A column's collation does not reach an expression of it, such as `max(time)`.
-    static func applied(to query: Query) throws(QueryError) -> String {
+    static func applied(to query: Query, readsTimestamp: Bool) throws(QueryError) -> String {
         let tokens = SQLTokens.split(query.sql)
-        try checkTimestamps(tokens)
+        let collated = try TimeComparisons(tokens, readsTimestamp: readsTimestamp).collated
         let hasOtherParameter = query.parameters.contains {
             $0.sqlValue.text.map(isOtherFormat) == true
         }
-        let marked = tokens.map { token in
+        let marked = tokens.enumerated().map { index, token in
             let isOther =
                 "?:@$".utf8.contains(token[0])
                 ? hasOtherParameter : token.literal.map(isOtherFormat) == true
-            return isOther ? "\(token.text) COLLATE \(name) " : token.text
+            return isOther || collated.contains(index)
+                ? "\(token.text) COLLATE \(name) " : token.text
         }
         return marked.joined()
     }
 
-    /// Rejects `timestamp > '2026-01-01'`: SQLite orders every number before any text, without a collation.
-    private static func checkTimestamps(_ tokens: [ByteSlice]) throws(QueryError) {
-        // Each token becomes one letter, or none.
-        let outline = tokens.map { token -> String in
-            if let text = token.literal { return matchingLength(text) >= dateLength ? "d" : "x" }
-            switch token.text.lowercased() {
-            case "timestamp", "\"timestamp\"": return "t"
-            case "as": return "a"
-            case "<", ">", "=", "!", "between": return "="
-            default: return token[0] <= UInt8(ascii: " ") ? "" : "x"
-            }
-        }.joined()
-        let isAlias = outline.contains("at")
-        if !isAlias, ["t=d", "t==d", "d=t", "d==t"].contains(where: { outline.contains($0) }) {
-            throw textForNumber
-        }
-    }
-
-    private static func isOtherFormat(_ text: ByteSlice) -> Bool {
+    static func isOtherFormat(_ text: ByteSlice) -> Bool {
         matchingLength(text) >= dateLength && !isPrefixOfTime(text)
     }
 
     /// The number of leading bytes that have the column's format.
-    private static func matchingLength(_ text: ByteSlice) -> Int {
+    static func matchingLength(_ text: ByteSlice) -> Int {
         let (zero, end) = (UInt8(ascii: "0"), min(text.count, shape.count))
         var length = 0
         while length < end,
@@ -105,7 +88,7 @@ enum TimeCollation {
 
 extension ByteSlice {
     /// The contents of a token that is a text literal.
-    fileprivate var literal: ByteSlice? {
+    var literal: ByteSlice? {
         count >= 2 && self[0] == UInt8(ascii: "'") ? self[1..<count - 1] : nil
     }
 }
