@@ -21,7 +21,7 @@ extension YAMLNode {
         }
         // With only these characters, Swift and YAML have the same grammar.
         guard text.utf8.allSatisfy({ "0123456789+-.eE".utf8.contains($0) }),
-            Double(text)?.isFinite == true
+            JSONValue.number(text).double?.isFinite == true
         else { return nil }
         let unsigned = text.drop { $0 == "+" || $0 == "-" }
         let mantissa = unsigned.prefix { $0 != "e" && $0 != "E" }
