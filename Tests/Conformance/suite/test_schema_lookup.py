@@ -171,6 +171,8 @@ def test_settings_and_parameters_are_applied_or_rejected(api, name):
     assert api("PUT", f"/config/{name}", lax) == api("GET", f"/config/{name}") == lax
     assert add(api, name, dashed)["version"] == 1
     versions = f"/subjects/{name}/versions"
+    plain = f"/schemas/ids/{add(api, name + '-p', proto('message M {}'))['id']}"
+    extended = add(api, name + "-e", proto("message M { extensions 5; }", "proto2"))["id"]
     for method, path, body, expected in [
         ("PUT", "/config", {"normalise": False}, 42205),
         ("PUT", "/config", {"validateFields": True}, 42205),
@@ -180,6 +182,9 @@ def test_settings_and_parameters_are_applied_or_rejected(api, name):
         ("DELETE", f"/subjects/{name}?permanant=true", None, 400),
         ("DELETE", f"/subjects/{name}?permanent=true&permanent=false", None, 400),
         ("GET", f"{versions}/1?format=pretty", None, 400),
+        ("GET", f"{plain}?format=ignore_extensions&referenceFormat=qualified", None, api("GET", plain)),
+        ("GET", f"{plain}?reference_format=qualified", None, api("GET", plain)),
+        ("GET", f"/schemas/ids/{extended}?format=ignore_extensions", None, 400),
         ("GET", f"{versions}?deleted_only=True", None, []),
         ("GET", f"{versions}?unknown=false", None, [1]),
         ("GET", "/schemas?ruleType=ENCRYPT", None, 400),

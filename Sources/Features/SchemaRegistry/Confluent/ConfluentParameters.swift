@@ -11,6 +11,9 @@ enum SchemaTextFormat: String {
 
     /// Avro with its references written out.
     case resolved
+
+    /// Protobuf without extensions and custom options; a schema that may have some is rejected.
+    case withoutExtensions = "ignore_extensions"
 }
 
 extension APIRequest {
@@ -30,6 +33,12 @@ extension APIRequest {
         for (name, value) in queryItems {
             guard Self.supportedParameters.contains(name) else {
                 if ["", "false"].contains(value.lowercased()) { continue }
+                // In the default context, which is the only one, qualifying a subject adds nothing.
+                if ["referenceFormat", "reference_format"].contains(name),
+                    ["qualified", "default"].contains(value.lowercased())
+                {
+                    continue
+                }
                 throw RegistryError(
                     .badRequest,
                     "The parameter '\(name.prefix(64))' is not supported"
@@ -50,7 +59,10 @@ extension APIRequest {
         get throws(RegistryError) {
             guard let text = self["format"], !text.isEmpty else { return .stored }
             guard let format = SchemaTextFormat(rawValue: text.lowercased()) else {
-                throw RegistryError(.badRequest, "format must be default, serialized or resolved")
+                throw RegistryError(
+                    .badRequest,
+                    "format must be default, serialized, resolved or ignore_extensions"
+                )
             }
             return format
         }

@@ -33,6 +33,14 @@ struct SchemaResponse: Encodable {
                 )
             }
             schema = resolved
+        } else if stored.format == .protobuf, format == .withoutExtensions,
+            stored.text.split(whereSeparator: { $0.isWhitespace || $0 == "[" })
+                .contains(where: { $0 == "extend" || $0 == "extensions" || $0.first == "(" })
+        {
+            throw RegistryError(
+                .badRequest,
+                "ignore_extensions is not supported for a schema with extensions, custom options or services"
+            )
         } else {
             schema = stored.text
         }
