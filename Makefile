@@ -28,30 +28,33 @@ estimate = [ -e $(1) ] || echo "The first build takes $(2) on two cores. Later b
 
 # docker-image <name> <Dockerfile option>
 docker-image = docker build $(2) --tag $(REGISTRY)/$(1):$(IMAGE_TAG) . \
-	$(if $(PUSH),&& docker push $(REGISTRY)/$(1):$(IMAGE_TAG))
+	$(if $(filter-out 0,$(PUSH)),&& docker push $(REGISTRY)/$(1):$(IMAGE_TAG))
 
 .PHONY: $(shell sed -nE 's/^([a-z-]+):.*/\1/p' $(MAKEFILE_LIST))
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-run: development-binary ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, console on 8080)
-	bin/martlet start --dev
+run: development-binary ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, console on 8080); ARGS adds flags
+	bin/martlet start --dev $(ARGS)
 
 test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests
 	@$(if $(MODULE),,$(call estimate,.build-test/release/Simulator,about 10 minutes after 'make run' and 25 without it))
-	MARTLET_MODULES=$(MODULE) Tools/build test $(if $(MODULE),--product martletPackageTests,--build-tests)
+	MARTLET_MODULES='$(MODULE)' Tools/build test $(if $(MODULE),--product martletPackageTests,--build-tests)
 	@Tools/unit-tests .build-test/release '$(FILTER)'
 
 build: ## build the release binary, bin/martlet
 	@$(call estimate,.build-release/release/Martlet,about 25 minutes)
 	Tools/build release --product Martlet
 	@Tools/strip-binary .build-release/release/Martlet bin/martlet
+	@rm -f bin/.development
 	@ls -l bin/martlet
 
 # Under sudo, or in another user's checkout, a build would leave files that the owner cannot replace.
 install: $(if $(SUDO_USER),,$(shell test -O Makefile && echo build)) ## install into PREFIX=/usr/local; run `make build` first if you use sudo
 	@tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && Packaging/stage "$$tree" && sh "$$tree/install"
+	@[ ! -e bin/.development ] || echo "warning: this installed the development build of 'make run'." \
+		"For production, run 'make build' and install again." >&2
 
 uninstall: ## remove what `make install` installed, except the configuration
 	@Packaging/install --uninstall
@@ -125,6 +128,7 @@ ifeq ($(MODE),models)
 	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams Tools/build mutants --product martletPackageTests
 	Tools/unit-tests .build-mutants/release 'Bug(Of[A-Za-z]+)?IsFound|MutantIsFound'
 else
+	$(if $(MODE),$(error MODE is models, or unset))
 	Tools/build mutants --product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(or $(SEEDS),400) --ranges $(if $(LONG),10,1)
 endif
@@ -135,15 +139,16 @@ fuzz: ## fuzz every decoder and route: SECONDS=600 in total; TARGET=hpack for on
 
 SANITIZER ?= thread
 sanitize: setup ## real nodes under SANITIZER=thread or address; with MODULE=Journal or all, Swift tests instead
+	$(if $(filter-out thread address,$(SANITIZER)),$(error SANITIZER is thread or address))
 ifdef MODULE
-	MARTLET_MODULES=$(filter-out all,$(MODULE)) Tools/build $(SANITIZER) --product martletPackageTests
+	MARTLET_MODULES='$(filter-out all,$(MODULE))' Tools/build $(SANITIZER) --product martletPackageTests
 	Tools/sanitized-test $(SANITIZER) '$(FILTER)'
 else
 	Tools/build $(SANITIZER) --product Martlet
 	SANITIZER=$(SANITIZER) MARTLET='$(CURDIR)/.build-$(SANITIZER)/release/Martlet' $(PYTEST) -m sanitized -k '$(FILTER)'
 endif
 
-bench: setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, OLDER=binary
+bench: benchmark-names setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, OLDER=binary
 	Tools/bench $(VENV) $(WHAT)
 
 verify: $(if $(STATUS),,setup) ## the long checks that are stale; STATUS=1 only lists them, STEPS='upgrade fuzz' selects, LONG=1 is the soak
@@ -156,6 +161,10 @@ development-binary:
 	@$(call estimate,.build-test/release/Martlet,about 15 minutes)
 	Tools/build test --product Martlet
 	@Tools/strip-binary .build-test/release/Martlet bin/martlet
+	@touch bin/.development
+
+benchmark-names:
+	@Tools/bench --check $(WHAT)
 
 server-under-test:
 	Tools/build $(BUILD) --product Martlet

@@ -36,5 +36,9 @@ apt_install() {
     local install=(env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1
         apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends "$@")
     # A new container has no package lists, and an old one lists versions that are no longer served.
-    as_root "${install[@]}" || { apt_update && as_root "${install[@]}"; }
+    as_root "${install[@]}" || { apt_update && as_root "${install[@]}"; } || {
+        echo "error: the packages were not installed." >&2
+        echo "fix: run this as root, then try again: apt-get install $*" >&2
+        return 1
+    }
 }

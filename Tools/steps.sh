@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The step runner behind .ci/run and Tools/verify. Source it, call `step` or `skip` for each step, then
 # `finish`. The sourcing script's arguments select steps by name; without arguments, all steps run.
-# A step fails if it exits non-zero, reports a failure, or runs out of time.
+# A step fails if it exits non-zero, reports a failure or that nothing passed, or runs out of time.
 # With RECORDS set, a step with a current result runs only if it is named, and with STATUS set none runs.
 
 # shellcheck source=Tools/records.sh
@@ -120,6 +120,9 @@ tally() {
 count() {
     local name=$1 log=$2 outcome=$3 p f s
     read -r p f s < <(tally "$log")
+    if [ $((p + f)) -eq 0 ] && grep -qaE '^0 passed, 0 failed|Test run with' "$log"; then
+        outcome+=", and nothing was checked"
+    fi
     [ "$outcome" != "exit 0" ] && [ "$f" -eq 0 ] && f=1
     [ $((p + f + s)) -eq 0 ] && p=1
     passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))

@@ -41,7 +41,9 @@ def test_stale_package_lists_are_updated(tmp_path):
 
 
 def test_a_failed_installation_fails(tmp_path):
-    assert install(tmp_path, 0, {"apt-get": '[ "$1" = update ]'}).returncode != 0
+    done = install(tmp_path, 0, {"apt-get": '[ "$1" = update ]'})
+    assert done.returncode != 0
+    assert done.stderr.endswith("apt-get install liba-dev libb-dev\n")
 
 
 def test_without_sudo_the_command_for_root_is_shown(tmp_path):

@@ -25,6 +25,8 @@ def verdict(done):
         ("false", 1, "1 passed, 1 failed"),
         ("./missing-program", 1, "1 passed, 1 failed"),
         ("echo 3 passed, 0 failed", 0, "4 passed, 0 failed"),
+        ("echo 0 passed, 0 failed", 1, "1 passed, 1 failed"),
+        ("echo 0 passed, 0 failed, 4 skipped", 1, "1 passed, 1 failed, 4 skipped"),
         ("echo 3 passed, 2 failed", 1, "4 passed, 2 failed"),
         ("sh -c 'echo 3 passed, 0 failed; exit 2'", 1, "4 passed, 1 failed"),
         ("echo ✔ Test run with 7 tests in 2 suites passed", 0, "8 passed, 0 failed"),
@@ -129,6 +131,11 @@ def test_simulation_modes_are_added_up(ending, code, summary, tmp_path):
     simulator.chmod(0o755)
     done = subprocess.run([TOOLS / "simulate", simulator, "core,keys"], capture_output=True, text=True)
     assert verdict(done) == (code, summary)
+
+
+def test_a_simulation_without_seeds_fails():
+    done = subprocess.run([TOOLS / "simulate", "true", "keys"], capture_output=True, text=True)
+    assert verdict(done) == (1, "0 passed, 1 failed")
 
 
 @pytest.mark.parametrize(("pattern", "passes"), [("good", True), ("", False), ("typo", False)])
