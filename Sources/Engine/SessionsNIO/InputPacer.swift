@@ -65,7 +65,9 @@ public final class InputPacer {
             lastTenant = tenant
         }
         beginRoundIfPolled()
-        guard round.timeLeft > .zero, !round.isCongested, !queue.hasTurns else { return false }
+        guard round.timeLeft > .zero, !round.isCongested, !queue.hasTurns,
+            !queue.hasInput(of: tenant)
+        else { return false }
         return byteCount <= Self.lightBytesMax || !(isDivisible && isContested || isHeld(tenant))
     }
 

@@ -46,6 +46,8 @@ final class InputQueue {
     /// Whether any input waits, other than that of held tenants.
     var hasTurns: Bool { !turns.isEmpty }
 
+    func hasInput(of tenant: TenantID?) -> Bool { lanes[tenant]?.isEmpty == false }
+
     func append(_ connection: PacedInputHandler, isLight: Bool) {
         let tenant = connection.tenant()
         let lane = lanes[tenant] ?? Lane(tenant)
@@ -61,13 +63,15 @@ final class InputQueue {
 
     /// Runs the next turn; `serve` returns the time that it took, and may append connections.
     ///
-    /// The heavy connections of a tenant that `isHeld` wait for ``resume(_:)``.
+    /// The heavy connections of a tenant that `isHeld` wait for ``resume(_:)``, or until its light ones have
+    /// used a round: those are never held, and could keep the window full for good.
     func runTurn(isHeld: (TenantID?) -> Bool, serve: (PacedInputHandler) -> TimeAmount) {
         guard let turn = turns.popMin() else { return }
         let lane = turn.lane
         virtualTime = turn.start
-        let isHeavyDue = lane.light.isEmpty || lane.lightTime >= InputPacer.roundTime
-        let isHeavy = isHeavyDue && !lane.heavy.isEmpty && !isHeld(lane.tenant)
+        let isHeavyDue = lane.lightTime >= InputPacer.roundTime
+        let isHeavy =
+            !lane.heavy.isEmpty && (isHeavyDue || lane.light.isEmpty && !isHeld(lane.tenant))
         let connection = isHeavy ? lane.heavy.popFirst() : lane.light.popFirst()
         let time = connection.map(serve)
         lane.hasTurn = false

@@ -79,9 +79,13 @@ import Testing
         _ = try client.put(orders)
         let puts = (0..<256).map { _ in client.open(.put, fields: orders) }
         try client.exchange()
-        #expect(windows.holdsInput(of: secured.acme, isContested: true))
-        try client.say(PutRequest(key: "k", value: "v"), on: puts[0])
-        #expect(!windows.holdsInput(of: secured.acme, isContested: true))
+        var holds = [windows.holdsInput(of: secured.acme, isContested: true)]
+        for put in puts { client.http.finishRequest(put, PutRequest(key: "k", value: "v").encoded) }
+        try client.send(client.http.takeOutput())
+        holds.append(windows.holdsInput(of: secured.acme, isContested: true))
+        try client.exchange()
+        holds.append(windows.holdsInput(of: secured.acme, isContested: true))
+        #expect(holds == [false, true, false])
     }
 
     @Test func readsAndWritesHaveSeparateByteRates() throws {

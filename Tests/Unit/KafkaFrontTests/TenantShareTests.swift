@@ -2,6 +2,8 @@ import MartletBytes
 import MartletController
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
 @testable import MartletKafkaFront
@@ -22,6 +24,15 @@ struct TenantShareTests {
         }
         #expect(paused == [true, false])
         #expect(codes == [KafkaErrorCode.none, .none])
+    }
+
+    @Test func anAdminIsAnsweredWhileItsTenantFillsTheAuditQueue() throws {
+        let broker = Broker(tenants: ["acme"])
+        let hog = Identity(tenant: .default, user: "hog")
+        broker.node.runtime.audit.hold(AuditQueue.unwrittenChangesMax, for: hog)
+        let response: DeleteGroupsResponse = try broker.client("root")
+            .ask(DeleteGroupsRequest(groups: ["missing"]), version: 2)
+        #expect(response.errorCodes == [.groupIDNotFound])
     }
 
     @Test func aTenantLeavesRoomForOthersToWait() {

@@ -115,6 +115,16 @@ final class InputPacerTests {
         #expect(poll() == slice)
     }
 
+    @Test func lightClientsThatKeepAWindowFullDoNotStarveHeavyOnes() throws {
+        for _ in 0..<1_024 { _ = windows.begin(for: TenantID(1)) }
+        try send(slices(3), tenant: 1)
+        for _ in 0..<10 {
+            poll()
+            try send(Array(repeating: 0, count: slice / 8), tenant: 1)
+        }
+        #expect(clients[0].bytes.count == slice)
+    }
+
     @Test func theEndOfAConnectionFollowsItsInput() throws {
         try send(slices(5))
         for isMultiplexed in [true, true, false] {

@@ -24,6 +24,11 @@ final class ClientConnection: FlushableSession {
 
         /// Who pays for the call; nil until it is routed.
         var holder: BudgetHolder?
+
+        /// The tenant whose window a write enters once its request is complete.
+        ///
+        /// Any sooner, headers alone could fill the window, which would then hold back their bodies.
+        var writer: TenantID?
         var write: WriteWindows.Ticket?
 
         /// Whether a unary call has its request, or a stream its last one.
@@ -326,7 +331,7 @@ extension ClientConnection {
         if case .tenant(let tenant) = holder, !metadata.isInProcess,
             entry.method == .put || entry.method == .txn || entry.method == .deleteRange
         {
-            entries[call]?.write = context.quotas.writeWindows.begin(for: tenant)
+            entries[call]?.writer = tenant
         }
         let head = CallHead(
             method: entry.method,
@@ -354,6 +359,9 @@ extension ClientConnection {
     }
 
     private func forward(_ message: UnsafeRawBufferPointer, of call: SlotID, _ route: Route) {
+        if let tenant = entries[call]?.writer {
+            entries[call]?.write = context.quotas.writeWindows.begin(for: tenant)
+        }
         switch route {
         case .local(let local): dispatcher.receive(local, inPlace: message)
         case .remote(let shard): post(.message(ByteSlice(copying: message)), call, to: shard)

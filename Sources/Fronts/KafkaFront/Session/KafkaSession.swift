@@ -302,8 +302,11 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             return true
         }
         let identity = login.identity(at: context.now)
-        return RequestCost.isAudited(request) && context.environment.audit.throttles(identity)
-            || gate.holds(request, of: identity, context.quotas, at: context.now)
+        if RequestCost.isAudited(request) {
+            let isAdmin = scope(of: identity).permissions.isClusterAdmin
+            if context.environment.audit.throttles(identity, isAdmin: isAdmin) { return true }
+        }
+        return gate.holds(request, of: identity, context.quotas, at: context.now)
     }
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }
