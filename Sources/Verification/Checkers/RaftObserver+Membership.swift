@@ -30,10 +30,17 @@ public struct ObservedConfiguration: Sendable, Equatable {
         for node in other.voters + other.outgoing where !everybody.contains(node) {
             everybody.append(node)
         }
-        // So few nodes that all ways to part them can be tried.
-        return (0..<(1 << everybody.count)).contains { choice in
-            let some = everybody.indices.filter { choice >> $0 & 1 == 1 }.map { everybody[$0] }
-            return isQuorum(some) && other.isQuorum(everybody.filter { !some.contains($0) })
+        let masks = [voters, outgoing, other.voters, other.outgoing].map { nodes in
+            everybody.indices.reduce(0) { nodes.contains(everybody[$1]) ? $0 | 1 << $1 : $0 }
+        }
+        func isQuorum(_ choice: Int, _ voters: Int, _ outgoing: Int) -> Bool {
+            (choice & voters).nonzeroBitCount > voters.nonzeroBitCount / 2
+                && (outgoing == 0
+                    || (choice & outgoing).nonzeroBitCount > outgoing.nonzeroBitCount / 2)
+        }
+        // There are few enough nodes to try every partition.
+        return (0..<(1 << everybody.count)).contains {
+            isQuorum($0, masks[0], masks[1]) && isQuorum(~$0, masks[2], masks[3])
         }
     }
 }
