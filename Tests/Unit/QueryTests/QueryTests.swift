@@ -141,6 +141,7 @@ extension QueryTests {
         "SELECT * FROM t WHERE time > '1970-01-01T00:00:00Z' OR key = 'x'",
         "SELECT count(*) FILTER (WHERE time > '1970-01-01 01:00+02:00') FROM t",
         "SELECT max(time) /* ' */ > '1970-01-01T00:00' FROM t", "SELECT time > 1767268800 FROM t",
+        "SELECT time > 2026-01-05 FROM t",
         "SELECT time IN ('1970-01-01' || 'T00:00') FROM t",
         "SELECT timestamp >= '1970-01-01' FROM t",
     ])

@@ -20,7 +20,7 @@ enum TimeCollation {
     )
 
     private static let shape: ByteSlice = "0000-00-00 00:00:00.000"
-    private static let dateLength = 10
+    static let dateLength = 10
     private static let secondsLength = 19
 
     /// Returns a negative number, zero or a positive number.

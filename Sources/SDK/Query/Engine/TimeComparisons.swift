@@ -30,6 +30,7 @@ struct TimeComparisons {
 
     /// Throws for a comparison that no collation can correct.
     init(_ tokens: [ByteSlice], readsTimestamp: Bool) throws(QueryError) {
+        try Self.rejectUnquotedDates(in: tokens)
         var terms: [Term] = []
         for (index, token) in tokens.enumerated() {
             if token == ")", let open = terms.lastIndex(of: .open) {
@@ -57,6 +58,18 @@ struct TimeComparisons {
         // SQLite orders every number before any text.
         if readsTimestamp, comparesTimestampWithText, !hasTimestampAlias {
             throw TimeCollation.textForNumber
+        }
+    }
+
+    /// SQL reads `2026-01-05` as a subtraction, whose result looks like a year.
+    private static func rejectUnquotedDates(in tokens: [ByteSlice]) throws(QueryError) {
+        for start in tokens.indices where tokens[start].count == "2026".count {
+            let date = ByteSlice(tokens[start...].prefix(5).flatMap(\.array))
+            guard TimeCollation.matchingLength(date) == TimeCollation.dateLength else { continue }
+            throw QueryError(
+                .invalidQuery,
+                "the date \(date[0..<TimeCollation.dateLength]) needs single quotes"
+            )
         }
     }
 
