@@ -4,12 +4,11 @@ internal import MartletRESPWire
 
 /// One tenant's Lua state; it is used only under `ScriptEngine`'s lock.
 final class Sandbox: @unchecked Sendable {
-    static let bytesMax = 64 << 20
-
     private static let keptBufferBytes = 16 << 10
 
     private let handle: OpaquePointer
-    private var parser = RequestParser(requestBytesMax: Sandbox.bytesMax)
+    private let bytesMax: Int
+    private var parser: RequestParser
     private var writer = RESPWriter()
 
     /// Set while a script runs.
@@ -18,9 +17,11 @@ final class Sandbox: @unchecked Sendable {
     /// Whether a script has reached a limit, after which the state must be discarded.
     private(set) var isStopped = false
 
-    init() throws(ScriptError) {
-        guard let handle = martlet_lua_open(Self.bytesMax) else { throw .outOfMemory }
+    init(bytesMax: Int) throws(ScriptError) {
+        guard let handle = martlet_lua_open(bytesMax) else { throw .outOfMemory(bytesMax) }
         self.handle = handle
+        self.bytesMax = bytesMax
+        parser = RequestParser(requestBytesMax: bytesMax)
     }
 
     deinit { martlet_lua_close(handle) }
@@ -82,7 +83,8 @@ final class Sandbox: @unchecked Sendable {
             throw ScriptError(ByteSlice(copying: output.buffer).text)
         }
         isStopped = true
-        throw status == martlet_lua_out_of_time ? ScriptError.outOfTime : ScriptError.outOfMemory
+        throw status == martlet_lua_out_of_time
+            ? ScriptError.outOfTime : ScriptError.outOfMemory(bytesMax)
     }
 
     private func pass(_ arguments: Range<Int>, of request: Request) {
@@ -99,7 +101,7 @@ final class Sandbox: @unchecked Sendable {
             parser.consume()
         } else {
             writer.error("ERR a command has at most \(RequestParser.argumentsMax) arguments")
-            parser = RequestParser(requestBytesMax: Self.bytesMax)
+            parser = RequestParser(requestBytesMax: bytesMax)
         }
         flush()
     }

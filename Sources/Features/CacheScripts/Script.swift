@@ -33,6 +33,9 @@ public final class Script: Sendable {
         sha = Self.sha(of: source)
     }
 
+    /// Whether the script has a shebang without `no-writes`.
+    public var declaresWrites: Bool { code.count < source.count && !isReadOnly }
+
     static func sha(of bytes: ByteSlice) -> ByteSlice {
         var text: [UInt8] = []
         for byte in bytes.withUnsafeBytes({ Insecure.SHA1.hash(data: $0) }) {

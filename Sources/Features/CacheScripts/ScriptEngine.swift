@@ -34,10 +34,8 @@ public final class ScriptEngine: Sendable {
     /// Executes a script's command and writes exactly one reply; it must not use the engine.
     public typealias Executor = (Request, inout RESPWriter) -> Void
 
-    /// What all tenants may hold between runs, beyond which the least recently active loses its scripts.
-    private static let heldBytesMax = 32 << 20
-
     private struct State: Sendable {
+        let runBytesMax: Int
         var tenants: [TenantID: TenantScripts] = [:]
         var heldBytes = 0
         var calls: UInt64 = 0
@@ -51,9 +49,13 @@ public final class ScriptEngine: Sendable {
             _ body: (inout TenantScripts) -> Value
         ) -> Value {
             calls += 1
-            let (value, growth) = tenants[tenant, default: TenantScripts()].use(at: calls, body)
+            let limit = runBytesMax
+            let (value, growth) = tenants[tenant, default: TenantScripts(runBytesMax: limit)].use(
+                at: calls,
+                body
+            )
             heldBytes += growth
-            while heldBytes > ScriptEngine.heldBytesMax,
+            while heldBytes > limit / 2,
                 let oldest = tenants.min(by: { $0.value.lastUse < $1.value.lastUse })
             {
                 remove(oldest.key)
@@ -62,9 +64,31 @@ public final class ScriptEngine: Sendable {
         }
     }
 
-    private let state = Mutex(State())
+    /// The memory of a running script.
+    ///
+    /// Between runs all tenants may hold half as much, beyond which the least recently active loses its scripts.
+    public let runBytesMax: Int
 
-    public init() {}
+    private let state: Mutex<State>
+    private let lastMicrosecond = Mutex<Int64>(0)
+
+    /// Takes its limits from the memory of the whole node.
+    public init(nodeBytes: Int = .max) {
+        let limit = min(64 << 20, nodeBytes / 16)
+        runBytesMax = limit
+        state = Mutex(State(runBytesMax: limit))
+    }
+
+    /// A time for one script that is later than the previous one's, unless the clock has been set back.
+    ///
+    /// Rate limiters name a request by it, and many scripts run on one reading of the clock.
+    public func nextMicrosecond(from milliseconds: Int64) -> Int64 {
+        lastMicrosecond.withLock { last in
+            let reading = milliseconds * 1_000
+            last = (0..<1_000_000).contains(last - reading) ? last + 1 : reading
+            return last
+        }
+    }
 
     /// Compiles and caches a script, unless it is cached already.
     public func load(
@@ -129,7 +153,7 @@ public final class ScriptEngine: Sendable {
                 return .returned
             } catch {
                 reply.error(error.text)
-                return error == .outOfTime || error == .outOfMemory ? .stopped : .failed
+                return error.isLimit ? .stopped : .failed
             }
         }
     }

@@ -3,7 +3,13 @@ public struct ScriptError: Error, Sendable, Equatable {
     /// A code such as `ERR`, and then the message.
     public let text: String
 
-    init(_ text: String) { self.text = text }
+    /// Whether the script has run out of time or memory.
+    let isLimit: Bool
+
+    init(_ text: String, isLimit: Bool = false) {
+        self.text = text
+        self.isLimit = isLimit
+    }
 
     public static let noScript = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
     public static let notBusy = ScriptError("NOTBUSY No scripts in execution right now.")
@@ -15,14 +21,22 @@ public struct ScriptError: Error, Sendable, Equatable {
     public static let writeInReadOnly = ScriptError(
         "ERR Write commands are not allowed from read-only scripts."
     )
+    public static let declaresWrites = ScriptError(
+        "ERR Can not execute a script with write flag using *_ro command."
+    )
 
     static let tooLarge = ScriptError(
         "ERR a script has at most \(Script.bytesMax) bytes: pass data as arguments"
     )
     static let outOfTime = ScriptError(
-        "ERR the script exceeded the limit of \(ScriptBudget.milliseconds) ms of CPU time: do less in one call or transaction"
+        "ERR the script exceeded the limit of \(ScriptBudget.milliseconds) ms of CPU time: do less in one call or transaction",
+        isLimit: true
     )
-    static let outOfMemory = ScriptError(
-        "ERR the script exceeded the limit of \(Sandbox.bytesMax >> 20) MiB of memory: handle less data in one call"
-    )
+
+    static func outOfMemory(_ bytesMax: Int) -> ScriptError {
+        ScriptError(
+            "ERR the script exceeded the limit of \(bytesMax >> 20) MiB of memory: handle less data in one call",
+            isLimit: true
+        )
+    }
 }

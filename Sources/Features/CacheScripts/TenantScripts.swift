@@ -8,9 +8,7 @@ struct TenantScripts: Sendable {
     /// What a script occupies besides its source.
     private static let overheadBytes = 384
 
-    /// A larger Lua state is discarded after its run, along with the code of evicted scripts.
-    private static let idleSandboxBytesMax = 4 << 20
-
+    private let runBytesMax: Int
     private var entries: [ByteSlice: (script: Script, lastUse: UInt64)] = [:]
     private var shaOfSource: [ByteSlice: ByteSlice] = [:]
     private var sandbox: Sandbox?
@@ -18,6 +16,11 @@ struct TenantScripts: Sendable {
 
     /// The engine's count of calls when it last served this tenant.
     private(set) var lastUse: UInt64 = 0
+
+    init(runBytesMax: Int) { self.runBytesMax = runBytesMax }
+
+    /// A larger Lua state is discarded after its run, along with the code of evicted scripts.
+    private var idleSandboxBytesMax: Int { min(4 << 20, runBytesMax / 8) }
 
     var count: Int { entries.count }
 
@@ -55,7 +58,7 @@ struct TenantScripts: Sendable {
     mutating func openSandbox(within budget: ScriptBudget) throws(ScriptError) -> Sandbox {
         guard budget.nanoseconds > 0 else { throw .outOfTime }
         if let existing = sandbox { return existing }
-        let created = try Sandbox()
+        let created = try Sandbox(bytesMax: runBytesMax)
         sandbox = created
         return created
     }
@@ -66,7 +69,7 @@ struct TenantScripts: Sendable {
         let before = heldBytes
         lastUse = call
         let value = body(&self)
-        if let used = sandbox, used.isStopped || used.heldBytes > Self.idleSandboxBytesMax {
+        if let used = sandbox, used.isStopped || used.heldBytes > idleSandboxBytesMax {
             sandbox = nil
         }
         return (value, heldBytes - before)

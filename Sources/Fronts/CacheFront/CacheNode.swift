@@ -35,6 +35,9 @@ public final class CacheNode: Sendable {
         /// The requests and replies that all connections together may hold.
         public var bufferBytes = 256 << 20
 
+        /// The memory of the whole node, of which scripts get a share.
+        public var nodeBytes = Int.max
+
         /// The etcd front's limits, within which the transactions of backed prefixes stay.
         public var transactionOperationsMax = 128
         public var transactionBytesMax = 1 << 20
@@ -48,7 +51,7 @@ public final class CacheNode: Sendable {
     let state: Mutex<CacheState>
     let buffers: SharedBudget
     let traffic: Traffic
-    let scripts = ScriptEngine()
+    let scripts: ScriptEngine
     private let rules = Mutex(RuleFollowers())
 
     public init(
@@ -60,6 +63,7 @@ public final class CacheNode: Sendable {
         self.settings = settings
         self.now = now
         traffic = Traffic(startedAt: now().instant)
+        scripts = ScriptEngine(nodeBytes: settings.nodeBytes)
         buffers = SharedBudget(limit: settings.bufferBytes)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
         let store = Store(limitBytes: settings.memoryBytes, policy: policy)

@@ -40,7 +40,7 @@ EXCESSIVE = {
     "return ('a'):rep(1e5):match(('a?'):rep(1e5))": "too complex",
     "loadstring('local a return ' .. ('a or '):rep(6e4) .. 'a') return 1": "CPU time",
     "return " + "(" * 1000: "too many syntax levels",
-    "return pcall(string.rep, 'x', 1e9)": "of memory",
+    "return pcall(string.rep, 'x', 1e9)": "48 MiB of memory",
     "local s = 'x' while true do s = s .. s end": "exceeded",
     "local function f() return 1 + f() end f()": "stack overflow",
     "local function f() string.gsub('a', '.', f) end f()": "stack overflow",
@@ -65,7 +65,7 @@ EXCESSIVE = {
 
 @pytest.fixture(scope="module")
 def address(make_module_cluster):
-    cluster = make_module_cluster(1, start=False)
+    cluster = make_module_cluster(1, start=False, flags=["--memory", "768MiB"])
     add_listeners(cluster.nodes[0])
     cluster.start()
     address = cluster.host, cluster.nodes[0].ports["resp"]
@@ -125,6 +125,50 @@ def test_an_excessive_script_fails_and_the_next_one_runs(ours):
         kind, text = ours.call("EVAL", script, 1, "a")
         assert kind == "-" and reason in text.decode(), (script[-80:], text)
         assert ours.call("EVAL", "return (''):rep(2^31 - 1)", 0) == ("$", b"")
+
+
+@pytest.mark.parametrize("ending", ["redis.call('incr', 'undeclared')", "string.rep('x', 1e9)"])
+@pytest.mark.parametrize(
+    ("fill", "changes", "read"),
+    [
+        ("rpush", "lpop a 3;lset a 5 x;linsert a before 50 y;lrem a 0 7;lmove a b left left", "lrange 0 -1"),
+        (
+            "zadd",
+            "zincrby a 9 1;zadd a 0 x;zrem a 3;zpopmax a 5;rename a b;zpopmin b",
+            "zrange 0 -1 withscores",
+        ),
+        ("hset", "hincrby a 0 5;hincrby a x 1;hdel a 2 4;copy a b;del a", "hmget 0 2 4 6 x"),
+        ("sadd", "sadd a x;srem a 1;smove a b 2;sunionstore a a b", "smismember 0 1 2 x"),
+    ],
+)
+def test_changes_to_large_collections_take_effect_once_or_never(ours, fill, changes, read, ending):
+    commands = [command.split() for command in changes.split(";")]
+    script = "".join(f"redis.call{tuple(words)} " for words in commands) + ending
+    setup = [["DEL", "a", "b"], [fill, "a", *range(200)], ["EXPIREAT", "a", 2**33]]
+    name, *arguments = read.split()
+    reads = [[name, "a", *arguments], [name, "b", *arguments], ["EXPIRETIME", "a"]]
+    succeeds = "undeclared" in ending
+    wanted = ours.pipeline(setup + (commands if succeeds else []) + reads)[-3:]
+    reply, *found = ours.pipeline([*setup, ["EVAL", script, 2, "a", "b"], *reads])[-4:]
+    assert (reply[0] != "-", found) == (succeeds, wanted), reply
+
+
+def test_scripts_that_rely_on_the_values_of_undeclared_keys(ours):
+    ours.pipeline([["SET", f"term:{number}", number] for number in range(70)])
+    total = "local n = 0 for _, k in ipairs(redis.call('keys', 'term:*')) do n = n + redis.call('get', k) end"
+    assert ours.call("EVAL", f"{total} return n", 0) == (":", b"2415")
+    assert ours.call("EVAL", "repeat until redis.call('decr', 'term:3') == 0 return 1", 0) == (":", b"1")
+
+
+def test_a_sliding_window_counts_every_request(ours):
+    script = "local t = redis.call('time') return redis.call('zadd', KEYS[1], t[1], t[1] .. t[2])"
+    assert ours.pipeline([["EVAL", script, 1, "window"]] * 100) == [(":", b"1")] * 100
+
+
+def test_a_read_only_call_needs_the_flag_in_a_shebang(ours, theirs):
+    lines = ["", "#!lua", "#!lua flags=allow-oom,no-cluster", "#!lua flags=no-writes"]
+    commands = [[name, f"{line}\nreturn 1", 0] for name in ("EVAL", "EVAL_RO") for line in lines]
+    assert ours.pipeline(commands) == theirs.pipeline(commands)
 
 
 def test_scripts_get_only_the_listed_globals(ours):

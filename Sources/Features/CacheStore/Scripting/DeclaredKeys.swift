@@ -8,16 +8,10 @@ public import MartletRESPWire
 /// The sender has checked the caller's permissions on those. For any other key the unit is rolled back,
 /// and a `Coordinator` runs it again.
 final class DeclaredKeys: ScriptScope {
-    /// A larger collection is changed without a copy, which would cost far more than the change.
-    private static let copiedBytesMax = 4 << 10
+    private static let undoBytesMax = 64 << 20
 
     /// Up to this many keys are searched without hashing.
     private static let shortListMax = 8
-
-    private enum Former {
-        case string(Store.Value?)
-        case collection(exported: ByteSlice)
-    }
 
     private let store: Store
     private let tenant: TenantID
@@ -25,8 +19,11 @@ final class DeclaredKeys: ScriptScope {
     private let isBacked: Bool
     private var declared: [KeyAccess] = []
     private var index: Set<CacheKey> = []
-    private var formerValues: [CacheKey: Former] = [:]
-    private var canRollBack = true
+    private var formerEntries: [CacheKey: Entry?] = [:]
+
+    /// Nil until the unit writes to a collection that was there before.
+    private var undoLog: UndoLog?
+    private var hasFlushed = false
     private(set) var needsKeys = false
 
     init(in store: Store, of tenant: TenantID, now: Int64, isBacked: Bool) {
@@ -36,13 +33,20 @@ final class DeclaredKeys: ScriptScope {
         self.isBacked = isBacked
     }
 
+    deinit {
+        undoLog?.end()
+        for container in undoLog?.discarded ?? [] { store.discard(container) }
+    }
+
+    private var canRollBack: Bool { !hasFlushed && undoLog?.isComplete != false }
+
     func begin(_ operation: Operation) throws(CommandError) {
         guard !needsKeys else { throw miss() }
         declared = operation.uses
         if operation.isScript {
             index = declared.count > Self.shortListMax ? Set(operation.keys) : []
         } else if operation.isWrite {
-            if operation.isOnPartition { canRollBack = false }
+            if operation.isOnPartition { hasFlushed = true }
             for (key, access) in declared where access.contains(.write) { save(key) }
         }
     }
@@ -62,11 +66,19 @@ final class DeclaredKeys: ScriptScope {
     /// Undoes the unit's writes, or returns false and changes nothing.
     func rollBack() -> Bool {
         guard canRollBack else { return false }
-        for (key, former) in formerValues.sorted(by: { $0.key.precedes($1.key) }) {
-            switch former {
-            case .string(let value): store.put(value, at: key, of: tenant, now: now)
-            case .collection(let exported):
-                store.reply(to: Operation(.importkey, key, exported), of: tenant, now: now)
+        let saved = formerEntries.sorted { $0.key.precedes($1.key) }
+        // The keys let go of their containers but keep their positions, on which scans rely.
+        for (key, _) in saved {
+            store.withKey(key, of: tenant, now: now) { slot in
+                if slot.exists { slot.set(.empty, expiresAt: 0) }
+            }
+        }
+        undoLog?.undo()
+        undoLog = nil
+        for (key, former) in saved {
+            store.withKey(key, of: tenant, now: now) { slot in
+                guard let former else { return slot.remove() }
+                slot.set(former.value, container: former.container, expiresAt: former.expiresAt)
             }
         }
         return true
@@ -75,22 +87,17 @@ final class DeclaredKeys: ScriptScope {
     private func miss() -> CommandError {
         needsKeys = canRollBack
         return CommandError(
-            "ERR a script that has changed a large collection can use only the keys in KEYS: declare them all"
+            "ERR after a flush or this many changes, a script can use only the keys in KEYS: declare them all"
         )
     }
 
     private func save(_ key: CacheKey) {
-        guard canRollBack, formerValues[key] == nil else { return }
-        store.commandStartWork = store.workBytes
-        let former = store.withKey(key, of: tenant, now: now) { slot -> Former? in
-            guard let entry = slot.entry else { return .string(nil) }
-            guard let container = entry.container else {
-                return .string(Store.Value(entry.value, expiresAt: entry.expiresAt))
-            }
-            guard container.byteCount <= Self.copiedBytesMax else { return nil }
-            return (try? slot.exported()).map { .collection(exported: $0) }
-        }
-        (formerValues[key], canRollBack) = (former, former != nil)
+        guard canRollBack, formerEntries.index(forKey: key) == nil else { return }
+        let former = store.withKey(key, of: tenant, now: now) { $0.entry }
+        formerEntries.updateValue(former, forKey: key)
+        guard let container = former?.container else { return }
+        undoLog = undoLog ?? UndoLog(bytesMax: min(store.limitBytes, Self.undoBytesMax))
+        undoLog?.track(container)
     }
 }
 

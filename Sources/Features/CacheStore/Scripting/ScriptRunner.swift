@@ -24,6 +24,9 @@ struct ScriptRunner {
     /// The error of the first script that has exceeded a limit.
     private(set) var stopReply: ByteSlice?
 
+    /// What `TIME` tells the current script.
+    private var microseconds: Int64 = 0
+
     private let engine: ScriptEngine
     private let store: Store
     private let tenant: TenantID
@@ -72,6 +75,10 @@ struct ScriptRunner {
         budget: inout ScriptBudget,
         reply: inout RESPWriter
     ) {
+        guard operation.isWrite || !script.declaresWrites else {
+            return reply.error(ScriptError.declaresWrites.text)
+        }
+        microseconds = engine.nextMicrosecond(from: now)
         let (start, mayWrite) = (reply.count, operation.isWrite && !script.isReadOnly)
         let keys = 3..<3 + operation.uses.count
         var database = operation.database
@@ -144,7 +151,9 @@ struct ScriptRunner {
         case .ping where request.count > 2: throw .arity(of: command.name)
         case .ping where request.count == 1: reply.status("PONG")
         case .ping, .echo: reply.bulk(request[1])
-        case .time: reply.bulks([now / 1_000, now % 1_000 * 1_000].map { ByteSlice(String($0)) })
+        case .time:
+            let (seconds, rest) = microseconds.quotientAndRemainder(dividingBy: 1_000_000)
+            reply.bulks([seconds, rest].map { ByteSlice(String($0)) })
         case .select:
             database = try request.database(1)
             reply.ok()

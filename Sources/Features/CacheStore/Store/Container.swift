@@ -51,6 +51,24 @@ enum Container {
         }
     }
 
+    /// Set while a script's changes may have to be undone.
+    var undoLog: UndoLog? {
+        get {
+            switch self {
+            case .hash(let table), .set(let table): table.undoLog
+            case .zset(let set): set.undoLog
+            case .list(let list): list.undoLog
+            }
+        }
+        nonmutating set {
+            switch self {
+            case .hash(let table), .set(let table): table.undoLog = newValue
+            case .zset(let set): set.undoLog = newValue
+            case .list(let list): list.undoLog = newValue
+            }
+        }
+    }
+
     /// Frees up to `limit` elements of a value that will not be used again, and passes on nested values.
     func dismantle(_ limit: Int, nested: (Container) -> Void) {
         switch self {

@@ -14,6 +14,9 @@ final class EntryTable {
     private var entryBytes = 0
     private(set) var expiringCount = 0
 
+    /// Gets the changes by name.
+    var undoLog: UndoLog?
+
     var count: Int { entries.count }
 
     /// All memory that the table holds.
@@ -144,13 +147,23 @@ extension EntryTable {
     func set(_ name: ByteSlice, to value: ByteSlice) {
         let key = CacheKey(element: name)
         if let position = position(of: key) {
+            recordElement(at: position)
             update(at: position) { $0.setValue(value) }
         } else {
             _ = insert(Entry(key, value: value))
+            undoLog?.record(keeping: name.count) { [name = name.compacted] in self.remove(name) }
         }
     }
 
     func remove(_ name: ByteSlice) {
-        if let position = position(of: CacheKey(element: name)) { remove(at: position) }
+        guard let position = position(of: CacheKey(element: name)) else { return }
+        recordElement(at: position)
+        remove(at: position)
+    }
+
+    private func recordElement(at position: Int) {
+        guard let undoLog else { return }
+        let former = entries[position]
+        undoLog.record(keeping: former.heapBytes) { self.set(former.key, to: former.value) }
     }
 }

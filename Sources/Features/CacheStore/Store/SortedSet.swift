@@ -18,6 +18,7 @@ final class SortedSet {
 
     /// The names share the allocations of the table's entries.
     private(set) var order = RankTree<Member>()
+    var undoLog: UndoLog?
 
     var count: Int { table.count }
 
@@ -33,21 +34,22 @@ final class SortedSet {
         precondition(!score.isNaN, "scores must have an order")
         let key = CacheKey(element: name)
         let existing = table.position(of: key)
-        if let existing { order.remove(at: rank(of: member(at: existing))) }
+        if let existing { unlink(at: rank(of: member(at: existing))) }
         let position = existing ?? table.insert(Entry(key, value: .empty))
         table.update(at: position) { $0.score = score }
         let member = member(at: position)
         order.insert(member, at: rank(of: member))
+        if existing == nil { undoLog?.record(keeping: name.count) { self.remove(member.name) } }
     }
 
     func remove(_ name: ByteSlice) {
         guard let position = table.position(of: CacheKey(element: name)) else { return }
-        order.remove(at: rank(of: member(at: position)))
+        unlink(at: rank(of: member(at: position)))
         table.remove(at: position)
     }
 
     func remove(ranks: Range<Int>) {
-        for rank in ranks.reversed() { table.remove(order.remove(at: rank).name) }
+        for rank in ranks.reversed() { table.remove(unlink(at: rank).name) }
     }
 
     /// Frees up to `limit` members of a set that will not be used again.
@@ -55,6 +57,14 @@ final class SortedSet {
         // The tree goes first, because it would keep the entries' memory alive.
         guard order.count > 0 else { return table.dismantle(limit) { _ in } }
         for _ in 0..<min(limit, order.count) { order.remove(at: order.count - 1) }
+    }
+
+    /// Takes a member out of the order.
+    @discardableResult
+    private func unlink(at rank: Int) -> Member {
+        let former = order.remove(at: rank)
+        undoLog?.record(keeping: former.name.count) { self.set(former.name, score: former.score) }
+        return former
     }
 
     private func member(at position: Int) -> Member {

@@ -183,6 +183,7 @@ public final class Store {
     /// Takes over a container that no key refers to any longer.
     func discard(_ container: Container?) {
         guard let container, container.count > Self.freedAtOnceMax else { return }
+        if let log = container.undoLog { return log.discarded.append(container) }
         usedBytes += container.byteCount
         garbage.append(container)
     }

@@ -7,6 +7,7 @@ final class ValueList {
 
     private var values = RankTree<[UInt8]>()
     private var valueBytes = 0
+    var undoLog: UndoLog?
 
     var count: Int { values.count }
 
@@ -21,9 +22,14 @@ final class ValueList {
         bytes.append(slice: value)
         valueBytes += bytes.heapBytes
         values.insert(bytes, at: index)
+        undoLog?.record(keeping: 0) { self.remove(at: index) }
     }
 
-    func remove(at index: Int) { valueBytes -= values.remove(at: index).heapBytes }
+    func remove(at index: Int) {
+        let former = values.remove(at: index)
+        valueBytes -= former.heapBytes
+        undoLog?.record(keeping: former.count) { self.insert(ByteSlice(former), at: index) }
+    }
 
     func remove(_ indices: Range<Int>) { for index in indices.reversed() { remove(at: index) } }
 }

@@ -11,6 +11,12 @@ final class Workspace: ScriptScope {
     /// What the runs of one unit may copy in total, and what it may write.
     private static let bytesMax = 64 << 20
     private static let runsMax = 64
+
+    /// Beyond this average, a script is taken to loop because it has got wrong answers.
+    private static let usesOfMissingKeyMax = 32
+
+    /// A script that needs more runs probably fails at each key that is missing.
+    private static let runsBeforeReadingAhead = 4
     private static let tooLarge = CommandError(
         "ERR not executed: the command needs too much data from other nodes or undeclared keys: "
             + "declare all keys, and give them one hash tag"
@@ -51,6 +57,7 @@ final class Workspace: ScriptScope {
     private var scratch: Store
     private var now: Int64 = 0
     private var versions: [CacheKey: ByteSlice] = [:]
+    private var usesOfMissingKeys = 0
 
     init(_ operations: [Operation], of batch: Batch, in context: any CoordinatorContext) {
         self.operations = operations
@@ -71,6 +78,7 @@ final class Workspace: ScriptScope {
 
     /// The operations whose replies the next run needs.
     func wantedReads() -> [Operation] {
+        if spent.runs >= Self.runsBeforeReadingAhead { wantListedKeys() }
         var reads: [Operation] = []
         for key in exchange(&wantedKeys, with: []).sorted(by: { $0.precedes($1) }) {
             if context.site(of: key).prefix != nil { reads.append(Operation(.keyversion, key)) }
@@ -94,7 +102,9 @@ final class Workspace: ScriptScope {
         spent.bytes += copies.values.reduce(0) { $0 + $1.count }
         guard spent.runs <= Self.runsMax, spent.bytes <= Self.bytesMax else { throw Self.tooLarge }
         let store = Self.makeStore(context, seed: UInt64(truncatingIfNeeded: now))
-        (scratch, self.now, versions) = (store, now, [:])
+        (scratch, self.now, versions, usesOfMissingKeys) = (store, now, [:], 0)
+        // Any number of units can wait for locks or reads, so none may keep what its script has made.
+        defer { scratch = Self.makeStore(context, seed: 0) }
         for (key, copy) in copies.sorted(by: { $0.key.precedes($1.key) }) where !copy.isEmpty {
             guard !reply(to: Operation(.importkey, key, copy)).isErrorReply,
                 spent.work + store.workBytes <= Batch.workBytesMax
@@ -140,6 +150,11 @@ final class Workspace: ScriptScope {
     {
         if let denial = context.denial(of: command, access, on: key) { throw denial }
         use(key, access)
+        guard copies[key] == nil else { return }
+        usesOfMissingKeys += 1
+        if usesOfMissingKeys > Self.usesOfMissingKeyMax * wantedKeys.count {
+            throw CommandError("ERR the key has not been copied yet")
+        }
     }
 
     func keys(matching pattern: ByteSlice, in database: UInt8) -> [ByteSlice] {
@@ -160,7 +175,20 @@ final class Workspace: ScriptScope {
 
     private static func makeStore(_ context: any CoordinatorContext, seed: UInt64) -> Store {
         let policy = EvictionPolicy(.lru, seed: seed)
-        return Store(limitBytes: 2 * bytesMax, entryBytesMax: context.entryBytesMax, policy: policy)
+        let half = min(bytesMax, max(context.scripts.runBytesMax, 2 * context.entryBytesMax))
+        return Store(limitBytes: 2 * half, entryBytesMax: context.entryBytesMax, policy: policy)
+    }
+
+    /// Reads ahead in the listings that a script is going through, in growing steps.
+    private func wantListedKeys() {
+        for (listing, names) in listings {
+            let rest = names.map { CacheKey($0, database: listing.database) }
+                .drop { !wantedKeys.contains($0) }.prefix(8 * copies.count)
+            for key in rest where copies[key] == nil && context.permissions(on: key).contains(.read)
+            {
+                wantedKeys.insert(key)
+            }
+        }
     }
 
     private func add(_ reply: ByteSlice, to read: Operation) {

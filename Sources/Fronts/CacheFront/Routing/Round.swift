@@ -256,7 +256,8 @@ final class Round {
             }
             return .ok
         case .compound, .script:
-            try addWhole(command, request, script: script)
+            // A script that cannot write takes shared locks, and is repeated after a failure.
+            try addWhole(script?.isReadOnly == true ? .evalRO : command, request, script: script)
             return .single
         case .partitions: return try splitByPartition(command, request)
         case .partition, .connection: throw .unknownCommand(request)
@@ -303,7 +304,9 @@ final class Round {
     ) throws(CommandError) {
         let (uses, start) = (try command.keys(in: request), requests.count)
         var arguments = request.arguments
-        if let script { (arguments[1], hasScripts) = (script.source, true) }
+        if let script {
+            (arguments[0], arguments[1], hasScripts) = (command.encodedName, script.source, true)
+        }
         requests.array(arguments.count)
         let ranges: [Range<Int>] = arguments.map { argument in
             requests.bulk(argument)

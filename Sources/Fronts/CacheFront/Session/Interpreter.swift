@@ -195,7 +195,9 @@ final class Interpreter {
             ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
         // Redis clients do not retry, so a command above its quota is delayed instead of rejected.
         let isAudited = command == .flushdb || command == .flushall
-        guard !isAudited || !front.context.audit.throttles(access.identity),
+        guard
+            !isAudited
+                || !front.context.audit.throttles(access.identity, isAdmin: access.isClusterAdmin),
             front.context.quotas.check(access.identity, .interactive, transfer) == .admitted
         else {
             return (sealRound() ? .proceeded : .sleeps, false)

@@ -39,6 +39,8 @@ final class SessionAccess {
     /// Whether the session is the admin API's, which is no connection and may use internal commands.
     var isInternal: Bool { listener.api != .resp }
 
+    var isClusterAdmin: Bool { permissions?.isClusterAdmin == true }
+
     func begin(_ new: Identity) {
         if new != identity { permit = nil }
         identity = new

@@ -11,6 +11,7 @@ extension NodeConfiguration {
         var settings = CacheNode.Settings()
         settings.holdsPartitions = !listeners(of: .resp).isEmpty
         settings.memoryBytes = cache.memoryBytes
+        settings.nodeBytes = memory.limit.bytes
         settings.eviction = cache.eviction == .lfu ? .lfu : .lru
         settings.bufferBytes = max(
             memory.etcdRequestBytes,
