@@ -818,7 +818,7 @@ paths:
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: flushCache
-      summary: Drops the tenant's cached keys, and changes no keyspace.
+      summary: Drops the tenant's cached keys, and the stored keys of clearable prefixes.
       tags: [cache]
       responses:
         "204": {description: Done.}
@@ -903,6 +903,7 @@ paths:
                 keyspace: {type: string}
                 delay_ms: {type: integer, minimum: 10, maximum: 60000, description: "For write-back only; 1000 by default."}
                 compact: {type: boolean, description: Lets the cache compact the history of the whole keyspace.}
+                clearable: {type: boolean, description: Lets a flush of the cache delete the prefix's keys from the keyspace.}
       responses:
         "200":
           description: The prefix.
@@ -1755,6 +1756,7 @@ components:
         keyspace: {type: string}
         delay_ms: {type: integer}
         compact: {type: boolean}
+        clearable: {type: boolean}
     ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
     ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
     ServiceLabels:

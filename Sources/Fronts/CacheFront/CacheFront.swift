@@ -31,6 +31,7 @@ public final class CacheFront: ProtocolFront {
     private(set) var isShuttingDown = false
     private var hasSeenIsolationLevel = false
     private var nextTrustRead = Instant.zero
+    private var storage = StorageGauge()
 
     private(set) var sessions: [UInt64: CacheSession] = [:]
     private var lastNumber: UInt64 = 0
@@ -69,7 +70,10 @@ public final class CacheFront: ProtocolFront {
     public func advance(to now: Instant) {
         keeper?.tick()
         links?.tick(at: now)
-        if keeper != nil { node.expireLocks(alive: reachableMembers) }
+        if keeper != nil {
+            node.expireLocks(alive: reachableMembers)
+            storage.tick(context.shard, node, at: now)
+        }
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if !isTrusted { confirmMetadata(at: now) }
         if reviewedVersion != context.shard.metadataVersion {

@@ -251,7 +251,15 @@ struct CacheState {
                 foreignKeys: Set(foreign)
             )
         }
-        return .done(store.execute(operations, of: batch, now: now.milliseconds, scripts: scripts))
+        return .done(
+            store.execute(
+                operations,
+                of: batch,
+                now: now.milliseconds,
+                scripts: scripts,
+                uncounted: rules[tenant]?.prefixes ?? []
+            )
+        )
     }
 
     /// The version of a backed key always comes from its keyspace.

@@ -244,6 +244,30 @@ def test_acls_cover_keys_and_their_keyspace(tenants, acme):
         assert connection.file.read() == b""
 
 
+def test_clearing_a_prefix_needs_its_keyspace(tenants):
+    owner = tenants.create_tenant("clearing")
+    cache_cli(owner, "prefix", "set", "page:", "--mode", "write-through", "--clearable")
+    admin, web = client(owner), client(tenants.create_user("clearing/web"))
+    tenants.allow("clearing/web", "--operation", "all", "--cache-key", "*")
+    admin.set("page:a", 1)
+    with pytest.raises(redis.exceptions.NoPermissionError, match="keyspace"):
+        web.flushdb()
+    assert (admin.dbsize(), admin.flushdb(), admin.get("page:a")) == (1, True, None)
+
+
+@pytest.mark.long
+def test_a_prefix_leaves_an_eighth_of_the_tenants_storage(tenants):
+    owner = tenants.create_tenant("reserve")
+    tenants.admin.cli("quota", "set", "--tenant", "reserve", "storage=1MiB")
+    owner.cli("keyspace", "create", "pages")
+    cache_cli(owner, "prefix", "set", "page:", "--mode", "write-through", "--keyspace", "pages")
+    cache, etcd = client(owner), owner.etcd()
+    etcd.put(b"filler", b"x" * 930_000)
+    with pytest.raises(redis.exceptions.OutOfMemoryError, match="nearly full"):
+        wait_until(lambda: not cache.incr("page:a"), "the reserve", interval=0.5)
+    etcd.put(b"other", b"x")
+
+
 def test_the_admin_api_applies_the_same_acls(tenants, acme):
     nobody = AdminAPI.of(tenants.create_user("acme/nobody"))
     client(acme).set("guarded", "secret")

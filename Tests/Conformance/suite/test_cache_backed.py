@@ -14,8 +14,8 @@ from harness.admin import AdminAPI
 from harness.cache import UNAVAILABLE, add_listeners, connect
 
 
-def start(make, size):
-    flags = ["--admin-api", "anonymous", "--quota-backend-bytes", str(2 << 20)]
+def start(make, size, limit=("--quota-backend-bytes", str(2 << 20))):
+    flags = ["--admin-api", "anonymous", *limit]
     cluster = make(size, start=False, flags=flags)
     for node in cluster.nodes:
         add_listeners(node)
@@ -128,6 +128,39 @@ def test_scripts_and_watched_transactions_are_atomic(cluster, mode):
     assert cache.mget(keys) == [b"18"] * len(keys)
     cache.flushdb()
     assert cache.eval("return #redis.call('keys', ARGV[1])", 0, f"{mode}*") == len(keys)
+
+
+def test_a_flush_deletes_stored_keys_only_if_told_to(cluster):
+    cache, etcd = caches(cluster)[0], cluster.etcd()
+    back(cluster, "kept:")
+    back(cluster, "gone:t", clearable=True)
+    back(cluster, "gone:b", "write-back", delay_ms=60_000, clearable=True)
+    assert cache.set("kept:a", 1) and cache.flushdb()
+    others = len(cache.keys())
+    for key in (b"gone:t", b"gone:b"):
+        etcd.put(key, b"never cached")
+    cache.mset({f"gone:{kind}{number}": 1 for kind in "tbv" for number in range(10)})
+    with pytest.raises(redis.ResponseError, match="cannot both clear"):
+        cache.pipeline().flushdb().set("gone:t", 1).execute()
+    assert connect("127.0.0.1", cluster.nodes[0].ports["resp"], db=1).flushdb()
+    pipeline = cache.pipeline(transaction=False).dbsize().flushdb().set("gone:t1", 2).keys("gone:*")
+    assert pipeline.execute() == [others + 32, True, True, [b"gone:t1"]]
+    assert cache.pipeline().flushall().execute() == [True]
+    assert (etcd.get(b"gone:t1"), cache.get("gone:b"), cache.get("kept:a")) == (None, None, b"1")
+
+
+@pytest.mark.long
+def test_listings_stay_within_the_buffers(make_cluster):
+    cluster = start(make_cluster, 1, ("--memory", "256MiB"))
+    back(cluster, "k:", clearable=True)
+    cache, etcd = caches(cluster)[0], cluster.etcd()
+    keys = [(b"k:{%03d}" % number).ljust(60_000) for number in range(400)]
+    for key in keys:
+        etcd.put(key, b"")
+    with pytest.raises(redis.exceptions.OutOfMemoryError, match="use SCAN"):
+        cache.keys()
+    assert sorted(key.strip() for key in cache.scan_iter(count=1000)) == [key.strip() for key in keys]
+    assert (cache.dbsize(), cache.flushdb(), cache.dbsize()) == (400, True, 0)
 
 
 @pytest.mark.long

@@ -34,6 +34,7 @@ def django_redis(urls):
     if not django.conf.settings.configured:
         django.conf.settings.configure()
     first, *_, last = caches = [RedisCache(f"{url}/1", {}) for url in urls]
+    held_locks = len(redis.from_url(urls[0]).keys("lock:*"))
     first.set("visits", 0)
     yield sorted(concurrently(lambda cache: cache.incr("visits"), caches, 60))
     with pytest.raises(ValueError, match="not found"):
@@ -46,7 +47,7 @@ def django_redis(urls):
     yield first.zadd("rank", {"x": 1.5, "y": -2}), last.zrange("rank", 0, -1, withscores=True)
     with first.lock("job", timeout=600):
         yield last.lock("job").acquire(blocking=False)
-    yield redis.from_url(urls[0]).dbsize(), first.clear(), last.get("visits")
+    yield redis.from_url(urls[0]).dbsize() - held_locks, first.clear(), last.get("visits")
 
 
 def locks(urls):

@@ -207,7 +207,8 @@ struct CacheCommand: AsyncParsableCommand {
 
     struct Flush: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Drop all of the tenant's cached keys; keyspaces are not changed."
+            abstract:
+                "Drop all of the tenant's cached keys, and the stored keys of clearable prefixes."
         )
 
         @OptionGroup var confirmation: Confirmation
@@ -216,7 +217,9 @@ struct CacheCommand: AsyncParsableCommand {
 
         func run() async throws {
             if !confirmation.dryRun {
-                try confirmation.ask("Drop all cached keys?")
+                try confirmation.ask(
+                    "Drop all cached keys, and the stored keys of clearable prefixes?"
+                )
                 let request = ServiceRequest("cache.flush", .delete, ["cache", "keys"])
                 _ = try await http.withServices { try await $0.send(request) }
             }

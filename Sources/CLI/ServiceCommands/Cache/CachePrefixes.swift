@@ -10,11 +10,13 @@ struct CachePrefixes: AsyncParsableCommand {
         let keyspace: String
         let delayMs: Int64?
         let compact: Bool?
+        let clearable: Bool?
 
         var output: OutputValue {
             [
                 "prefix": .optional(prefix), "mode": .text(mode), "keyspace": .text(keyspace),
                 "delay_ms": .integer(delayMs), "compact": .flag(compact == true),
+                "clearable": .flag(clearable == true),
             ]
         }
     }
@@ -42,12 +44,12 @@ struct CachePrefixes: AsyncParsableCommand {
             let rows = page.items.map {
                 [
                     $0.prefix ?? "", $0.mode, $0.keyspace, $0.delayMs.map { "\($0)ms" } ?? "-",
-                    $0.compact == true ? "yes" : "no",
+                    $0.compact == true ? "yes" : "no", $0.clearable == true ? "yes" : "no",
                 ]
             }
             output.show(
                 ["prefixes": .list(page.items.map(\.output))],
-                table: [["PREFIX", "MODE", "KEYSPACE", "DELAY", "COMPACT"]] + rows
+                table: [["PREFIX", "MODE", "KEYSPACE", "DELAY", "COMPACT", "CLEARABLE"]] + rows
             )
         }
     }
@@ -91,12 +93,20 @@ struct CachePrefixes: AsyncParsableCommand {
         )
         var compact = false
 
+        @Flag(
+            help:
+                "Let FLUSHDB, FLUSHALL and 'cache flush' delete the prefix's keys from the keyspace."
+        )
+        var clearable = false
+
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func validate() throws {
-            if mode == .volatile, keyspace != nil || compact {
-                throw ValidationError("a volatile prefix has no --keyspace or --compact")
+            if mode == .volatile, keyspace != nil || compact || clearable {
+                throw ValidationError(
+                    "a volatile prefix has no --keyspace, --compact or --clearable"
+                )
             }
             if mode != .writeBack, delay != nil {
                 throw ValidationError("only write-back has a --delay")
@@ -120,7 +130,8 @@ struct CachePrefixes: AsyncParsableCommand {
                 mode: mode.rawValue,
                 keyspace: keyspace ?? "default",
                 delayMs: delay,
-                compact: compact ? true : nil
+                compact: compact ? true : nil,
+                clearable: clearable ? true : nil
             )
             let rule: Rule = try await http.withServices { try await $0.call(request.with(wanted)) }
             output.show(

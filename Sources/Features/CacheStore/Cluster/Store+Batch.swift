@@ -1,4 +1,4 @@
-internal import MartletBytes
+public import MartletBytes
 public import MartletCacheScripts
 public import MartletController
 internal import MartletRESPWire
@@ -7,12 +7,14 @@ extension Store {
     /// Executes the first units of a batch, until their replies or their work exceed a soft limit.
     ///
     /// `isBacked` says that this store holds copies of a keyspace's keys for one round of batches.
+    /// `partcount` leaves out the keys of database 0 with the prefixes in `uncounted`.
     public func execute(
         _ operations: [Operation],
         of batch: Batch,
         now: Int64,
         scripts: ScriptEngine,
-        isBacked: Bool = false
+        isBacked: Bool = false,
+        uncounted: [ByteSlice] = []
     ) -> BatchResult {
         var reply = RESPWriter(batch.version)
         var lengths: [Int] = []
@@ -23,7 +25,14 @@ extension Store {
             let (unit, start) = (operations[lengths.count..<lengths.count + count], reply.count)
             guard unit.contains(where: \.isScript) else {
                 execute(unit, reply: &reply, lengths: &lengths) {
-                    execute($0, of: batch.tenant, now: now, scripts: scripts, reply: &$1)
+                    if $0.command == .partcount, $0.database == 0, !uncounted.isEmpty {
+                        $1.array(1)
+                        $1.integer(
+                            countKeys(in: $0.partition, of: batch.tenant, outside: uncounted)
+                        )
+                    } else {
+                        execute($0, of: batch.tenant, now: now, scripts: scripts, reply: &$1)
+                    }
                 }
                 continue
             }
@@ -43,6 +52,17 @@ extension Store {
             lengths += repeatElement(error.count, count: count)
         }
         return lengths.isEmpty ? .rejected : .replies(lengths: lengths, bytes: reply.slice)
+    }
+
+    private func countKeys(
+        in partition: Int,
+        of tenant: TenantID,
+        outside prefixes: [ByteSlice]
+    ) -> Int {
+        guard let table = table(partition, of: tenant) else { return 0 }
+        let entries = table.entries[0..<table.count]
+        workBytes &+= Glob("*").cost(ofMatching: entries)
+        return entries.count { !prefixes.contains(where: $0.key.hasPrefix) }
     }
 
     /// Gives a copy of a backed key a version for `WATCH` that is the same on every node.

@@ -19,6 +19,7 @@ struct PrefixRoutes: Sendable {
         let keyspace: String
         let delayMs: Int?
         let compact: Bool?
+        let clearable: Bool?
     }
 
     private static let defaultDelayMilliseconds = 1_000
@@ -43,7 +44,8 @@ struct PrefixRoutes: Sendable {
                 mode: change.mode,
                 keyspace: change.keyspace,
                 delayMs: change.delayMs ?? delay,
-                compact: change.compact == true ? true : nil
+                compact: change.compact == true ? true : nil,
+                clearable: change.clearable == true ? true : nil
             )
             try await authorize(rule, for: caller)
             try await store(rule, at: prefix, for: caller)
@@ -72,9 +74,13 @@ struct PrefixRoutes: Sendable {
         for operation in [ACLOperation.read, .write] + (rule.compacts ? [.alter] : []) {
             try caller.require(operation, .keyspace(rule.keyspace), as: "keyspace \(rule.keyspace)")
         }
-        guard !rule.compacts || caller.metadata.level ?? .first >= .isolation else {
+        guard !(rule.compacts || rule.clears) || caller.metadata.level ?? .first >= .isolation
+        else {
             let level = FeatureLevel.isolation.number
-            throw APIError(.conflict, "compact needs feature level \(level): finish the upgrade")
+            throw APIError(
+                .conflict,
+                "compact and clearable need feature level \(level): finish the upgrade"
+            )
         }
         // This fails if the keyspace does not exist, or has users of its own that would exclude the cache.
         _ = try await caller.client.withEtcd(keyspace: rule.keyspace) {
@@ -142,7 +148,7 @@ struct PrefixRoutes: Sendable {
         node.suspendRules(of: caller.identity.tenant)
         let own = Identity.maintenance(in: caller.identity.tenant)
         do throws(APIError) {
-            _ = try await connection.run([["dbsize"]], as: own, from: "", on: caller.node)
+            _ = try await connection.run([["usage"]], as: own, from: "", on: caller.node)
         } catch {
             throw APIError(
                 .unavailable,

@@ -5,28 +5,30 @@ internal import MartletController
 internal import MartletRESPWire
 internal import Synchronization
 
-/// Replaces the cached keys of backed prefixes by their stored keys, in the replies of `SCAN` and `KEYS`.
+/// Replaces the cached keys of backed prefixes by their stored keys, for `SCAN`, `KEYS` and `DBSIZE`.
 ///
 /// A scan visits a partition's volatile keys first, and then its stored ones in the order of their
 /// checksums, which is the same in every listing.
 struct BackedListing: Sendable {
-    /// One `partscan` or `partkeys`.
+    /// One `partscan`, `partkeys` or `partcount`.
     private struct Query: Sendable {
         let index: Int
         let partition: Int
-        let pattern: ByteSlice
 
-        /// Nil for `partkeys`.
+        /// Nil for `partcount`.
+        let pattern: ByteSlice?
+
+        /// Present for `partscan`.
         var scan: (position: Int64, count: Int)?
 
         init?(_ operation: Operation, at index: Int) {
             let (request, isScan) = (operation.request, operation.command == .partscan)
-            guard isScan || operation.command == .partkeys, operation.database == 0,
+            guard operation.command.coversBackedKeys(in: operation.database), !operation.isWrite,
                 !isScan || ["any", "string"].contains(request.keyword(5))
             else { return nil }
             self.index = index
             partition = operation.partition
-            pattern = request[isScan ? 4 : 2]
+            pattern = operation.command == .partcount ? nil : request[isScan ? 4 : 2]
             if isScan { scan = (request[2].integer ?? 0, max(1, Int(request[3].integer ?? 0))) }
         }
     }
@@ -40,15 +42,10 @@ struct BackedListing: Sendable {
 
     /// Returns nil if the result is complete as it is.
     init?(_ operations: [Operation], of batch: Batch, _ result: BatchResult, on node: CacheNode) {
-        guard case .replies(let lengths, let bytes) = result,
-            operations.contains(where: { $0.command == .partscan || $0.command == .partkeys }),
+        guard operations.contains(where: { $0.command.coversBackedKeys(in: $0.database) }),
             let routing = node.state.withLock({ $0.routing(for: batch.tenant) })
         else { return nil }
-        var end = 0
-        let replies: [ByteSlice] = lengths.map { length in
-            end += length
-            return bytes[end - length..<end]
-        }
+        let replies = result.separateReplies
         let queries = zip(operations, replies.indices).compactMap { Query($0, at: $1) }.filter {
             query in
             replies[query.index].hasPrefix("*")
@@ -77,14 +74,14 @@ struct BackedListing: Sendable {
                         try await backing.storedKeys.listing(
                             of: backing,
                             matching: pattern,
+                            in: Set(queries.map(\.partition)),
                             starting: started,
                             by: routing.ownership
                         )
                     )
                 }
                 for query in queries {
-                    let stored = listings.flatMap { $0[query.partition] ?? [] }
-                    replies[query.index] = reply(to: query, stored: stored)
+                    replies[query.index] = try reply(to: query, from: listings)
                     byteCount += replies[query.index].count
                     guard byteCount <= Batch.replyBytesMax else { throw CommandError.replyTooLarge }
                 }
@@ -96,14 +93,27 @@ struct BackedListing: Sendable {
                 }
             }
         }
-        return .replies(lengths: replies.map(\.count), bytes: ByteSlice(replies.flatMap(\.array)))
+        return BatchResult(joining: replies)
     }
 
-    private func reply(to query: Query, stored: [ByteSlice]) -> ByteSlice {
+    private func reply(
+        to query: Query,
+        from listings: [StoredKeys.Listing]
+    ) throws(CommandError) -> ByteSlice {
         func volatile(in list: [Reply]) -> [ByteSlice] {
             list.compactMap(\.bytes).filter { routing.rules.backing(of: $0) == nil }
         }
         let parts = replies[query.index].decoded.elements
+        let isListed = listings.allSatisfy { $0.partitions.contains(query.partition) }
+        guard isListed || query.scan != nil else { throw .listingTooLarge }
+        guard query.pattern != nil else {
+            let count = listings.reduce(0) { $0 + $1.counts[query.partition, default: 0] }
+            return RESPWriter.encode {
+                $0.array(1)
+                $0.integer(Int64(count) + (parts.first?.integer ?? 0))
+            }
+        }
+        let stored = listings.flatMap { $0.keys[query.partition] ?? [] }
         guard let scan = query.scan else {
             return RESPWriter.encode { $0.bulks(volatile(in: parts) + stored) }
         }
@@ -112,7 +122,10 @@ struct BackedListing: Sendable {
             (next, examined) = (parts[0].integer ?? 0, parts[1].integer ?? 0)
             keys = volatile(in: parts[2].elements)
         }
-        if next == 0 {
+        if next == 0, !isListed {
+            // The next call begins a pass at this partition.
+            next = max(scan.position, Self.storedStart)
+        } else if next == 0 {
             let positions = stored.map { Self.storedStart + Int64(CRC32C.of($0)) }
             // Each page goes through all of the partition's keys, so there are only a few pages.
             let size = max(scan.count, stored.count / 8)
@@ -128,6 +141,32 @@ struct BackedListing: Sendable {
             $0.integer(next)
             $0.integer(examined)
             $0.bulks(keys)
+        }
+    }
+}
+
+extension Command {
+    /// Whether the operation lists, counts or flushes a partition of the database with backed prefixes.
+    func coversBackedKeys(in database: UInt8) -> Bool {
+        switch self {
+        case .partscan, .partkeys, .partcount, .partclear: database == 0
+        default: self == .partflush
+        }
+    }
+}
+
+extension BatchResult {
+    init(joining replies: [ByteSlice]) {
+        self = .replies(lengths: replies.map(\.count), bytes: ByteSlice(replies.flatMap(\.array)))
+    }
+
+    /// One for each operation that is known to have been executed.
+    var separateReplies: [ByteSlice] {
+        guard case .replies(let lengths, let bytes) = self else { return [] }
+        var end = 0
+        return lengths.map { length in
+            end += length
+            return bytes[end - length..<end]
         }
     }
 }

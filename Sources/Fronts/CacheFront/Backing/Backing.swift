@@ -66,11 +66,12 @@ final class Backing: Sendable {
     let prefix: ByteSlice
     let tenant: TenantID
     let storedKeys: StoredKeys
+    let local: LocalNode
     private let node: CacheNode
-    private let local: LocalNode
     private let state = Mutex(State())
     private let coherentUntil = Atomic<UInt64>(0)
     private let unflushed = Atomic(0)
+    private let elsewhere = Atomic(0)
 
     init(_ rule: PrefixRule, of tenant: TenantID, on node: CacheNode, via local: LocalNode) {
         self.rule = rule
@@ -110,6 +111,12 @@ final class Backing: Sendable {
     var unflushedCount: Int {
         get { unflushed.load(ordering: .relaxed) }
         set { unflushed.store(newValue, ordering: .relaxed) }
+    }
+
+    /// See `StorageGauge`.
+    var bytesElsewhere: Int {
+        get { elsewhere.load(ordering: .relaxed) }
+        set { elsewhere.store(newValue, ordering: .relaxed) }
     }
 
     var isAccepting: Bool { state.withLock { $0.isAccepting } }

@@ -103,7 +103,7 @@ actor KeyspaceUpkeep {
         guard !status.errors.contains(where: { $0.contains("NOSPACE") }) else { return 0 }
         let storage = await local.metadata()?.tenancy[backing.tenant]?.quotas[.storageBytes]
         let own = status.dbSizeQuota > 0 ? Int(status.dbSizeQuota) : Int.max
-        let quota = min(own, Int(clamping: storage ?? UInt64.max))
-        return quota - quota / 8 - Int(status.dbSize)
+        let total = Int(clamping: storage ?? UInt64.max)
+        return min(own - own / 8, total - total / 8 - backing.bytesElsewhere) - Int(status.dbSize)
     }
 }

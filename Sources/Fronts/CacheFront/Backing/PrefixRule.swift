@@ -26,7 +26,11 @@ struct PrefixRule: Sendable, Equatable, Codable {
     /// Whether the cache may compact the history of the whole keyspace.
     var compact: Bool?
 
+    /// Whether `FLUSHDB` and `FLUSHALL` delete the prefix's keys from the keyspace.
+    var clearable: Bool?
+
     var compacts: Bool { compact == true }
+    var clears: Bool { clearable == true }
 
     /// Why the rule cannot be used, or nil if it can.
     var problem: String? {
@@ -82,17 +86,20 @@ struct PrefixView: KeyspaceView {
 /// The backed prefixes of one tenant on this node; all other keys are volatile.
 final class TenantRules: Sendable {
     let backings: [Backing]
+    let prefixes: [ByteSlice]
 
     /// The same on all nodes that have the same rules.
     let fingerprint: UInt64
 
     init(_ backings: [Backing]) {
         self.backings = backings
+        prefixes = backings.map(\.prefix)
         var writer = ByteWriter()
         for rule in backings.map(\.rule) {
             for text in [rule.prefix, rule.keyspace] { writer.lengthPrefixed(ByteSlice(text)) }
             writer.varint(UInt64(rule.delayMs ?? 0))
             if rule.compacts { writer.byte(0) }
+            if rule.clears { writer.byte(1) }
         }
         fingerprint = FNV1a.hash(of: writer.slice)
     }

@@ -58,10 +58,13 @@ extension CacheNode {
     ) -> BatchResult? {
         switch execution {
         case .done(let result):
-            guard let listing = BackedListing(operations, of: batch, result, on: self) else {
+            if let flush = BackedFlush(operations, of: batch, result, on: self) {
+                flush.complete(later())
+            } else if let listing = BackedListing(operations, of: batch, result, on: self) {
+                listing.complete(later())
+            } else {
                 return result
             }
-            listing.complete(later())
         case .rulesDiffer:
             refreshRules(of: batch.tenant)
             return .rejected

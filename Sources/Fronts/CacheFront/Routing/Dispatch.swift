@@ -6,8 +6,8 @@ internal import MartletRESPWire
 
 /// Authorizes a round's unanswered steps, and groups them into one batch for each site.
 ///
-/// A *unit* is a command, or all of a transaction. One that needs a coordinator runs alone, after the
-/// units before it and before those after it.
+/// A *unit* is a command, or all of a transaction. One that needs a coordinator, or that lists or
+/// flushes backed keys, runs alone: after the units before it and before those after it.
 struct Dispatch {
     struct Group {
         /// Nil for a unit that needs a coordinator.
@@ -60,8 +60,10 @@ struct Dispatch {
                 sites.removeAll(keepingCapacity: true)
                 for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
                 let mode = try mode(of: unit)
-                if mode != .coordinated || groups.isEmpty { add(unit, as: mode) }
-                if mode == .coordinated { return }
+                try authorizeClearing(in: unit)
+                let runsAlone = mode == .coordinated || coversBackedKeys(round.steps[first])
+                if !runsAlone || groups.isEmpty { add(unit, as: mode) }
+                if runsAlone { return }
             } catch {
                 round.fail(unit, with: error)
             }
@@ -123,10 +125,33 @@ struct Dispatch {
         return isShared ? common : nil
     }
 
+    private func coversBackedKeys(_ step: Round.Step) -> Bool {
+        !routing.rules.backings.isEmpty && step.command.coversBackedKeys(in: step.database)
+    }
+
+    /// A flush deletes stored keys after the rest of its unit, which therefore must not use them.
+    private func authorizeClearing(in unit: ArraySlice<Int>) throws(CommandError) {
+        func covers(_ needs: Command.Access) -> Bool {
+            unit.contains { round.steps[$0].access == needs && coversBackedKeys(round.steps[$0]) }
+        }
+        guard round.hasFlush, covers(.write) else { return }
+        for backing in routing.rules.backings where backing.rule.clears {
+            if let denial = access.denial(of: .del, .write, on: backing.prefix, under: backing.rule)
+            {
+                throw denial
+            }
+            if covers(.read) || sites.contains(where: { $0.flatMap(routing.rule) == backing.rule })
+            {
+                throw .flushBesideBackedKeys
+            }
+        }
+    }
+
     private func mode(of unit: ArraySlice<Int>) throws(CommandError) -> Mode {
         let first = unit[unit.startIndex]
         if !round.isTransaction, case let command = round.steps[first].command {
             if command == .partkeys || command == .keyversion { return .byStep }
+            if command == .partcount, coversBackedKeys(round.steps[first]) { return .byStep }
             if command.signature.target == .partition { return .bySite }
         }
         let site = sites.allSatisfy { $0 == sites[0] } ? sites[0] : nil

@@ -60,6 +60,7 @@ function prefixSection(prefixes, isAdmin) {
       column("Keyspace", ({ keyspace }) => keyspaceLink(keyspace)),
       numberColumn("Delay", ({ delay_ms }) => delay_ms && duration(delay_ms)),
       column("History", ({ compact }) => compact ? "compact" : "keep"),
+      column("Clearable", ({ clearable }) => clearable ? "yes" : "no"),
       controlsColumn(({ prefix }) => isAdmin &&
         iconButton("trash", `Make ${prefix} volatile`, () => unback(prefix, prefixes.refresh))),
     ],
@@ -74,6 +75,7 @@ function back(onChange) {
   const keyspace = textInput({ required: true, value: "default" });
   const delay = integerInput({ min: 10, max: 60_000, value: 1000 });
   const retention = select(["keep", "compact"], {});
+  const clearable = select(["no", "yes"], {});
   const isDelayed = () => mode.value === "write-back";
   const mode = select(["write-through", "write-back"], {
     onchange: () => showField(delay, isDelayed()),
@@ -87,6 +89,7 @@ function back(onChange) {
       field("Keyspace", keyspace, "Users of the prefix need ACLs on this keyspace too."),
       field("Delay", delay, "In milliseconds. A node that fails loses this much."),
       field("History", retention, "Compacting frees overwritten values, also of etcd clients."),
+      field("Clearable", clearable, "Whether FLUSHDB deletes the stored keys."),
     ],
     async submit() {
       const rule = await api.put("/cache/prefix", {
@@ -94,6 +97,7 @@ function back(onChange) {
         keyspace: keyspace.value.trim(),
         delay_ms: isDelayed() ? integerValue(delay) : undefined,
         compact: retention.value === "compact" || undefined,
+        clearable: clearable.value === "yes" || undefined,
       }, { prefix: prefix.value });
       onChange();
       return `${rule.prefix} is ${rule.mode}`;
@@ -128,7 +132,7 @@ function keySection(signal, onChange) {
   });
   const flush = () => confirmDialog({
     title: "Flush the cache",
-    text: "All of the tenant's cached keys are dropped. Keyspaces are not changed.",
+    text: "All of the tenant's cached keys are dropped, and the stored keys of clearable prefixes.",
     action: "Flush",
     async submit() {
       await api.delete("/cache/keys");

@@ -1,0 +1,114 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletClientCore
+internal import MartletController
+internal import MartletModel
+internal import MartletRESPWire
+internal import Synchronization
+
+/// Completes `FLUSHDB` and `FLUSHALL` by deleting the stored keys of the prefixes that allow it.
+///
+/// The deletions are ordinary batches, so they respect locks, tenures and a change of the rules.
+struct BackedFlush: Sendable {
+    private let node: CacheNode
+    private let batch: Batch
+    private let replies: [ByteSlice]
+
+    /// The flushed partitions, by the index of their reply.
+    private var partitions: [Int: Int] = [:]
+
+    /// Nil if the rules have changed since the batch was executed.
+    private let routing: Routing?
+
+    /// Returns nil if the result is complete as it is.
+    init?(_ operations: [Operation], of batch: Batch, _ result: BatchResult, on node: CacheNode) {
+        func isFlush(_ operation: Operation) -> Bool {
+            operation.command.coversBackedKeys(in: operation.database) && operation.isWrite
+        }
+        guard operations.contains(where: isFlush) else { return nil }
+        let current = node.state.withLock { $0.routing(for: batch.tenant) }
+        routing = current?.rules.fingerprint == batch.rules ? current : nil
+        (self.node, self.batch, replies) = (node, batch, result.separateReplies)
+        for index in replies.indices
+        where isFlush(operations[index]) && replies[index].hasPrefix("+") {
+            partitions[index] = operations[index].partition
+        }
+        guard !partitions.isEmpty, routing?.rules.backings.contains(where: \.rule.clears) != false
+        else { return nil }
+    }
+
+    func complete(_ completion: @escaping @Sendable (BatchResult) -> Void) {
+        Task {
+            var replies = replies
+            do {
+                try await deleteStoredKeys()
+            } catch {
+                let failure =
+                    error as? CommandError ?? (error as? ClientError)?.rejection ?? .partialFlush
+                for index in partitions.keys {
+                    replies[index] = RESPWriter.encode { $0.error(failure) }
+                }
+            }
+            completion(BatchResult(joining: replies))
+        }
+    }
+
+    private func deleteStoredKeys() async throws {
+        guard let routing else { throw CommandError.partialFlush }
+        for backing in routing.rules.backings where backing.rule.clears {
+            var rest = Set(partitions.values)
+            while !rest.isEmpty {
+                let listing = try await backing.storedKeys.newListing(
+                    of: backing,
+                    matching: "*",
+                    in: rest,
+                    by: routing.ownership
+                )
+                try await delete(rest.flatMap { listing.keys[$0] ?? [] }, of: backing)
+                rest.subtract(listing.partitions)
+            }
+        }
+    }
+
+    private func delete(_ keys: [ByteSlice], of backing: Backing) async throws {
+        var (rest, progressAt) = (keys[...], node.now().instant)
+        while !rest.isEmpty {
+            let replies = await execute(deleting: rest.prefix(backing.operationsMax))
+                .separateReplies
+            rest.removeFirst(replies.count)
+            if replies.isEmpty {
+                try await Task.sleep(for: .milliseconds(20))
+            } else {
+                progressAt = node.now().instant
+            }
+            guard !replies.contains(where: \.isErrorReply), backing.isAccepting,
+                node.now().instant < progressAt + Limits.commandNanoseconds
+            else { throw CommandError.partialFlush }
+        }
+    }
+
+    private func execute(deleting keys: ArraySlice<ByteSlice>) async -> BatchResult {
+        var deletion = batch
+        deletion.lock = nil
+        deletion.units = []
+        var body = RESPWriter()
+        for key in keys where body.count < Limits.roundBytes {
+            body.bulks([Command.del.encodedName, key])
+            deletion.units.append(1)
+        }
+        deletion.body = body.slice
+        return await withCheckedContinuation { continuation in
+            let finish: CacheNode.Completion = { continuation.resume(returning: $0) }
+            if let result = node.execute(deletion, later: { finish }) { finish(result) }
+        }
+    }
+}
+
+extension CommandError {
+    static let flushBesideBackedKeys = CommandError(
+        "ERR not executed: a transaction cannot both clear a backed prefix and use or list its keys"
+    )
+    fileprivate static let partialFlush = CommandError(
+        "CLUSTERDOWN some keys of a backed prefix could not be deleted: flush again"
+    )
+}

@@ -1,0 +1,41 @@
+internal import MartletControlPlane
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+
+/// Tells each backed prefix how much of its tenant's storage quota is used outside its keyspace.
+///
+/// The tenant's total would not do: it still counts the keyspace's history seconds after a compaction.
+struct StorageGauge {
+    private static let intervalNanoseconds: UInt64 = 1_000_000_000
+
+    private var due = Instant.zero
+
+    mutating func tick(_ shard: Shard, _ node: CacheNode, at now: Instant) {
+        guard now >= due, let image = shard.metadata else { return }
+        due = now + Self.intervalNanoseconds
+        let limited = node.backings.filter {
+            image.tenancy[$0.tenant]?.quotas[.storageBytes] != nil
+        }
+        guard !limited.isEmpty else { return }
+        let sizes = shard.controlPlane.loads.reportedSizes
+        var totals: [TenantID: Int] = [:]
+        for (group, byteCount) in sizes {
+            guard
+                let name = image.partition(of: group)?.topic.name
+                    ?? image.keyspace(of: group)?.name,
+                !SystemTopic.isReserved(name), let tenant = image.tenancy.owner(of: name)
+            else { continue }
+            totals[tenant.id, default: 0] += byteCount
+        }
+        for backing in limited {
+            guard let tenant = image.tenancy[backing.tenant],
+                let own = image.keyspace(named: tenant.qualify(backing.rule.keyspace))
+            else { continue }
+            backing.bytesElsewhere = max(
+                0,
+                totals[tenant.id, default: 0] - sizes[own.group, default: 0]
+            )
+        }
+    }
+}
