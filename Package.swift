@@ -158,9 +158,10 @@ let table = """
                         JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
                         SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
                         Hummingbird NIOCore NIOSSL |
-    CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore Controller
-                        Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime
-                        RESPWire Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore ControlPlane
+                        Controller Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient
+                        NodeRuntime RESPWire Sessions SystemKeyspaces Telemetry HTTPTypes
+                        Hummingbird
     EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
                         Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
                         Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
