@@ -16,6 +16,9 @@ final class NodeQuerySource: QuerySource {
     private let connect: () async throws -> EtcdClient
     private var etcd: EtcdClient?
 
+    /// Read at most once after each fetch, since every binary key can seem to name another schema.
+    private var known: DecodingSchemas?
+
     private init(
         _ caller: Caller,
         keyspace: String?,
@@ -56,7 +59,10 @@ final class NodeQuerySource: QuerySource {
         }
     }
 
-    func topics() throws -> any TopicSource { try kafka.get() }
+    func topics() throws -> any TopicSource {
+        known = nil
+        return try kafka.get()
+    }
 
     func range(_ request: RangeRequest, inKeyspace name: String?) async throws -> RangeResponse {
         let client = if let etcd { etcd } else { try await connect() }
@@ -65,6 +71,7 @@ final class NodeQuerySource: QuerySource {
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
-        try await schemas.decodingSchema(id: id, for: caller)?.queryDecoder
+        if known == nil { known = try await DecodingSchemas(schemas, for: caller) }
+        return try known?.schema(id: id)?.queryDecoder
     }
 }

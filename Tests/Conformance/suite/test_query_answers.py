@@ -119,6 +119,7 @@ def test_json_that_sqlite_gets_wrong(query):
         """'{"0":1}' ->> '0'""": 1,
         """'{"a":{"b":2}}' ->> 'a.b'""": 2,
         "'[1,2]' ->> -1": 2,
+        "'[1,2]' ->> round(0.9)": 2,
         "json_valid('{a:1}')": 0,
         "'[18446744073709551615]' -> 0": "18446744073709551615",
     }
@@ -126,6 +127,12 @@ def test_json_that_sqlite_gets_wrong(query):
     for sql in ("'[9223372036854775808]' ->> 0", "value FROM json_each('[18446744073709551615]')"):
         with pytest.raises(APIError, match="does not fit"):
             query("SELECT " + sql)
+
+
+def test_an_edit_counts_the_values_of_all_its_arguments(query):
+    array = "'[' || replace(hex(zeroblob(270000)), '00', '0,') || '0]'"
+    with pytest.raises(APIError, match="MiB of memory"):
+        query(f"SELECT length(json_set(v, '$[0]', json(v))) FROM (SELECT {array} v)")
 
 
 def test_string_keys_have_no_quotes_and_unknown_schemas_are_reported(account, query):

@@ -64,11 +64,19 @@ public struct MessageDecoder {
     }
 }
 
-extension SchemaRegistry {
-    /// The schema with which the caller may decode records, or nil if there is none with this ID.
-    public func decodingSchema(id: Int32, for caller: Caller) async throws -> Schema? {
-        let snapshot = try await snapshot(for: caller)
-        guard try SubjectAccess(caller).isDecodable(id, in: snapshot) else { return nil }
+/// The schemas with which a caller may decode the records that it has read so far.
+public struct DecodingSchemas {
+    private let snapshot: RegistrySnapshot
+    private let access: SubjectAccess
+
+    public init(_ registry: SchemaRegistry, for caller: Caller) async throws {
+        snapshot = try await registry.snapshot(for: caller)
+        access = SubjectAccess(caller)
+    }
+
+    /// Returns nil if there is no schema with this ID.
+    public func schema(id: Int32) throws -> Schema? {
+        guard try access.isDecodable(id, in: snapshot) else { return nil }
         do throws(RegistryError) {
             return try snapshot.parsed(id)
         } catch {

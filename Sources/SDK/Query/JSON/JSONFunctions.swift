@@ -140,9 +140,16 @@ final class JSONFunctions {
             }
             try checkSize(pairs.reduce(0) { $0 + $1.value.byteCount })
             var root: JSONValue? = document.root
+            var valueCount = document.root.valueCount
             for index in stride(from: 0, to: pairs.count, by: 2) {
                 guard let path = pairs[index].value.text else { continue }
                 let new = try json(of: pairs[index + 1])
+                valueCount += new.valueCount
+                if let limit = session.query.limits?.memoryBytesMax,
+                    valueCount > limit / JSONDocument.bytesPerValue
+                {
+                    throw QueryError.memoryExceeded(limit)
+                }
                 root = try JSONPath(path).edit(root) { change($0, new) }
             }
             return try root.map(document.json)

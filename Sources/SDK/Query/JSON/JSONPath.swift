@@ -95,6 +95,12 @@ extension JSONPath {
             let distance = Int(clamping: index.magnitude)
             return Self(steps: [index < 0 ? .fromEnd(distance) : .element(distance)]).find(in: root)
         }
+        if case .real(let number) = operand {
+            guard let index = Int64(exactly: number) else {
+                throw QueryError(.failed, "the array index \(number) is not an integer")
+            }
+            return try find(.integer(index), in: root)
+        }
         guard let bytes = operand.text else { return nil }
         let name = bytes.text
         if bytes == "$" || name.utf8.starts(with: "$.".utf8) || name.utf8.starts(with: "$[".utf8) {

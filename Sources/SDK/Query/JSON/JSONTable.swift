@@ -114,7 +114,7 @@ private final class JSONCursor: TableCursor {
 extension JSONValue {
     fileprivate var isContainer: Bool { elements != nil || members != nil }
 
-    fileprivate var valueCount: Int {
+    var valueCount: Int {
         (elements ?? members?.map(\.value) ?? []).reduce(1) { $0 + $1.valueCount }
     }
 }
