@@ -9,14 +9,15 @@ public import MartletTelemetry
 public struct DiscoveryService: Sendable {
     public let catalogs: ViewCache<Catalog>
     public let dns: DNSServer
-    public let hosts = HostResolver()
+    public let hosts: HostResolver
     public let dnsQueries = QueryCounter()
     private let metrics = DiscoveryMetrics()
 
     /// `domain` is the DNS zone, in lower case and without the final dot.
-    public init(_ keyspaces: SystemKeyspaces, domain: String) {
+    public init(_ keyspaces: SystemKeyspaces, domain: String, hosts: HostResolver) {
         let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
         self.catalogs = catalogs
+        self.hosts = hosts
         let waiting = SharedBudget(limit: Limits.queriesMax)
         let zone = ServiceZone(domain: domain, hosts: hosts) { [dnsQueries] name in
             guard let image = await node.metadata() else { return nil }

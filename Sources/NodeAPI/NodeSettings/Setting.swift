@@ -48,7 +48,7 @@ public struct Setting: Sendable, Hashable {
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials,
-        dnsDomain,
+        dnsDomain, resolveDomains,
         backupStore, backupInterval, backupKeep, backupOldKeyFile,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, cacheMemory, cacheEviction,
@@ -216,6 +216,12 @@ public struct Setting: Sendable, Hashable {
         "name",
         default: DNSSettings.defaultDomain,
         "The zone that --dns serves; a service is SERVICE.TENANT followed by this name."
+    )
+    static let resolveDomains = Setting(
+        "resolve-domains",
+        "domain,...",
+        arity: .list,
+        "Domains in which the node resolves the host names of named tenants' instances, for DNS and xDS: DOMAIN for all tenants, or TENANT=DOMAIN. By default none."
     )
 
     static let certificate = Setting(

@@ -37,6 +37,7 @@ POLICY, PROMETHEUS_JOB = re.findall(r"```yaml\n(.*?)```", MANUAL, re.S)
 @pytest.fixture(scope="module")
 def tenants(make_module_cluster, tmp_path_factory):
     flags = ["--backup-store", tmp_path_factory.mktemp("backups")]
+    flags += ["--resolve-domains", "host,acme=LocalHost."]
     return with_dns(make_module_cluster(3, secured=True, start=False, flags=flags)).degrade()
 
 
@@ -272,6 +273,20 @@ def test_a_named_host_with_labels_and_signals(api, app, node, tmp_path):
         assert dig(node, "app-named.acme", "SRV").answer == [("SRV", "0 100 80 localhost.")]
         labels = instances(api, "app-named")["localhost-80"]["labels"]
         assert labels == {"version": "1.2+b/7", "team": "Zoë, a=b", "empty": ""}
+
+
+def test_names_are_resolved_only_in_a_tenants_domains(tenants, node):
+    for name, account in (("default", tenants.root), ("guest", tenants.create_tenant("guest"))):
+        api = AdminAPI.of(account)
+        wait_until(lambda api=api: api.status("PUT", "services/host/policy", {"dns": True}) == 200, name)
+        register(api, "host", "a", "localhost")
+    wait_until(lambda: dig(node, "host.default").answer == [("A", "127.0.0.1")], "the address")
+    wait_until(lambda: dig(node, "host.guest", "SRV").answer == [("SRV", "0 100 80 localhost.")], "SRV")
+    assert dig(node, "host.guest").status == "SERVFAIL"
+    wait_until(lambda: "outside --resolve-domains" in node.log, "the warning")
+    root = AdminAPI.of(tenants.root)
+    root.delete("services/host/instances/a")
+    root.delete("services/host/policy")
 
 
 def test_prometheus_scrapes_registered_instances(prometheus, app):

@@ -27,7 +27,8 @@ from harness.xds import (
 
 @pytest.fixture(scope="module")
 def tenants(make_module_cluster):
-    return with_xds(make_module_cluster(3, secured=True, start=False)).degrade()
+    flags = ["--resolve-domains", "localhost"]
+    return with_xds(make_module_cluster(3, secured=True, start=False, flags=flags)).degrade()
 
 
 @pytest.fixture(scope="module")

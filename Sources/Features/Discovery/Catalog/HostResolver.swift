@@ -1,4 +1,5 @@
 internal import MartletSockets
+public import MartletTelemetry
 internal import NIOCore
 internal import NIOPosix
 
@@ -38,6 +39,20 @@ public actor HostResolver {
     private var lookupCount = 0
     private var prunedAt = ContinuousClock.now
 
+    /// The tenants whose denied names have been logged since `prunedAt`.
+    private var warned: Set<String> = []
+    private let log: Log?
+    private let isAllowed: @Sendable (_ host: String, _ tenant: String) -> Bool
+
+    /// A name that `isAllowed` denies is never looked up, and has no addresses.
+    public init(
+        log: Log?,
+        isAllowed: @escaping @Sendable (_ host: String, _ tenant: String) -> Bool
+    ) {
+        self.log = log
+        self.isAllowed = isAllowed
+    }
+
     /// The catalogue's services with IP addresses only; an instance without any is left out.
     public nonisolated func services(
         of catalog: Catalog,
@@ -69,6 +84,10 @@ public actor HostResolver {
         if now >= prunedAt + Self.idleLifetime { prune(at: now) }
         var tenant = tenants.removeValue(forKey: name) ?? Tenant()
         for host in hosts {
+            guard tenant.entries[host] != nil || isAllowed(host, name) else {
+                warn(of: host, tenant: name)
+                continue
+            }
             var entry = tenant.entries[host] ?? Entry(createdAt: now, usedAt: now, refreshAt: now)
             entry.usedAt = now
             if let due = entry.refreshAt, now >= due {
@@ -81,8 +100,14 @@ public actor HostResolver {
         if !tenant.queue.isEmpty { startLookups() }
     }
 
+    private func warn(of host: String, tenant: String) {
+        guard warned.insert(tenant).inserted else { return }
+        let message = "an instance has no address: its host is outside --resolve-domains"
+        log?.tell(LogRecord(.warn, message, [.text("tenant", tenant), .text("host", host)]))
+    }
+
     private func prune(at now: ContinuousClock.Instant) {
-        prunedAt = now
+        (prunedAt, warned) = (now, [])
         tenants = tenants.compactMapValues { tenant in
             let kept = tenant.entries.filter { now < $0.value.usedAt + Self.idleLifetime }
             guard !kept.isEmpty || tenant.lookupCount > 0 else { return nil }

@@ -17,7 +17,7 @@ struct ServiceZone: Sendable {
     /// `catalog` returns nil if the node cannot tell what the tenant has.
     init(
         domain: String,
-        hosts: HostResolver = HostResolver(),
+        hosts: HostResolver = HostResolver(log: nil, isAllowed: { _, _ in false }),
         catalog: @escaping @Sendable (String) async -> Catalog?
     ) {
         self.domain = domain.split(separator: ".").map(String.init)

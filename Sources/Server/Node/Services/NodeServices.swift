@@ -41,7 +41,9 @@ final class NodeServices: Sendable {
         cache.start(with: keyspaces)
         flags = FlagService(keyspaces)
         schemas = SchemaRegistry(keyspaces)
-        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        let dns = configuration.dns
+        let hosts = HostResolver(log: log) { dns.resolves($0, for: $1) }
+        discovery = DiscoveryService(keyspaces, domain: dns.domain, hosts: hosts)
         certificates = CertificateIssuer(
             keyspace: discovery.catalogs.keyspace,
             lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
