@@ -116,8 +116,9 @@ public final class CacheNode: Sendable {
         }
     }
 
-    /// Forgets the keys and rules of the tenants that have been deleted.
+    /// Forgets the keys, rules and counters of the tenants that have been deleted.
     func retainTenants(in tenancy: Tenancy) {
+        traffic.retainTenants(in: tenancy)
         state.withLock {
             $0.timeShares = tenancy.dividesBudgets ? $0.timeShares ?? TimeShares() : nil
         }

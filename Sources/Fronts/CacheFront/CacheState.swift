@@ -137,9 +137,8 @@ struct CacheState {
         setRules(nil, of: tenant)
         lastKnownRules[tenant] = nil
         scripts.flush(tenant)
-        for partition in 0..<CacheOwnership.partitionCount {
-            store.drop(partition: partition, of: tenant)
-        }
+        store.remove(tenant)
+        timeShares?.remove(tenant)
     }
 
     /// Whether a session that knows `routing` may execute a command on the key without a batch.

@@ -160,6 +160,24 @@ def test_scripts_that_rely_on_the_values_of_undeclared_keys(ours):
     assert ours.call("EVAL", "repeat until redis.call('decr', 'term:3') == 0 return 1", 0) == (":", b"1")
 
 
+def test_copies_of_keys_count_against_the_buffers(make_cluster):
+    cluster = make_cluster(1, start=False, flags=["--memory", "256MiB"])
+    add_listeners(cluster.nodes[0])
+    cluster.start()
+    address = cluster.host, cluster.nodes[0].ports["resp"]
+    with RawConnection(*address) as ours, RawConnection(*address) as other:
+        wait_until(lambda: ours.call("EVAL", "return 1", 0)[0] == ":", "scripts")
+        ours.call("SET", "large", bytes(3_000_000))
+        read = ["EVAL", "return redis.call('strlen', 'large')", 0]
+        write = ["EVAL", "return redis.call('set', 'new', ('x'):rep(2e6))", 0]
+        for words in [["MULTI"]] + [["SET", "queued", bytes(1 << 18)]] * 250:
+            other.call(*words)
+        assert [ours.call(*words)[1][:3] for words in (read, write)] == [b"OOM"] * 2
+        assert ours.call("EVAL", "return redis.call('exists', 'new')", 0) == (":", b"0")
+        other.call("DISCARD")
+        assert [ours.call(*read) for _ in range(25)] == [(":", b"3000000")] * 25
+
+
 def test_a_sliding_window_counts_every_request(ours):
     script = "local t = redis.call('time') return redis.call('zadd', KEYS[1], t[1], t[1] .. t[2])"
     assert ours.pipeline([["EVAL", script, 1, "window"]] * 100) == [(":", b"1")] * 100

@@ -4,6 +4,7 @@ import itertools
 import os
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -135,6 +136,49 @@ def test_a_script_with_undeclared_keys_takes_effect_once(caches):
     assert pipeline.eval(script, 1, "once").get("through:once").execute() == [5, b"5"]
     sweep = "redis.call('set', 'nonce', 1) return redis.call('del', unpack(redis.call('keys', '*once')))"
     assert caches[2].eval(sweep, 0) == 3 and caches[0].keys("*once") == []
+
+
+def test_pipelined_scripts_keep_their_order_on_undeclared_keys(caches):
+    keys, pipeline = spread("order"), caches[0].pipeline(transaction=False)
+    for declared, other in itertools.pairwise(keys):
+        pipeline.eval(SET_UNDECLARED, 1, declared, 1, other)
+        pipeline.eval("return redis.call('incr', KEYS[1])", 1, other)
+    assert pipeline.execute()[1::2] == [2] * 11
+
+
+@pytest.mark.parametrize("prefix", ["through:", "back:"])
+def test_listings_see_only_the_earlier_writes_of_their_transaction(caches, prefix):
+    a, b, c = (f"{prefix}listed:{name}".encode() for name in "abc")
+    pattern, pipeline, others = f"{prefix}listed:*", caches[0].pipeline(), caches[0].dbsize()
+    for words in (["SET", a, 1], ["MSET", b, 1, c, 1], ["DEL", a, b], ["SET", b, 2]):
+        pipeline.execute_command(*words).keys(pattern).scan(0, pattern, 100_000).dbsize()
+    replies, wanted = pipeline.execute(), [[a], [a, b, c], [c], [b, c]]
+    assert [sorted(keys) for keys in replies[1::4]] == wanted
+    assert [sorted(keys) for _, keys in replies[2::4]] == wanted
+    assert [count - others for count in replies[3::4]] == [1, 3, 1, 2]
+
+
+@pytest.mark.parametrize(
+    ("quota", "script"),
+    [
+        ("request-rate=100", "for n = 1, 130 do redis.call('get', 'k') end"),
+        ("write-rate=10000", "redis.call('set', 'k', ('x'):rep(13000))"),
+    ],
+)
+def test_rate_quotas_count_the_commands_of_scripts(tenants, quota, script):
+    """Each script uses 1.3 s of its quota, which has saved up 1 s. Nodes have separate accounts."""
+    account = tenants.create_tenant(quota.partition("=")[0], "--quota", quota)
+
+    def work(node):
+        cache = client(account, node)
+        cache.get("k")
+        start = time.monotonic()
+        for declared, seconds in ((["k"], 0.2), ([], 1.5)):
+            cache.eval(script, len(declared), *declared)
+            assert cache.set("next", 1) and time.monotonic() - start > seconds
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(work, tenants.cluster.nodes))
 
 
 def test_a_refused_unit_changes_nothing(caches):

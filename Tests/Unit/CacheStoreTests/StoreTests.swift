@@ -48,6 +48,15 @@ extension Store {
 
 // The commands' replies are compared with Valkey's in Tests/Conformance/suite/test_cache.py.
 @Suite struct StoreTests {
+    @Test func aDeletedTenantLeavesOnlyItsPartOfTheSums() throws {
+        let store = Store(kilobytes: 100)
+        for line in ["set k 1", "get k"] { try store.run(line) }
+        store.remove(.default)
+        store.maintain(now: 1_000)
+        let left = [store.tallies.count, store.usedBytes, Int(store.counters.hits)]
+        #expect(left == [0, 0, 1])
+    }
+
     @Test(arguments: UInt64(1)...3)
     func aTableAgreesWithADictionaryAndAScanMissesNothing(seed: UInt64) {
         var random = EvictionPolicy(.lru, seed: seed)

@@ -54,6 +54,7 @@ private final class Cluster: CoordinatorContext {
     func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError? {
         nil
     }
+    func hold(_ byteCount: Int) -> Bool { true }
     func mayList(_ key: CacheKey) -> Bool { true }
 
     func start(_ commands: [[String]]) {

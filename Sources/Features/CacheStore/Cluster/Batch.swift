@@ -154,7 +154,7 @@ public struct Batch: Sendable, Equatable {
 /// What became of a batch.
 public enum BatchResult: Sendable, Equatable {
     /// The first units, at least one, were executed; `lengths` divides `bytes` into their replies.
-    case replies(lengths: [Int], bytes: ByteSlice)
+    case replies(lengths: [Int], bytes: ByteSlice, surcharge: Surcharge = .zero)
 
     /// Nothing was executed, so the batch can be sent again.
     case rejected
@@ -170,12 +170,17 @@ public enum BatchResult: Sendable, Equatable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         switch try reader.byte() {
-        case 0:
+        case let tag where tag == 0 || tag == 4:
             let (lengths, bytes) = (try reader.counts(), try reader.lengthPrefixed())
             guard lengths.reduce(0, +) == bytes.count, !lengths.contains(0) else {
                 throw .malformed("lengths of replies")
             }
-            self = .replies(lengths: lengths, bytes: bytes)
+            var surcharge = Surcharge.zero
+            if tag == 4 {
+                surcharge.requests = Int(try reader.integer() as UInt32)
+                surcharge.writtenBytes = Int(try reader.integer() as UInt32)
+            }
+            self = .replies(lengths: lengths, bytes: bytes, surcharge: surcharge)
         case 1: self = .rejected
         case 2: self = .unknown
         case 3: self = .needsKeys
@@ -185,14 +190,22 @@ public enum BatchResult: Sendable, Equatable {
 
     public func write(to writer: inout ByteWriter) {
         switch self {
-        case .replies(let lengths, let bytes):
-            writer.byte(0)
+        case .replies(let lengths, let bytes, let surcharge):
+            // A node that does not know surcharges sends no scripts.
+            writer.byte(surcharge == .zero ? 0 : 4)
             writer.counts(lengths)
             writer.lengthPrefixed(bytes)
+            guard surcharge != .zero else { return }
+            writer.integer(UInt32(clamping: surcharge.requests))
+            writer.integer(UInt32(clamping: surcharge.writtenBytes))
         case .rejected: writer.byte(1)
         case .unknown: writer.byte(2)
         case .needsKeys: writer.byte(3)
         }
+    }
+
+    public var surcharge: Surcharge {
+        if case .replies(_, _, let surcharge) = self { surcharge } else { .zero }
     }
 
     /// The same error for each of `count` operations.

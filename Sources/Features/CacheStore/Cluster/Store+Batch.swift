@@ -17,7 +17,7 @@ extension Store {
         uncounted: [ByteSlice] = []
     ) -> BatchResult {
         var reply = RESPWriter(batch.version)
-        var lengths: [Int] = []
+        var (lengths, surcharge) = ([Int](), Surcharge.zero)
         lengths.reserveCapacity(operations.count)
         let formerWork = workBytes
         for count in batch.units
@@ -41,7 +41,10 @@ extension Store {
             let scope = DeclaredKeys(in: self, of: batch.tenant, now: now, isBacked: isBacked)
             var runner = ScriptRunner(scripts, on: self, for: batch.tenant, now: now, scope: scope)
             execute(unit, reply: &reply, lengths: &lengths) { runner.execute($0, reply: &$1) }
-            guard scope.needsKeys || runner.stopReply != nil, scope.rollBack() else { continue }
+            guard scope.needsKeys || runner.stopReply != nil, scope.rollBack() else {
+                surcharge.add(runner.surcharge)
+                continue
+            }
             reply.truncate(to: start)
             lengths.removeLast(count)
             guard !scope.needsKeys, let error = runner.stopReply else {
@@ -51,7 +54,8 @@ extension Store {
             for _ in unit { reply.encoded(error) }
             lengths += repeatElement(error.count, count: count)
         }
-        return lengths.isEmpty ? .rejected : .replies(lengths: lengths, bytes: reply.slice)
+        return lengths.isEmpty
+            ? .rejected : .replies(lengths: lengths, bytes: reply.slice, surcharge: surcharge)
     }
 
     private func countKeys(

@@ -102,7 +102,7 @@ final class DeclaredKeys: ScriptScope {
 }
 
 extension Store {
-    /// Runs a script whose declared keys are volatile and here; returns false if it needs other keys.
+    /// Runs a script whose declared keys are volatile and here; returns nil if it needs other keys.
     public func run(
         _ script: Script,
         as operation: Operation,
@@ -110,16 +110,16 @@ extension Store {
         now: Int64,
         scripts: ScriptEngine,
         reply: inout RESPWriter
-    ) -> Bool {
+    ) -> Surcharge? {
         let start = reply.count
         let scope = DeclaredKeys(in: self, of: tenant, now: now, isBacked: false)
         var runner = ScriptRunner(scripts, on: self, for: tenant, now: now, scope: scope)
         unitStartWork = workBytes
         runner.execute(operation, script: script, reply: &reply)
         unitStartWork = nil
-        if scope.needsKeys || runner.stopReply != nil { _ = scope.rollBack() }
+        let isUndone = (scope.needsKeys || runner.stopReply != nil) && scope.rollBack()
         if scope.needsKeys { reply.truncate(to: start) }
-        return !scope.needsKeys
+        return scope.needsKeys ? nil : isUndone ? Surcharge.zero : runner.surcharge
     }
 
     /// Executes an operation on one key.

@@ -23,6 +23,7 @@ struct ScriptRunner {
 
     /// The error of the first script that has exceeded a limit.
     private(set) var stopReply: ByteSlice?
+    private(set) var surcharge = Surcharge.zero
 
     /// What `TIME` tells the current script.
     private var microseconds: Int64 = 0
@@ -82,6 +83,8 @@ struct ScriptRunner {
         let (start, mayWrite) = (reply.count, operation.isWrite && !script.isReadOnly)
         let keys = 3..<3 + operation.uses.count
         var database = operation.database
+        let paidBytes = operation.request.byteCount - operation.request[1].count
+        var owed = Surcharge(requests: -1, writtenBytes: -paidBytes)
         let outcome = engine.run(
             script,
             operation.request,
@@ -93,11 +96,12 @@ struct ScriptRunner {
             request,
             reply in
             do throws(CommandError) {
-                try call(request, in: &database, mayWrite: mayWrite, reply: &reply)
+                try call(request, in: &database, mayWrite: mayWrite, owed: &owed, reply: &reply)
             } catch {
                 reply.error(error)
             }
         }
+        surcharge.add(owed)
         if case .stopped = outcome, stopReply == nil {
             stopReply = reply.slice[start..<reply.count].compacted
         }
@@ -108,6 +112,7 @@ struct ScriptRunner {
         _ request: Request,
         in database: inout UInt8,
         mayWrite: Bool,
+        owed: inout Surcharge,
         reply: inout RESPWriter
     ) throws(CommandError) {
         guard let command = Command(request), !command.isInternal else {
@@ -120,6 +125,8 @@ struct ScriptRunner {
         guard mayWrite || !signature.access.contains(.write) else {
             throw CommandError(ScriptError.writeInReadOnly.text)
         }
+        owed.requests += 1
+        if signature.access.contains(.write) { owed.writtenBytes += request.byteCount }
         switch signature.target {
         case .key:
             let key = CacheKey(request[1], database: database)

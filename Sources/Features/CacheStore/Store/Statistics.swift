@@ -15,13 +15,7 @@ extension Store {
 
     /// The sums over all tenants.
     public var counters: Counters {
-        tallies.values.map(\.counters).reduce(into: Counters()) { sum, part in
-            sum.hits += part.hits
-            sum.misses += part.misses
-            sum.evicted += part.evicted
-            sum.expired += part.expired
-            sum.oversized += part.oversized
-        }
+        tallies.values.reduce(into: retiredCounters) { $0.add($1.counters) }
     }
 
     public func counters(of tenant: TenantID) -> Counters {

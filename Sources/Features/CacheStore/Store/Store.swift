@@ -16,6 +16,14 @@ public final class Store {
 
         /// Writes that were rejected because their key would have become too large.
         public var oversized: UInt64 = 0
+
+        mutating func add(_ other: Counters) {
+            hits += other.hits
+            misses += other.misses
+            evicted += other.evicted
+            expired += other.expired
+            oversized += other.oversized
+        }
     }
 
     /// A tenant's counters, which outlive its keys.
@@ -79,6 +87,9 @@ public final class Store {
     var lastVersion: Int64
     private var spaces: [TenantID: TenantSpace] = [:]
     private(set) var tallies: [TenantID: Tally] = [:]
+
+    /// The counters of deleted tenants, without which the node's sums would fall.
+    private(set) var retiredCounters = Counters()
     private var lastSpace: (tenant: TenantID, space: TenantSpace)?
 
     /// Dropped tables and large values, which are freed in steps.
@@ -159,6 +170,15 @@ public final class Store {
             usedBytes += space.byteCount
         }
         return count
+    }
+
+    /// Forgets the keys and counters of a deleted tenant.
+    public func remove(_ tenant: TenantID) {
+        for partition in 0..<CacheOwnership.partitionCount {
+            drop(partition: partition, of: tenant)
+        }
+        removeSpace(of: tenant)
+        if let tally = tallies.removeValue(forKey: tenant) { retiredCounters.add(tally.counters) }
     }
 
     /// Frees dropped tables and expired keys for a bounded time; it should run many times a second.

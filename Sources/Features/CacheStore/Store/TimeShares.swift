@@ -20,6 +20,8 @@ public struct TimeShares: Sendable {
         return debt.paidAt > now + Self.burstNanoseconds
     }
 
+    public mutating func remove(_ tenant: TenantID) { debts[tenant] = nil }
+
     /// Records work; time that has already been charged to the tenant is not counted again.
     public mutating func charge(_ tenant: TenantID, from start: Instant, to end: Instant) {
         let debt = debts[tenant] ?? (chargedUntil: start, paidAt: start)

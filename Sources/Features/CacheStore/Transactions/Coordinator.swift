@@ -23,6 +23,9 @@ public protocol CoordinatorContext {
     /// Why a script may not run the command on the key; nil if it may.
     func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError?
     func mayList(_ key: CacheKey) -> Bool
+
+    /// Sets the memory that the unit holds for copies of keys, or returns false if there is not as much.
+    func hold(_ byteCount: Int) -> Bool
 }
 
 /// Executes one unit whose keys are at several sites, by two-phase locking (docs/design/cache.md).
@@ -106,6 +109,8 @@ public final class Coordinator {
         workspace = needsValues ? Workspace(operations, of: batch, in: context) : nil
     }
 
+    public var surcharge: Surcharge { workspace?.surcharge ?? .zero }
+
     /// Takes the results of the previous batches in their order, which at first are none.
     public func advance(
         with results: [BatchResult],
@@ -124,6 +129,10 @@ public final class Coordinator {
             phase = .unlocking
         } else if !isAnswered {
             finish(mayHaveWritten ? .unknown : .rejected)
+        } else if case .fetching(let workspace) = phase,
+            !context.hold(workspace.heldBytes + exchange.replyBytes)
+        {
+            finish(.failed(.noRoomForCopies))
         }
         while outcome == nil, exchange.parts.isEmpty {
             do throws(CommandError) {
@@ -221,6 +230,7 @@ public final class Coordinator {
             notifyLockedNodes(of: .release)
             phase = .unlocking
         case .writes(let writes):
+            guard context.hold(workspace.heldBytes) else { throw .noRoomForCopies }
             operations = writes
             let announced = workspace.locksAllKeys ? writes.flatMap(claims) : []
             (exchange, phase) = (Exchange(announced, as: .announce, site: site), .announcing)
@@ -276,7 +286,10 @@ public final class Coordinator {
         }
         (backedReplies, hasWritten) = (exchange.replies[count...], exchange.hasWritten)
         let volatile = operations.filter { site(of: $0).prefix == nil }
-        (exchange, phase) = (Exchange(volatile, as: .finish, site: site), .executingVolatile)
+        // An owner adds the stored keys to a listing after the batch, and needs the locks until then.
+        let lists = volatile.contains { $0.isOnPartition && !$0.isWrite && $0.database == 0 }
+        exchange = Exchange(volatile, as: lists ? .execute : .finish, site: site)
+        phase = .executingVolatile
     }
 
     private func replies() -> [ByteSlice] {
@@ -288,6 +301,7 @@ public final class Coordinator {
 
     private func finish(_ outcome: Outcome) {
         self.outcome = outcome
+        _ = context.hold(0)
         switch outcome {
         case .replies, .rejected: notifyLockedNodes(of: .release)
         case .failed, .unknown: notifyLockedNodes(of: mayHaveWritten ? .abandon : .release)
@@ -326,6 +340,10 @@ extension Operation {
 }
 
 extension CommandError {
+    fileprivate static let noRoomForCopies = CommandError(
+        "OOM not executed: the node's buffers have no room to copy the keys: try again, or declare "
+            + "all keys and give them one hash tag"
+    )
     fileprivate static let allKeysBesideScript = CommandError(
         "ERR not executed: a transaction cannot combine KEYS, SCAN, DBSIZE or a flush with a script "
             + "or a command such as RENAME; send them separately"

@@ -109,7 +109,7 @@ struct Exchange {
             let part = parts[index]
             switch result {
             case .replies where !part.action.executes: parts[index].pending = []
-            case .replies(let lengths, let bytes):
+            case .replies(let lengths, let bytes, _):
                 var start = 0
                 for (position, length) in zip(part.pending, lengths) {
                     answer(position, with: bytes[start..<start + length])

@@ -41,6 +41,10 @@ final class Workspace: ScriptScope {
 
     /// The replies of the latest run.
     private(set) var replies: [ByteSlice] = []
+    private(set) var surcharge = Surcharge.zero
+
+    /// What the unit keeps between its runs, or after the last one.
+    private(set) var heldBytes = 0
 
     private let operations: [Operation]
     private let batch: Batch
@@ -98,6 +102,7 @@ final class Workspace: ScriptScope {
 
     func run(adding reads: Exchange, now: Int64) throws(CommandError) -> Result {
         for (operation, reply) in zip(reads.operations, reads.replies) { add(reply, to: operation) }
+        heldBytes += reads.replyBytes
         spent.runs += 1
         spent.bytes += copies.values.reduce(0) { $0 + $1.count }
         guard spent.runs <= Self.runsMax, spent.bytes <= Self.bytesMax else { throw Self.tooLarge }
@@ -129,7 +134,7 @@ final class Workspace: ScriptScope {
         let isComplete = wantedKeys.isEmpty && wantedListing == nil
         guard locksAllKeys || isComplete && lockedForWriting.isSuperset(of: versions.keys) else {
             wantedKeys.formUnion(copies.keys)
-            (locksAllKeys, copies, guards) = (true, [:], [])
+            (locksAllKeys, copies, guards, heldBytes) = (true, [:], [], 0)
             return .needsAllKeys
         }
         guard isComplete else { return .needsReads }
@@ -138,7 +143,10 @@ final class Workspace: ScriptScope {
             end += length
             return output.slice[end - length..<end]
         }
-        return .writes(try changes())
+        let writes = try changes()
+        (copies, listings, surcharge) = ([:], [:], runner.surcharge)
+        heldBytes = writes.reduce(output.count) { $0 + $1.request.byteCount }
+        return .writes(writes)
     }
 
     func begin(_ operation: Operation) {

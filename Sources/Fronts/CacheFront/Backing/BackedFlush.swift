@@ -13,6 +13,7 @@ struct BackedFlush: Sendable {
     private let node: CacheNode
     private let batch: Batch
     private let replies: [ByteSlice]
+    private let surcharge: Surcharge
 
     /// The flushed partitions, by the index of their reply.
     private var partitions: [Int: Int] = [:]
@@ -29,6 +30,7 @@ struct BackedFlush: Sendable {
         let current = node.state.withLock { $0.routing(for: batch.tenant) }
         routing = current?.rules.fingerprint == batch.rules ? current : nil
         (self.node, self.batch, replies) = (node, batch, result.separateReplies)
+        surcharge = result.surcharge
         for index in replies.indices
         where isFlush(operations[index]) && replies[index].hasPrefix("+") {
             partitions[index] = operations[index].partition
@@ -49,7 +51,7 @@ struct BackedFlush: Sendable {
                     replies[index] = RESPWriter.encode { $0.error(failure) }
                 }
             }
-            completion(BatchResult(joining: replies))
+            completion(BatchResult(joining: replies, surcharge: surcharge))
         }
     }
 

@@ -11,7 +11,7 @@ internal import Synchronization
 /// checksums, which is the same in every listing.
 struct BackedListing: Sendable {
     /// One `partscan`, `partkeys` or `partcount`.
-    private struct Query: Sendable {
+    struct Query: Sendable {
         let index: Int
         let partition: Int
 
@@ -31,6 +31,12 @@ struct BackedListing: Sendable {
             pattern = operation.command == .partcount ? nil : request[isScan ? 4 : 2]
             if isScan { scan = (request[2].integer ?? 0, max(1, Int(request[3].integer ?? 0))) }
         }
+
+        /// Whether a stored key belongs to the page that ends at the position `next`.
+        func covers(_ key: ByteSlice, before next: Int64) -> Bool {
+            let position = BackedListing.position(of: key)
+            return position >= scan?.position ?? 0 && (next == 0 || position < next)
+        }
     }
 
     /// A stored key's position is this plus its checksum; those of volatile keys are lower.
@@ -38,6 +44,7 @@ struct BackedListing: Sendable {
 
     private let queries: [Query]
     private let replies: [ByteSlice]
+    private let surcharge: Surcharge
     private let routing: Routing
 
     /// Returns nil if the result is complete as it is.
@@ -55,11 +62,14 @@ struct BackedListing: Sendable {
         self.queries = queries
         self.replies = replies
         self.routing = routing
+        surcharge = result.surcharge
     }
 
     func complete(_ completion: @escaping @Sendable (BatchResult) -> Void) {
         Task { completion(await amendedResult()) }
     }
+
+    private static func position(of key: ByteSlice) -> Int64 { storedStart + Int64(CRC32C.of(key)) }
 
     /// The batch's other operations have been executed, so a failure is a reply and not a rejection.
     private func amendedResult() async -> BatchResult {
@@ -93,7 +103,7 @@ struct BackedListing: Sendable {
                 }
             }
         }
-        return BatchResult(joining: replies)
+        return BatchResult(joining: replies, surcharge: surcharge)
     }
 
     private func reply(
@@ -126,12 +136,11 @@ struct BackedListing: Sendable {
             // The next call begins a pass at this partition.
             next = max(scan.position, Self.storedStart)
         } else if next == 0 {
-            let positions = stored.map { Self.storedStart + Int64(CRC32C.of($0)) }
+            let positions = stored.map(Self.position)
             // Each page goes through all of the partition's keys, so there are only a few pages.
             let size = max(scan.count, stored.count / 8)
             next = Set(positions).filter { $0 >= scan.position }.sorted().dropFirst(size).first ?? 0
-            for (key, position) in zip(stored, positions)
-            where position >= scan.position && (next == 0 || position < next) {
+            for key in stored where query.covers(key, before: next) {
                 keys.append(key)
                 examined += 1
             }
@@ -156,13 +165,17 @@ extension Command {
 }
 
 extension BatchResult {
-    init(joining replies: [ByteSlice]) {
-        self = .replies(lengths: replies.map(\.count), bytes: ByteSlice(replies.flatMap(\.array)))
+    init(joining replies: [ByteSlice], surcharge: Surcharge) {
+        self = .replies(
+            lengths: replies.map(\.count),
+            bytes: ByteSlice(replies.flatMap(\.array)),
+            surcharge: surcharge
+        )
     }
 
     /// One for each operation that is known to have been executed.
     var separateReplies: [ByteSlice] {
-        guard case .replies(let lengths, let bytes) = self else { return [] }
+        guard case .replies(let lengths, let bytes, _) = self else { return [] }
         var end = 0
         return lengths.map { length in
             end += length

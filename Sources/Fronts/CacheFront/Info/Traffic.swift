@@ -13,6 +13,9 @@ final class Traffic: Sendable {
 
         /// Indexed by the command's raw value.
         var calls = [Int](repeating: 0, count: Command.allCases.count)
+
+        fileprivate var isDeleted = false
+        fileprivate var isObsolete: Bool { isDeleted && openConnections == 0 }
     }
 
     /// Counts one connection for one tenant, as open until the meter is released.
@@ -47,7 +50,10 @@ final class Traffic: Sendable {
                 counts.outputBytes += outputBytes
                 counts.openConnections -= closing
             }
-            traffic.tenants.withLock { add(to: &$0[tenant, default: Counts()]) }
+            traffic.tenants.withLock {
+                add(to: &$0[tenant, default: Counts()])
+                if closing > 0, $0[tenant]?.isObsolete == true { $0[tenant] = nil }
+            }
             commands.removeAll(keepingCapacity: true)
             inputBytes = 0
         }
@@ -57,6 +63,16 @@ final class Traffic: Sendable {
     private let tenants = Mutex<[TenantID: Counts]>([:])
 
     init(startedAt: Instant) { self.startedAt = startedAt }
+
+    /// Forgets each deleted tenant, as soon as its last connection has closed.
+    func retainTenants(in tenancy: Tenancy) {
+        tenants.withLock { tenants in
+            for tenant in Array(tenants.keys) {
+                tenants[tenant]?.isDeleted = tenancy[tenant] == nil
+                if tenants[tenant]?.isObsolete == true { tenants[tenant] = nil }
+            }
+        }
+    }
 
     func counts(of tenant: TenantID) -> Counts { tenants.withLock { $0[tenant] } ?? Counts() }
 }

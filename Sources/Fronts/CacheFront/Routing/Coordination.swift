@@ -3,14 +3,22 @@ internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
+internal import MartletSessions
 
 /// Carries a `Coordinator`'s batches, to the end even if its client has left.
 final class Coordination {
     /// One session's view of the cluster.
-    struct Context: CoordinatorContext {
-        let node: CacheNode
-        let routing: Routing
-        let access: SessionAccess
+    final class Context: CoordinatorContext {
+        private let node: CacheNode
+        private let routing: Routing
+        private let access: SessionAccess
+        private var lease: BudgetLease?
+
+        init(node: CacheNode, routing: Routing, access: SessionAccess) {
+            self.node = node
+            self.routing = routing
+            self.access = access
+        }
 
         var ownership: CacheOwnership { routing.ownership }
         var commitLimits: CommitLimits { node.commitLimits }
@@ -42,6 +50,14 @@ final class Coordination {
 
         func mayList(_ key: CacheKey) -> Bool {
             access.mayList(key.bytes, in: key.database, under: routing.rules)
+        }
+
+        func hold(_ byteCount: Int) -> Bool {
+            lease = nil
+            guard byteCount <= max(access.smallBytes, node.buffers.available(to: access.holder))
+            else { return false }
+            lease = BudgetLease(byteCount, of: node.buffers, for: access.holder)
+            return true
         }
     }
 

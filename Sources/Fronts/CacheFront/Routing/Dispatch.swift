@@ -7,7 +7,8 @@ internal import MartletRESPWire
 /// Authorizes a round's unanswered steps, and groups them into one batch for each site.
 ///
 /// A *unit* is a command, or all of a transaction. One that needs a coordinator, or that lists or
-/// flushes backed keys, runs alone: after the units before it and before those after it.
+/// flushes backed keys, runs alone: after the units before it and before those after it. A script may turn
+/// out to use any key, so only units of its own batch, which stops at such a script, can follow it.
 struct Dispatch {
     struct Group {
         /// Nil for a unit that needs a coordinator.
@@ -51,6 +52,7 @@ struct Dispatch {
         limits = front.node.commitLimits
         hasIsolationLevel = front.hasIsolationLevel
         var pending = round.unansweredSteps()[...]
+        var scriptSite: Site?
         while let first = pending.first {
             let call = round.steps[first].call
             let unit =
@@ -61,6 +63,8 @@ struct Dispatch {
                 for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
                 let mode = try mode(of: unit)
                 try authorizeClearing(in: unit)
+                if let scriptSite, sites.contains(where: { $0 != scriptSite }) { return }
+                if round.steps[first].command.signature.target == .script { scriptSite = sites[0] }
                 let runsAlone = mode == .coordinated || coversBackedKeys(round.steps[first])
                 if !runsAlone || groups.isEmpty { add(unit, as: mode) }
                 if runsAlone { return }
@@ -162,6 +166,14 @@ struct Dispatch {
         guard let site, !round.stepsNeedingKeys.contains(first) else { return .coordinated }
         // If an owner rolled a script back, that would count as a change of the watched keys.
         if round.hasChecks, round.hasScripts { return .coordinated }
+        // Stored keys are listed after the batch, so only a lock keeps other writes out.
+        if unit.contains(where: {
+            round.steps[$0].access == .read && coversBackedKeys(round.steps[$0])
+        }),
+            unit.allSatisfy({ round.steps[$0].keys.isEmpty })
+        {
+            return .coordinated
+        }
         // MULTI asks for one commit, while MSET and the like may take several.
         guard site.prefix != nil, !round.isTransaction, unit.count > 1 else { return .bySite }
         let byteCount = unit.reduce(0) { $0 + round.steps[$1].request.count }
@@ -198,7 +210,7 @@ extension Round {
     /// Records what became of a group's batch, and returns how many steps have failed with it.
     func receive(_ result: BatchResult, for group: Dispatch.Group) -> Int {
         switch result {
-        case .replies(let lengths, let bytes):
+        case .replies(let lengths, let bytes, _):
             var position = 0
             for (step, length) in zip(group.steps, lengths) {
                 answer(step, with: bytes[position..<position + length])

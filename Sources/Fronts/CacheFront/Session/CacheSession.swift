@@ -252,7 +252,7 @@ public final class CacheSession: ProtocolSession {
         }
         front.buffers.add(held - accountedBytes, for: holder)
         accountedBytes = held
-        let small = holder == .soleTenant ? Limits.smallConnectionBytes : Limits.outputBytes
+        let small = interpreter.access.smallBytes
         if hasGrown, held > small, front.buffers.available(to: holder) < 0 { close() }
     }
 }

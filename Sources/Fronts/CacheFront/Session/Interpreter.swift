@@ -297,10 +297,10 @@ final class Interpreter {
             })
         else { return false }
         let (tenant, now) = (access.identity.tenant, now)
-        return Self.execute(on: node, &output) { state, reply in
+        let surcharge = Self.execute(on: node, &output) { state, reply -> Surcharge? in
             for (key, _) in operation.uses {
                 guard state.serves(key, isWrite: operation.isWrite, by: routing, at: now) else {
-                    return false
+                    return nil
                 }
             }
             return state.store.run(
@@ -312,13 +312,15 @@ final class Interpreter {
                 reply: &reply
             )
         }
+        if let surcharge { access.charge(surcharge) }
+        return surcharge != nil
     }
 
-    private static func execute(
+    private static func execute<Value: Sendable>(
         on node: CacheNode,
         _ output: inout RESPWriter,
-        _ body: @Sendable (borrowing CacheState, inout RESPWriter) -> Bool
-    ) -> Bool {
+        _ body: @Sendable (borrowing CacheState, inout RESPWriter) -> Value
+    ) -> Value {
         node.state.withLock { body($0, &output) }
     }
 
@@ -470,7 +472,10 @@ final class Interpreter {
         for group in dispatch.groups {
             let batch = dispatch.batch(of: group, version: output.version)
             if let site = group.site {
-                front.submit(batch, to: site.node) { complete(round.receive($0, for: group)) }
+                front.submit(batch, to: site.node) { [access] in
+                    access.charge($0.surcharge)
+                    complete(round.receive($0, for: group))
+                }
             } else {
                 coordinate(batch, by: routing) { complete(round.receive(outcome: $0, for: group)) }
             }
@@ -487,7 +492,23 @@ final class Interpreter {
         }
         let id = LockID(coordinator: front.context.shard.node, number: front.context.random.next())
         let context = Coordination.Context(node: node, routing: routing, access: access)
-        let coordinator = Coordinator(unit, of: batch, id: id, in: context, at: node.now().instant)
-        Coordination(coordinator, of: batch.tenant, on: front, completion: completion).advance()
+        let rewind = ListingRewind(unit, under: routing.rules)
+        let coordinator = Coordinator(
+            rewind?.operations ?? unit,
+            of: batch,
+            id: id,
+            in: context,
+            at: node.now().instant
+        )
+        Coordination(coordinator, of: batch.tenant, on: front) { [access, node] outcome in
+            access.charge(coordinator.surcharge)
+            guard let rewind, case .replies(let replies) = outcome else {
+                return completion(outcome)
+            }
+            let start = node.now().instant
+            let rewound = rewind.replies(from: replies)
+            node.chargeTime(since: start, to: batch.tenant)
+            completion(.replies(rewound))
+        }.advance()
     }
 }

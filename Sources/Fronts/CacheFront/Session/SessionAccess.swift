@@ -41,6 +41,9 @@ final class SessionAccess {
 
     var isClusterAdmin: Bool { permissions?.isClusterAdmin == true }
 
+    /// What the connection may hold even if its share of the buffers is used up.
+    var smallBytes: Int { holder == .soleTenant ? Limits.smallConnectionBytes : Limits.outputBytes }
+
     func begin(_ new: Identity) {
         if new != identity { permit = nil }
         identity = new
@@ -73,6 +76,15 @@ final class SessionAccess {
         guard permit == nil, !isInternal else { return true }
         permit = front.context.quotas.acquire(.connection, for: identity)
         return permit != nil
+    }
+
+    /// A script cannot wait halfway, so the caller's next commands wait for what it has used.
+    func charge(_ surcharge: Surcharge) {
+        guard surcharge != .zero else { return }
+        let quotas = front.context.quotas
+        // The quotas take written bytes only together with a request.
+        quotas.charge(identity, .interactive, .write(byteCount: surcharge.writtenBytes))
+        for _ in 1..<max(1, surcharge.requests) { quotas.charge(identity, .interactive, .none) }
     }
 
     /// Checks a command's ACLs on the cache; those of keyspaces are checked when its keys are routed.
