@@ -4,7 +4,7 @@ public import NIOCore
 
 /// Passes on a client's input when its ``InputPacer`` allows it; it precedes TLS in the pipeline.
 ///
-/// It holds the buffers of one burst of reads at most, and the rest stays in the socket.
+/// It holds one light read and one burst of reads at most, and the rest stays in the socket.
 public final class PacedInputHandler: ChannelDuplexHandler {
     public typealias InboundIn = ByteBuffer
     public typealias InboundOut = ByteBuffer
@@ -72,7 +72,9 @@ public final class PacedInputHandler: ChannelDuplexHandler {
 
     /// A read during a flush follows a failed write, and is the last chance to get what has arrived.
     public func read(context: ChannelHandlerContext) {
-        if waiting.isEmpty || isFlushing { context.read() } else { isReadHeld = true }
+        // Pausing a socket and resuming it takes two system calls, which one light request is not worth.
+        let isLight = waiting.count == 1 && waiting[0].readableBytes <= InputPacer.lightBytesMax
+        if waiting.isEmpty || isLight || isFlushing { context.read() } else { isReadHeld = true }
     }
 
     public func flush(context: ChannelHandlerContext) {

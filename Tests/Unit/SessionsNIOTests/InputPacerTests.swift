@@ -81,7 +81,7 @@ final class InputPacerTests {
         loop.advanceTime(by: .milliseconds(20))
         #expect(total == 3 * input.count)
         #expect(sockets.count { $0.readCount > 0 } == 3)
-        try send([1])
+        #expect(try send([1]).readCount == 1)
         #expect(poll() == 1 + slice)
         #expect((0..<33).map { _ in poll() } == Array(repeating: slice, count: 33))
         #expect(zip(clients, sockets).allSatisfy { $0.bytes == input && $1.readCount == 1 })
