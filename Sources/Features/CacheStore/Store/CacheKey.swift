@@ -37,6 +37,8 @@ public struct CacheKey: Sendable, Hashable {
         (bytes, partition, database, hash) = (element.key, 0, 0, element.hash)
     }
 
+    public func hash(into hasher: inout Hasher) { hasher.combine(hash) }
+
     /// One database, or all for nil.
     static func databases(_ only: UInt8? = nil) -> Range<UInt8> {
         only.map { $0..<$0 + 1 } ?? 0..<UInt8(databaseCount)

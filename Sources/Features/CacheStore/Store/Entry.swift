@@ -62,7 +62,7 @@ struct Entry {
     /// Overwrites or extends the value from `offset` on, and fills a gap with zeros.
     mutating func write(_ part: ByteSlice, at offset: Int) {
         let start = Int(keyCount) + offset
-        if start > bytes.count { bytes += repeatElement(0, count: start - bytes.count) }
+        if start > bytes.count { bytes += [UInt8](repeating: 0, count: start - bytes.count) }
         bytes.replaceSubrange(start..<min(start + part.count, bytes.count), with: part.array)
     }
 }
