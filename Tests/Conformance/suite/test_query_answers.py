@@ -170,3 +170,16 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
     ):
         with pytest.raises(APIError, match="is compared with"):
             query(f"SELECT {mixed} FROM w")
+
+
+def test_damaged_paths_and_statements_get_a_result_or_an_error(account):
+    rng, api = random.Random(2), AdminAPI.of(account)
+    create_topic(account, "d", partitions=1)
+    produce(account, "d", [b'{"a":[1,{"b":"\xff"}],"":[]}'])
+    pieces = [*'.[]"\\#-$é', ".a", "[1]", "[#]", "[#-", "9" * 20, "\\u00", "2026-01-01", "T"]
+    calls = ["value -> P", "json_set(value, P, 1e999)", "json_remove(value, P)", "max(time) > substr(P, 2)"]
+    calls += ["(SELECT max(path || key) FROM json_tree(d.value, P))"]
+    for _ in range(300):
+        path = "'$" + "".join(rng.choices(pieces, k=rng.randint(0, 4))) + "'"
+        sql = f"SELECT time, {rng.choice(calls).replace('P', path)} FROM d {rng.choice(['', '/*', '--'])}"
+        assert api.status("POST", "query", {"sql": sql}) in (200, 400), sql

@@ -186,6 +186,8 @@ class MixedLoad(ExitStack):
                 pipeline.set(key, number, ex=20).incr(key).get(key)
             pipeline.execute()
             client.keys("*")
+            client.pipeline().sadd("set", number).zadd("ranks", {number: 1}).incr("through:a").execute()
+            client.eval("return redis.call('rpush', KEYS[1], cjson.encode(ARGV))", 1, "list", number)
 
     def _step_schemas_and_flags(self, node, number):
         Registry(self._admin, node).register(f"subject-{number}", avro(f"Record{number}", item="string"))
@@ -222,7 +224,8 @@ class MixedLoad(ExitStack):
             AdminAPI.of(self._tenants.admin, node).get(path)
 
     def _step_query(self, node, number):
-        AdminAPI.of(self._user, node).post("query", {"sql": "SELECT count(*) FROM jobs"})
+        sql = "SELECT max(time), sum(e.value ->> 0) FROM jobs, json_each('[[1]]') e"
+        AdminAPI.of(self._user, node).post("query", {"sql": sql})
 
     def _step_backup(self, node, number):
         self._tenants.admin.cli("backup", "create", role="http", node=node, timeout=TIMEOUT)
