@@ -10,6 +10,11 @@ import Testing
         return ClusterSimulation.run(options)
     }
 
+    /// In this seed, a snapshot's transfer takes longer than the leader keeps its log.
+    @Test func aFollowerCatchesUpAfterASlowSnapshot() {
+        #expect(ClusterSimulation.run(SimulationOptions(combinedSeed: 10_339)).violation == nil)
+    }
+
     @Test func clientsLogInAndCrossShardsWhileMembersChange() {
         var missing: Set<Mark> = [
             .loggedIn, .saslLoggedIn, .memberChangeSent, .recordsAcknowledged,

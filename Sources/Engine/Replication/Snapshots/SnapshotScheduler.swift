@@ -89,7 +89,7 @@ public final class SnapshotScheduler {
     /// Starts a snapshot or flush if one is due or was requested.
     func saveIfNeeded(_ replica: Replica) {
         guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
-            !replica.snapshots.isFileInUse
+            !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty
         else { return }
         let isRequired =
             replica.snapshots.isSnapshotRequested || isDue(replica) || needsFirstSnapshot(replica)

@@ -121,6 +121,12 @@ public final class SnapshotSender {
         case .done:
             replica.snapshots.outgoing.remove(at: index)
             replica.raft.snapshotSent(to: target, delivered: true)
+            // A bulk machine's next transfer is incremental, and its flushes must not wait.
+            guard replica.bulkMachine == nil else { return }
+            replica.snapshots.catchingUp.append(
+                CatchingUpFollower(target: target, lag: .max, lastProgress: context.tick)
+            )
+            trackCatchUp(in: replica)
         case .refused: pause(index, in: replica)
         }
     }
@@ -149,6 +155,7 @@ public final class SnapshotSender {
 
     /// Resumes the replica's unqueued transfers, and abandons those that have stalled.
     func tick(_ replica: Replica) {
+        if !replica.snapshots.catchingUp.isEmpty { trackCatchUp(in: replica) }
         guard replica.snapshots.hasOutgoing else { return }
         for index in replica.snapshots.outgoing.indices
         where replica.snapshots.outgoing[index].ticket == nil {
@@ -159,6 +166,27 @@ public final class SnapshotSender {
             replica.snapshots.outgoing.removeAll { $0.target == transfer.target }
             replica.raft.snapshotSent(to: transfer.target, delivered: false)
         }
+    }
+
+    /// Forgets the followers that have caught up or no longer gain, and all once this replica does not lead.
+    private func trackCatchUp(in replica: Replica) {
+        let applied = replica.raft.appliedIndex.number
+        replica.snapshots.catchingUp = replica.snapshots.catchingUp.compactMap { follower in
+            guard let held = replica.raft.heldIndex(of: follower.target) else { return nil }
+            let lag = applied - min(held.number, applied)
+            guard lag > context.settings.raft.catchUpEntries else { return nil }
+            if lag < follower.lag {
+                return CatchingUpFollower(
+                    target: follower.target,
+                    lag: lag,
+                    lastProgress: context.tick
+                )
+            }
+            let isStalled =
+                follower.lastProgress + context.settings.snapshotStallTicks < context.tick
+            return isStalled ? nil : follower
+        }
+        context.replicas.touch(replica)
     }
 
     /// Gives the remaining allowance to the queue, oldest first.

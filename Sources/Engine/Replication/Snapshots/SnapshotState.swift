@@ -33,6 +33,7 @@ public struct SnapshotState {
     var isFlushRequested = false
     var outgoing: [OutgoingSnapshot] = []
     var incoming: IncomingSnapshot?
+    var catchingUp: [CatchingUpFollower] = []
 
     public var isSaving: Bool { saving != nil }
 
@@ -54,7 +55,19 @@ public struct SnapshotState {
     /// A bulk machine's other files do not count: sending them may take hours, and memory would fill.
     var isFileInUse: Bool { outgoing.contains { $0.isStreaming && $0.received < $0.fileEnd } }
 
-    var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil }
+    var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil && catchingUp.isEmpty }
+}
+
+/// A follower that has installed a snapshot, and needs the entries that were appended during the transfer.
+///
+/// The leader's next snapshot waits while the follower gains on it. That snapshot would discard those
+/// entries, so under steady writes one transfer would follow another.
+struct CatchingUpFollower {
+    let target: ReplicaID
+
+    /// The fewest applied entries that the follower has lacked, and when.
+    var lag: UInt64
+    var lastProgress: Tick
 }
 
 /// A snapshot in transfer to a follower, one chunk at a time.
