@@ -138,10 +138,13 @@ def test_a_simulation_without_seeds_fails():
     assert verdict(done) == (1, "0 passed, 1 failed")
 
 
-@pytest.mark.parametrize(("pattern", "passes"), [("good", True), ("", False), ("typo", False)])
+@pytest.mark.parametrize(
+    ("pattern", "passes"), [("good", True), ("", False), ("typo", False), ("cut", False)]
+)
 def test_a_crashed_test_module_or_an_empty_selection_fails(pattern, passes, tmp_path):
     bundle = tmp_path / "martletPackageTests.xctest"
-    cases = "*--list-tests) echo A.bad; echo B.good ;; *=A*) kill -KILL $$ ;;"
+    cases = "*--list-tests) echo A.bad; echo B.good; echo C.cut ;; *=A*) kill -KILL $$ ;;"
+    cases += " *=B*) echo Test run with 1 test ;;"
     bundle.write_text(f'#!/bin/sh\ncase "$*" in {cases} esac')
     bundle.chmod(0o755)
     assert (subprocess.run([TOOLS / "unit-tests", tmp_path, pattern]).returncode == 0) == passes
