@@ -11,9 +11,14 @@ RUN --mount=type=cache,target=/src/.build-release,sharing=locked \
     make build && Packaging/notices >THIRD-PARTY-NOTICES
 
 FROM debian:bookworm-slim
-RUN groupadd --gid 10001 martlet \
+# OpenShift runs the image as an arbitrary user in group 0.
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates \
+    && rm -rf /var/lib/apt/lists/* \
+    && groupadd --gid 10001 martlet \
     && useradd --uid 10001 --gid 10001 --no-log-init --home-dir /var/lib/martlet martlet \
-    && install -d -o 10001 -g 10001 -m 700 /var/lib/martlet
+    && install -d -o 10001 -g 0 -m 770 /var/lib/martlet
 COPY --from=build /src/bin/martlet /usr/local/bin/martlet
 COPY --from=build /src/bin/martlet.debug /usr/lib/debug/martlet.debug
 COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES

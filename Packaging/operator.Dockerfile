@@ -12,6 +12,10 @@ RUN --mount=type=cache,target=/src/.build-release,sharing=locked \
     make operator && Packaging/notices >THIRD-PARTY-NOTICES
 
 FROM debian:bookworm-slim
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates \
+    && rm -rf /var/lib/apt/lists/*
 COPY --from=build /src/bin/martlet-operator /usr/local/bin/martlet-operator
 COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES
 COPY LICENSE /usr/share/doc/martlet/LICENSE

@@ -197,7 +197,7 @@ def test_package_depends_on_the_glibc_that_the_binary_needs(deb):
     needed = max(map(int, re.findall(r"GLIBC_2\.(\d+)", headers)))
     depends = run("dpkg-deb", "--field", deb, "Depends").stdout
     assert int(re.search(r"libc6 \(>= 2\.(\d+)", depends)[1]) >= needed
-    assert "libstdc++6" in depends
+    assert "libstdc++6" in depends and "ca-certificates" in depends
 
 
 def test_systemd_accepts_the_unit_and_rates_it_hardened(unpacked, tmp_path):
