@@ -1,0 +1,48 @@
+internal import MartletModel
+internal import MartletRaftCore
+
+/// Applies each leader's `BatchPolicy`, and steps the leaders again whose batches are due.
+final class ProposalBatcher {
+    /// With this much in progress, a round's fixed cost no longer matters.
+    private static let uncommittedBytesMax = 32 << 10
+
+    /// No batch is due before this time; nil if none waits.
+    private(set) var deadline: Instant?
+
+    private let context: ReplicationContext
+    private var waiting: [Replica] = []
+
+    init(_ context: ReplicationContext) { self.context = context }
+
+    /// Decides whether the replica's next `Ready` includes its new entries.
+    func update(_ replica: Replica) {
+        guard replica.isLeader else { return }
+        // A client that does not wait for commits would look like several.
+        let mayWait =
+            replica.proposals.openReplicatedCount == 0
+            && replica.raft.uncommittedBytes < Self.uncommittedBytesMax
+        let log = BatchPolicy.Log(
+            committed: replica.raft.commitIndex,
+            written: replica.raft.writtenIndex,
+            last: replica.raft.lastIndex
+        )
+        let delayMax = mayWait ? context.settings.batchDelayNanoseconds : 0
+        let due = replica.batching.deadline(for: log, at: context.now, delayMax: delayMax)
+        replica.raft.isBatching = due != nil
+        guard let due else { return }
+        deadline = min(deadline ?? due, due)
+        if !replica.awaitsBatchDeadline { waiting.append(replica) }
+        replica.awaitsBatchDeadline = true
+    }
+
+    /// Touches the waiting replicas if the deadline has passed.
+    func touchDue() {
+        guard let due = deadline, due <= context.now else { return }
+        deadline = nil
+        for replica in waiting {
+            replica.awaitsBatchDeadline = false
+            if replica.raft.isBatching { context.replicas.touch(replica) }
+        }
+        waiting.removeAll(keepingCapacity: true)
+    }
+}
