@@ -18,6 +18,9 @@ enum {
     /// An allocation of this size arms the watchdog.
     WATCHED_BYTES = 64 << 10,
 
+    /// A collection frees far more blocks at once than malloc keeps on its fast path.
+    SPARE_BYTES_MAX = __has_feature(address_sanitizer) ? 0 : 128 << 10,
+
     /// Our header, and malloc's header and padding.
     BLOCK_OVERHEAD = sizeof(Block) + 16,
 };
@@ -83,27 +86,55 @@ void sandbox_start_limits(martlet_lua *sandbox) {
     set_hook(sandbox);
 }
 
+static size_t class_of(size_t size) { return (size - 1) / SPARE_STEP_BYTES; }
+
+static size_t capacity_for(size_t size) { return sizeof(Block) + (class_of(size) + 1) * SPARE_STEP_BYTES; }
+
+static void release(martlet_lua *sandbox, Block *block, size_t size) {
+    if (class_of(size) < SPARE_CLASSES && sandbox->memory.spare_bytes < SPARE_BYTES_MAX) {
+        *(Block **)(block + 1) = sandbox->memory.spares[class_of(size)];
+        sandbox->memory.spares[class_of(size)] = block;
+        sandbox->memory.spare_bytes += capacity_for(size);
+        return;
+    }
+    block->previous->next = block->next;
+    block->next->previous = block->previous;
+    free(block);
+}
+
+/// Resizes a block, or for NULL gets a new one; returns NULL if there is no memory.
+static Block *acquire(martlet_lua *sandbox, Block *block, size_t size) {
+    bool is_new = !block, is_small = SPARE_BYTES_MAX > 0 && class_of(size) < SPARE_CLASSES;
+    Block *spare = is_new && is_small ? sandbox->memory.spares[class_of(size)] : NULL;
+    if (spare) {
+        sandbox->memory.spares[class_of(size)] = *(Block **)(spare + 1);
+        sandbox->memory.spare_bytes -= capacity_for(size);
+        return spare;
+    }
+    Block *moved = realloc(block, is_small ? capacity_for(size) : sizeof(Block) + size);
+    if (!moved) return NULL;
+    if (is_new) *moved = (Block){&sandbox->memory.blocks, sandbox->memory.blocks.next};
+    moved->previous->next = moved;
+    moved->next->previous = moved;
+    return moved;
+}
+
 static void *reallocate(martlet_lua *sandbox, Block *block, size_t old_size, size_t size) {
     size_t others = sandbox->memory.used - (block ? old_size + BLOCK_OVERHEAD : 0);
     if (size == 0) {
         if (!block) return NULL;
-        block->previous->next = block->next;
-        block->next->previous = block->previous;
-        free(block);
+        release(sandbox, block, old_size);
         sandbox->memory.used = others;
         return NULL;
     }
     if (size > old_size && !may_continue(sandbox)) return NULL;
     bool fits = size <= sandbox->memory.max && others + size + BLOCK_OVERHEAD <= sandbox->memory.max;
-    bool is_new = !block, is_allowed = fits && (size < WATCHED_BYTES || sandbox_arm_watchdog(sandbox));
-    Block *moved = is_allowed ? realloc(block, sizeof(Block) + size) : NULL;
+    bool is_allowed = fits && (size < WATCHED_BYTES || sandbox_arm_watchdog(sandbox));
+    Block *moved = is_allowed ? acquire(sandbox, block, size) : NULL;
     if (!moved) {
         sandbox->status = martlet_lua_out_of_memory;
         return NULL;
     }
-    if (is_new) *moved = (Block){&sandbox->memory.blocks, sandbox->memory.blocks.next};
-    moved->previous->next = moved;
-    moved->next->previous = moved;
     sandbox->memory.used = others + size + BLOCK_OVERHEAD;
     if (size * sandbox->check_interval > UNCHECKED_BYTES && sandbox->state) {
         sandbox->check_interval = size < UNCHECKED_BYTES ? (int)(UNCHECKED_BYTES / size) : 1;

@@ -149,4 +149,6 @@ void martlet_lua_close(martlet_lua *sandbox) {
     free(sandbox);
 }
 
-size_t martlet_lua_used_bytes(const martlet_lua *sandbox) { return sandbox->memory.used; }
+size_t martlet_lua_used_bytes(const martlet_lua *sandbox) {
+    return sandbox->memory.used + sandbox->memory.spare_bytes;
+}

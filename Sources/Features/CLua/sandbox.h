@@ -22,6 +22,9 @@ typedef struct Block {
     struct Block *previous, *next;
 } Block;
 
+/// Small blocks come in this many sizes, which are multiples of the step.
+enum { SPARE_CLASSES = 16, SPARE_STEP_BYTES = 16 };
+
 struct martlet_lua {
     lua_State *state;
     martlet_lua_job *job;
@@ -30,6 +33,10 @@ struct martlet_lua {
     struct {
         size_t used, max, collect_at;
         Block blocks;
+
+        /// Freed small blocks, which stay in `blocks`; each begins with a pointer to the next of its size.
+        Block *spares[SPARE_CLASSES];
+        size_t spare_bytes;
     } memory;
 
     struct {

@@ -3,13 +3,13 @@ public import MartletSessions
 
 /// A peer note of the cache.
 ///
-///     0xf1 · kind: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
+///     0xf1 · kind + 8 × shard: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
 ///
 /// A link's messages are a number and a `Batch`, or that number and a `BatchResult`.
-public enum CacheNote: PeerMessage, Equatable {
+public enum CacheNote: PeerMessage, Equatable, Sendable {
     public static let kind = PeerMessageKind.cache
 
-    public enum LinkMessage: Equatable {
+    public enum LinkMessage: Equatable, Sendable {
         case open
         case request(ReliableStream.Segment)
         case response(ReliableStream.Segment)
@@ -18,7 +18,8 @@ public enum CacheNote: PeerMessage, Equatable {
         case reset
     }
 
-    case link(UInt64, LinkMessage)
+    /// `shard` is the one that opened the link; it is zero below the feature level `isolation`.
+    case link(UInt64, LinkMessage, shard: UInt8)
 
     /// A new owner asks for a `released` note.
     case releaseWanted
@@ -33,11 +34,14 @@ public enum CacheNote: PeerMessage, Equatable {
         var reader = ByteReader(bytes)
         try reader.skip(1)
         let (kind, number) = try (reader.byte(), reader.varint())
-        switch kind {
-        case 1: self = .link(number, .open)
-        case 2: self = .link(number, .request(try ReliableStream.Segment(from: &reader)))
-        case 3: self = .link(number, .response(try ReliableStream.Segment(from: &reader)))
-        case 4: self = .link(number, .reset)
+        let shard = kind >> 3
+        switch kind & 7 {
+        case 1: self = .link(number, .open, shard: shard)
+        case 2:
+            self = .link(number, .request(try ReliableStream.Segment(from: &reader)), shard: shard)
+        case 3:
+            self = .link(number, .response(try ReliableStream.Segment(from: &reader)), shard: shard)
+        case 4: self = .link(number, .reset, shard: shard)
         case 5: self = .releaseWanted
         case 6: self = .released(epoch: number)
         case 7: self = .leaseLost
@@ -48,10 +52,10 @@ public enum CacheNote: PeerMessage, Equatable {
     public var encoded: ByteSlice {
         let (kind, number, segment): (UInt8, UInt64, ReliableStream.Segment?) =
             switch self {
-            case .link(let id, .open): (1, id, nil)
-            case .link(let id, .request(let segment)): (2, id, segment)
-            case .link(let id, .response(let segment)): (3, id, segment)
-            case .link(let id, .reset): (4, id, nil)
+            case .link(let id, .open, let shard): (1 | shard << 3, id, nil)
+            case .link(let id, .request(let segment), let shard): (2 | shard << 3, id, segment)
+            case .link(let id, .response(let segment), let shard): (3 | shard << 3, id, segment)
+            case .link(let id, .reset, let shard): (4 | shard << 3, id, nil)
             case .releaseWanted: (5, 0, nil)
             case .released(let epoch): (6, epoch, nil)
             case .leaseLost: (7, 0, nil)

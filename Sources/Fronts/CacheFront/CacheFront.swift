@@ -23,6 +23,10 @@ public final class CacheFront: ProtocolFront {
     let context: FrontContext
     let node: CacheNode
     let router: Router<CacheFront>
+    let links: PeerLinks
+
+    /// This shard's view of the store.
+    let view: Store
     var counters = Counters()
     var buffers: BudgetAccount
 
@@ -43,9 +47,8 @@ public final class CacheFront: ProtocolFront {
     /// The completions of batches that another thread executes or forwards.
     private var completions: [UInt64: (BatchResult) -> Void] = [:]
 
-    /// Both exist on the home shard only.
+    /// It exists on the home shard only.
     private let keeper: OwnershipKeeper?
-    let links: PeerLinks?
 
     init(_ context: FrontContext, node: CacheNode) {
         self.context = context
@@ -54,13 +57,18 @@ public final class CacheFront: ProtocolFront {
         buffers = BudgetAccount(node.buffers)
         let isHome = context.shard.id == .home
         keeper = isHome ? OwnershipKeeper(context, node: LocalPartitions(node: node)) : nil
-        links = isHome ? PeerLinks(context, node: node, post: router.poster) : nil
+        view = node.state.makeView()
+        links = PeerLinks(context, node: node, view: view, post: router.poster)
         router.attach(self)
-        guard let keeper, let links else { return }
-        context.peers.handle(CacheNote.self) { note, peer in
+        context.shard.controlPlane.inbox.localNoteKinds.append(CacheNote.kind.rawValue)
+        context.peers.handle(CacheNote.self) { [router] note, peer in
             switch note {
-            case .link(let id, let message): links.receive(message, on: id, from: peer)
-            case .releaseWanted, .released, .leaseLost: keeper.receive(note, from: peer)
+            case .link(let id, let message, let shard):
+                router.send(to: ShardID(Int(shard) % router.shardCount)) {
+                    $0.links.receive(message, on: id, of: shard, from: peer)
+                }
+            case .releaseWanted, .released, .leaseLost:
+                router.send(to: .home) { $0.keeper?.receive(note, from: peer) }
             }
         }
     }
@@ -69,7 +77,7 @@ public final class CacheFront: ProtocolFront {
 
     public func advance(to now: Instant) {
         keeper?.tick()
-        links?.tick(at: now)
+        links.tick(at: now)
         if keeper != nil {
             node.expireLocks(alive: reachableMembers)
             storage.tick(context.shard, node, at: now)
@@ -143,7 +151,7 @@ public final class CacheFront: ProtocolFront {
     /// Has `owner` execute a batch, and calls `completion` once on this shard, perhaps before returning.
     func submit(_ batch: Batch, to owner: NodeID, completion: @escaping (BatchResult) -> Void) {
         guard owner != context.shard.node else {
-            let result = node.execute(batch) {
+            let result = node.execute(batch, in: view) {
                 let (number, post) = (store(completion), router.poster)
                 return { result in post { $0.complete(number, result) } }
             }
@@ -153,9 +161,10 @@ public final class CacheFront: ProtocolFront {
         if batch.lock?.action.executes != false {
             counters.forwarded += UInt64(batch.units.reduce(0, +))
         }
+        if hasIsolationLevel { return links.send(batch, to: owner, completion: completion) }
         let (number, origin) = (store(completion), router.shard)
         router.send(to: .home) { home in
-            home.links?.send(batch, to: owner) { [unowned home] result in
+            home.links.send(batch, to: owner) { [unowned home] result in
                 home.router.send(to: origin) { $0.complete(number, result) }
             }
         }

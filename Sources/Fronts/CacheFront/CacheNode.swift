@@ -23,7 +23,7 @@ public struct Moment: Sendable {
 
 /// One node's share of the cache, which the fronts of all its shards use (ADR 52).
 ///
-/// A lock guards the store together with the leases and rules that say whether a key may be served, so a
+/// Locks guard the store together with the leases and rules that say whether a key may be served, so a
 /// command runs on the thread that read it.
 public final class CacheNode: Sendable {
     public struct Settings: Sendable {
@@ -42,15 +42,23 @@ public final class CacheNode: Sendable {
         public var transactionOperationsMax = 128
         public var transactionBytesMax = 1 << 20
         public var version = ""
+        public var shardCount = 1
 
         public init() {}
+
+        /// More stripes make two shards meet less often, and locking all of them dearer.
+        var stripeCount: Int {
+            shardCount == 1 ? 1 : shardCount == 2 ? 8 : shardCount <= 4 ? 16 : 32
+        }
     }
 
     let settings: Settings
     let now: @Sendable () -> Moment
-    let state: Mutex<CacheState>
+    let state: StripedLock
     let buffers: SharedBudget
-    let traffic: Traffic
+
+    /// Indexed by shard.
+    let traffic: [Traffic]
     let scripts: ScriptEngine
     private let rules = Mutex(RuleFollowers())
 
@@ -62,12 +70,18 @@ public final class CacheNode: Sendable {
     ) {
         self.settings = settings
         self.now = now
-        traffic = Traffic(startedAt: now().instant)
+        traffic = (0..<settings.shardCount).map { _ in Traffic(startedAt: now().instant) }
         scripts = ScriptEngine(nodeBytes: settings.nodeBytes)
         buffers = SharedBudget(limit: settings.bufferBytes)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
-        let store = Store(limitBytes: settings.memoryBytes, policy: policy)
-        state = Mutex(CacheState(store: store, leases: PartitionLeases(node: id), scripts: scripts))
+        let store = Store(
+            limitBytes: settings.memoryBytes,
+            policy: policy,
+            stripeCount: settings.stripeCount
+        )
+        state = StripedLock(
+            CacheState(store: store, leases: PartitionLeases(node: id), scripts: scripts)
+        )
     }
 
     public var front: FrontFactory { { CacheFront($0, node: self) } }
@@ -118,7 +132,7 @@ public final class CacheNode: Sendable {
 
     /// Forgets the keys, rules and counters of the tenants that have been deleted.
     func retainTenants(in tenancy: Tenancy) {
-        traffic.retainTenants(in: tenancy)
+        for shard in traffic { shard.retainTenants(in: tenancy) }
         state.withLock {
             $0.timeShares = tenancy.dividesBudgets ? $0.timeShares ?? TimeShares() : nil
         }
@@ -147,12 +161,15 @@ public final class CacheNode: Sendable {
     func chargeTime(since start: Instant, to tenant: TenantID) {
         let end = now().instant
         guard end >= start + TimeShares.costlyNanoseconds else { return }
-        state.withLock { $0.timeShares?.charge(tenant, from: start, to: end) }
+        state.withLock {
+            $0.timeShares?.charge(tenant, from: start, to: end)
+            BudgetDelay.cache.note(if: $0.timeShares?.mustWait(tenant, at: end) == true)
+        }
     }
 
     /// Whether a tenant has used up its share of the time for now.
     func mustWait(_ tenant: TenantID, at now: Moment) -> Bool {
-        state.withLock { $0.timeShares?.mustWait(tenant, at: now.instant) == true }
+        state.read { $0.timeShares?.mustWait(tenant, at: now.instant) == true }
     }
 
     /// The fence takes one operation of each commit.

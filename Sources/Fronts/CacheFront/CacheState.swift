@@ -41,8 +41,8 @@ extension TenantRules {
     func backing(for key: CacheKey) -> Backing? { key.database == 0 ? backing(of: key.bytes) : nil }
 }
 
-/// Everything that `CacheNode`'s lock guards.
-struct CacheState {
+/// Everything that the ``StripedLock`` guards.
+final class CacheState {
     enum Execution {
         case done(BatchResult)
         case rulesDiffer
@@ -95,7 +95,7 @@ struct CacheState {
         self.leases = leases
     }
 
-    mutating func renewLease(readStartedAt start: Moment) {
+    func renewLease(readStartedAt start: Moment) {
         leases.renew(readStartedAt: start.instant)
         leaseEndMilliseconds =
             start.milliseconds + Int64(PartitionLeases.leaseNanoseconds / 1_000_000)
@@ -126,14 +126,14 @@ struct CacheState {
         }
     }
 
-    mutating func setRules(_ latest: TenantRules?, of tenant: TenantID) {
+    func setRules(_ latest: TenantRules?, of tenant: TenantID) {
         guard rules[tenant] !== latest else { return }
         rules[tenant] = latest
         if let latest { lastKnownRules[tenant] = latest }
         rulesVersion += 1
     }
 
-    mutating func remove(_ tenant: TenantID) {
+    func remove(_ tenant: TenantID) {
         setRules(nil, of: tenant)
         lastKnownRules[tenant] = nil
         scripts.flush(tenant)
@@ -148,8 +148,15 @@ struct CacheState {
             && !locks.blocks(key, isWrite: isWrite, of: routing.tenant)
     }
 
+    /// Whether a batch of commands on single keys can run now without a lock or a keyspace.
+    func servesAtOnce(_ operations: [Operation], of batch: Batch, at now: Moment) -> Bool {
+        operations[0].key.flatMap { rules[batch.tenant]?.backing(for: $0) } == nil
+            && !locks.blocks(operations, of: batch.tenant)
+            && refusal(operations, of: batch, at: now) == nil
+    }
+
     /// Takes a batch that has just arrived.
-    mutating func admit(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution {
+    func admit(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution {
         let tenant = batch.tenant
         guard let lock = batch.lock else {
             if locks.blocks(operations, of: tenant) { return .waits }
@@ -180,7 +187,7 @@ struct CacheState {
     }
 
     /// Grants the next lock, or executes the next batch, whose wait is over.
-    mutating func nextTurn(at now: Moment) -> (WaitingBatch, Execution)? {
+    func nextTurn(at now: Moment) -> (WaitingBatch, Execution)? {
         guard let (waiter, ticket) = locks.nextTurn(at: now.instant) else { return nil }
         guard let ticket else { return (waiter, .done(.rejected)) }
         let execution =
@@ -195,7 +202,7 @@ struct CacheState {
     }
 
     /// Another node may have committed the write-through keys, and their watch may not have seen it yet.
-    private mutating func release(_ lock: LockID, of tenant: TenantID, at now: Moment) {
+    private func release(_ lock: LockID, of tenant: TenantID, at now: Moment) {
         let written = locks.release(lock, of: tenant)
         guard let rules = lastKnownRules[tenant], !rules.backings.isEmpty else { return }
         for key in written where rules.backing(for: key)?.rule.mode == .writeThrough {
@@ -231,7 +238,7 @@ struct CacheState {
         leases.ownership.owners.dropFirst(partition).first?.node != leases.node
     }
 
-    private mutating func execute(
+    private func execute(
         _ operations: [Operation],
         of batch: Batch,
         at now: Moment,

@@ -53,8 +53,36 @@ extension Store {
         for line in ["set k 1", "get k"] { try store.run(line) }
         store.remove(.default)
         store.maintain(now: 1_000)
-        let left = [store.tallies.count, store.usedBytes, Int(store.counters.hits)]
+        let left = [store.stripes[0].tallies.count, store.usedBytes, Int(store.counters.hits)]
         #expect(left == [0, 0, 1])
+    }
+
+    /// Writes to one hash tag must displace the cold keys of other stripes, and never a small tenant's.
+    @Test(arguments: ["new", "{tag}"])
+    func stripesShareOneLimit(prefix: String) {
+        let store = Store(
+            limitBytes: 4 << 20,
+            policy: EvictionPolicy(.lru, seed: 1),
+            stripeCount: 4
+        )
+        store.fill("small", 0..<200, of: TenantID(7))
+        store.fill("cold", 0..<4_000)
+        let (view, value) = (
+            store.makeView(), Store.Value(ByteSlice([UInt8](repeating: 0, count: 1_000)))
+        )
+        var (globalCount, peak) = (0, 0)
+        for number in 0..<1_500 {
+            let key = CacheKey(ByteSlice("\(prefix)\(number)"))
+            view.confined(to: 1 << view.stripe(of: key.partition)) {
+                _ = view.put(value, at: key, of: .default, now: 2_000)
+            }
+            if view.owesEviction { globalCount += 1 }
+            view.evict()
+            peak = max(peak, store.usedBytes)
+        }
+        #expect(peak <= store.limitBytes && store.usage(of: TenantID(7)).keys == 200)
+        #expect(store.count(prefix, 0..<1_500) > 1_400)
+        #expect(prefix == "{tag}" || globalCount < 500)
     }
 
     @Test(arguments: UInt64(1)...3)

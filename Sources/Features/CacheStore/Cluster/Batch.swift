@@ -132,6 +132,7 @@ public struct Batch: Sendable, Equatable {
         var parser = RequestParser(requestBytesMax: .max)
         parser.append(body.array)
         var operations: [Operation] = []
+        operations.reserveCapacity(min(units.count, 1_024))
         while (try? parser.parse()) == true {
             let request = parser.request
             guard let command = Command(request),

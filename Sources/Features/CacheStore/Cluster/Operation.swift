@@ -59,7 +59,9 @@ public struct Operation: Sendable {
 
     public var uses: [KeyAccess] { key.map { [($0, command.signature.access)] } ?? otherUses }
 
-    public var keys: [CacheKey] { uses.map(\.key) }
+    public var keys: [CacheKey] { key.map { [$0] } ?? otherUses.map(\.key) }
+
+    public var keyCount: Int { key == nil ? otherUses.count : 1 }
 
     public var isOnPartition: Bool { command.signature.target == .partition }
 

@@ -85,7 +85,7 @@ extension KeySlot {
     private mutating func setFields(
         _ pairs: [(name: ByteSlice, value: ByteSlice)]
     ) throws(CommandError) -> Int {
-        let existing = try elements(of: .hash)
+        let existing = try fields()
         var size = existing?.byteCount ?? 0
         for (name, value) in pairs {
             guard name.count <= CacheKey.bytesMax else { throw .keyTooLarge }
@@ -95,9 +95,9 @@ extension KeySlot {
                 - (existing?[name]?.count ?? -(name.count + Container.elementOverheadBytes))
         }
         try requireRoom(size)
-        let fields = existing ?? EntryTable()
-        let formerCount = fields.count
-        change(.hash(fields)) { for (name, value) in pairs { fields.set(name, to: value) } }
-        return fields.count - formerCount
+        let table = existing ?? EntryTable()
+        let formerCount = table.count
+        change(.hash(table)) { for (name, value) in pairs { table.set(name, to: value) } }
+        return table.count - formerCount
     }
 }

@@ -19,7 +19,10 @@ final class DeclaredKeys: ScriptScope {
     private let isBacked: Bool
     private var declared: [KeyAccess] = []
     private var index: Set<CacheKey> = []
-    private var formerEntries: [CacheKey: Entry?] = [:]
+    private var formerEntries: [(key: CacheKey, entry: Entry?)] = []
+
+    /// The keys of `formerEntries` beyond the first `shortListMax`.
+    private var savedIndex: Set<CacheKey> = []
 
     /// Nil until the unit writes to a collection that was there before.
     private var undoLog: UndoLog?
@@ -92,9 +95,12 @@ final class DeclaredKeys: ScriptScope {
     }
 
     private func save(_ key: CacheKey) {
-        guard canRollBack, formerEntries.index(forKey: key) == nil else { return }
+        guard canRollBack, !savedIndex.contains(key),
+            !formerEntries.prefix(Self.shortListMax).contains(where: { $0.key == key })
+        else { return }
         let former = store.withKey(key, of: tenant, now: now) { $0.entry }
-        formerEntries.updateValue(former, forKey: key)
+        if formerEntries.count >= Self.shortListMax { savedIndex.insert(key) }
+        formerEntries.append((key, former))
         guard let container = former?.container else { return }
         undoLog = undoLog ?? UndoLog(bytesMax: min(store.limitBytes, Self.undoBytesMax))
         undoLog?.track(container)

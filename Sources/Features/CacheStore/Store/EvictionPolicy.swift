@@ -9,7 +9,7 @@ public struct EvictionPolicy: Sendable {
 
     /// Each step above the initial frequency takes this many more accesses than the one before.
     private static let frequencyFactor = 10
-    private static let ticksPerMillisecond: UInt64 = 1 << 16
+    static let ticksPerMillisecond: UInt64 = 1 << 16
     private static let ticksPerDecay = 60_000 * ticksPerMillisecond
 
     private let kind: Kind
@@ -21,6 +21,11 @@ public struct EvictionPolicy: Sendable {
     public init(_ kind: Kind, seed: UInt64) {
         self.kind = kind
         randomState = seed
+    }
+
+    /// A policy of the same kind with other random numbers.
+    mutating func fork() -> EvictionPolicy {
+        EvictionPolicy(kind, seed: UInt64(random(below: .max)))
     }
 
     mutating func noteAccess(to entry: inout Entry, now: Int64) {
@@ -49,7 +54,8 @@ public struct EvictionPolicy: Sendable {
 
     /// The frequency falls by one for each idle minute.
     private func frequency(of entry: borrowing Entry) -> UInt8 {
-        let decay = (clock - entry.lastUsed) / Self.ticksPerDecay
+        // Another view of the store may have a later clock.
+        let decay = (clock - min(clock, entry.lastUsed)) / Self.ticksPerDecay
         return entry.frequency - min(entry.frequency, UInt8(clamping: decay))
     }
 }

@@ -15,16 +15,19 @@ extension Store {
 
     /// The sums over all tenants.
     public var counters: Counters {
-        tallies.values.reduce(into: retiredCounters) { $0.add($1.counters) }
+        stripes.reduce(into: Counters()) { sum, stripe in
+            sum.add(stripe.retiredCounters)
+            for tally in stripe.tallies.values { sum.add(tally.counters) }
+        }
     }
 
     public func counters(of tenant: TenantID) -> Counters {
-        tallies[tenant]?.counters ?? Counters()
+        stripes.reduce(into: Counters()) { $0.add($1.tallies[tenant]?.counters ?? Counters()) }
     }
 
     /// Counts reads that a keyspace has answered.
     public func noteMisses(_ count: UInt64, of tenant: TenantID) {
-        space(of: tenant).tally.counters.misses += count
+        stripes[0].space(of: tenant).tally.counters.misses += count
     }
 
     /// The tenant's databases that have keys.

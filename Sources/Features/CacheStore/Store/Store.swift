@@ -1,12 +1,16 @@
 public import MartletBytes
 public import MartletController
 internal import MartletModel
+internal import Synchronization
 
 /// The keys of all tenants on one node, under one memory limit.
 ///
 /// A full store evicts from the tenant that holds the most, so a tenant can use all the memory while it
 /// is alone, and never loses keys to others while it is below an equal share. The store reads no clock:
 /// `now` is in milliseconds since the Unix epoch.
+///
+/// Each thread uses its own *view* of the same keys. The store takes no locks: a caller must have every
+/// ``Stripe`` to itself, or within ``confined(to:_:)`` those that it names.
 public final class Store {
     public struct Counters: Sendable, Equatable {
         public var hits: UInt64 = 0
@@ -26,11 +30,6 @@ public final class Store {
         }
     }
 
-    /// A tenant's counters, which outlive its keys.
-    final class Tally {
-        var counters = Counters()
-    }
-
     /// A string and when it expires.
     public struct Value: Sendable, Equatable {
         public var bytes: ByteSlice
@@ -48,6 +47,10 @@ public final class Store {
 
     private static let samplesPerEviction = 8
 
+    /// A tenant loses one in this many of its keys or bytes before the tenants are ranked again.
+    private static let evictedShare = 64
+    private static let victimTicks = 50 * EvictionPolicy.ticksPerMillisecond
+
     /// The entries that one call of `maintain` examines, frees or expires, at most; about a millisecond each.
     private static let examinedPerStep = 50_000
     private static let removedPerStep = 5_000
@@ -61,10 +64,13 @@ public final class Store {
     public let entryBytesMax: Int
 
     /// The keys, values and indexes, including dropped tables that are not freed yet.
-    public private(set) var usedBytes = 0
+    public var usedBytes: Int { memory.usedBytes }
 
     /// All that the store has ever grown by, whatever it has freed since.
-    public private(set) var allocatedBytes = 0
+    public var allocatedBytes: Int { stripes.reduce(0) { $0 &+ $1.allocatedBytes } }
+
+    /// Whether this view has grown the store and has yet to make room, which may take all stripes.
+    public private(set) var owesEviction = false
 
     /// The bytes that commands have padded, searched or returned in batches.
     ///
@@ -85,32 +91,73 @@ public final class Store {
 
     var policy: EvictionPolicy
     var lastVersion: Int64
-    private var spaces: [TenantID: TenantSpace] = [:]
-    private(set) var tallies: [TenantID: Tally] = [:]
+    let stripes: [Stripe]
+    private let memory: StoreMemory
 
-    /// The counters of deleted tenants, without which the node's sums would fall.
-    private(set) var retiredCounters = Counters()
-    private var lastSpace: (tenant: TenantID, space: TenantSpace)?
-
-    /// Dropped tables and large values, which are freed in steps.
-    private var garbage: [Container] = []
+    /// A bit for each stripe that may be used now; nil for all.
+    private var confinement: UInt64?
 
     /// The tenant that evictions are taken from, for as long as it holds more than `floor` bytes.
-    private var victim: (space: TenantSpace, floor: Int)?
-    private var lastMaintained: TenantID?
+    private var victim: (tenant: TenantID, floor: Int, until: UInt64)?
+    private var maintainedCount = 0
 
-    public init(limitBytes: Int, entryBytesMax: Int? = nil, policy: EvictionPolicy) {
+    /// `stripeCount` is a power of two up to 64.
+    ///
+    /// A store that is not `isPartitioned` is cheaper for a few keys, but has no operations on partitions.
+    public convenience init(
+        limitBytes: Int,
+        entryBytesMax: Int? = nil,
+        policy: EvictionPolicy,
+        stripeCount: Int = 1,
+        isPartitioned: Bool = true
+    ) {
+        precondition(stripeCount.nonzeroBitCount == 1 && stripeCount <= 64, "invalid stripe count")
+        let (memory, tables) = (
+            StoreMemory(), isPartitioned ? CacheOwnership.partitionCount / stripeCount : 1
+        )
+        let stripes = (0..<stripeCount).map { _ in Stripe(tablesPerDatabase: tables, in: memory) }
+        self.init(stripes, memory, limitBytes, entryBytesMax ?? limitBytes / 2, policy)
+    }
+
+    private init(
+        _ stripes: [Stripe],
+        _ memory: StoreMemory,
+        _ limitBytes: Int,
+        _ entryBytesMax: Int,
+        _ policy: EvictionPolicy
+    ) {
+        self.stripes = stripes
+        self.memory = memory
         self.limitBytes = limitBytes
-        self.entryBytesMax = entryBytesMax ?? limitBytes / 2
+        self.entryBytesMax = entryBytesMax
         self.policy = policy
-        // Versions of an earlier process must not match.
+        // Versions of an earlier process or of another view must not match.
         lastVersion = Int64(self.policy.random(below: 1 << 62))
     }
 
-    public var keyCount: Int { spaces.values.reduce(0) { $0 + $1.count } }
+    /// Returns a view of the same keys for another thread.
+    public func makeView() -> Store {
+        Store(stripes, memory, limitBytes, entryBytesMax, policy.fork())
+    }
+
+    public var stripeCount: Int { stripes.count }
+
+    public func stripe(of partition: Int) -> Int { partition & (stripes.count - 1) }
+
+    /// Runs commands on single keys of the stripes whose bits are in `mask`; see ``owesEviction``.
+    public func confined<Result>(to mask: UInt64, _ body: () -> Result) -> Result {
+        if stripes.count > 1 { confinement = mask }
+        defer { confinement = nil }
+        return body()
+    }
+
+    public var keyCount: Int { stripes.lazy.flatMap(\.spaces.values).reduce(0) { $0 + $1.count } }
 
     public func usage(of tenant: TenantID) -> (keys: Int, bytes: Int) {
-        (spaces[tenant]?.count ?? 0, spaces[tenant]?.byteCount ?? 0)
+        stripes.reduce(into: (keys: 0, bytes: 0)) { sum, stripe in
+            guard let space = stripe.spaces[tenant] else { return }
+            sum = (sum.keys + space.count, sum.bytes + space.byteCount)
+        }
     }
 
     /// Whether the key is present; this does not count as an access.
@@ -145,7 +192,7 @@ public final class Store {
         of tenant: TenantID
     ) {
         guard table(partition, of: tenant) != nil else { return }
-        withTable(partition, of: tenant) { space, table in
+        withTable(partition, in: 0, of: tenant) { space, table in
             for position in (0..<table.count).reversed()
             where prefixes.contains(where: table.entries[position].key.hasPrefix) {
                 discard(space.remove(at: position, from: table))
@@ -156,18 +203,18 @@ public final class Store {
     /// Drops a partition and returns the number of its keys; nil means all databases, or all tenants.
     @discardableResult
     public func drop(partition: Int, in database: UInt8? = nil, of tenant: TenantID? = nil) -> Int {
+        let spaces = stripes[stripe(of: partition)].spaces
         let affected = tenant.map { spaces[$0].map { [$0] } ?? [] } ?? Array(spaces.values)
         var count = 0
         for space in affected {
-            usedBytes -= space.byteCount
+            let formerBytes = space.byteCount
             for database in CacheKey.databases(database) {
-                guard let table = space.removeTable(TenantSpace.index(of: partition, in: database))
+                guard let table = space.removeTable(space.index(of: partition, in: database))
                 else { continue }
-                usedBytes += table.byteCount
                 count += table.count
-                garbage.append(.hash(table))
+                addGarbage(.hash(table))
             }
-            usedBytes += space.byteCount
+            memory.add(space.byteCount - formerBytes)
         }
         return count
     }
@@ -177,51 +224,52 @@ public final class Store {
         for partition in 0..<CacheOwnership.partitionCount {
             drop(partition: partition, of: tenant)
         }
-        removeSpace(of: tenant)
-        if let tally = tallies.removeValue(forKey: tenant) { retiredCounters.add(tally.counters) }
+        for stripe in stripes {
+            stripe.removeSpace(of: tenant)
+            stripe.retireCounters(of: tenant)
+        }
     }
 
     /// Frees dropped tables and expired keys for a bounded time; it should run many times a second.
     public func maintain(now: Int64) {
-        victim = nil
         var budget = 4 * Self.removedPerStep
-        while budget > 0, !garbage.isEmpty { budget -= collectGarbage(budget) }
-        let tenants = spaces.keys.sorted()
-        let first = lastMaintained.flatMap { last in tenants.firstIndex { $0 > last } } ?? 0
+        while budget > 0, hasGarbage { budget -= collectGarbage(budget) }
+        let all = stripes.flatMap { stripe in stripe.spaces.keys.sorted().map { (stripe, $0) } }
         budget = Self.examinedPerStep
-        for tenant in tenants[first...] + tenants[..<first] where budget > 0 {
-            lastMaintained = tenant
-            removeExpired(of: tenant, now: now, budget: &budget)
-            if spaces[tenant]?.isUnused == true { removeSpace(of: tenant) }
+        for _ in all where budget > 0 {
+            let (stripe, tenant) = all[maintainedCount % all.count]
+            let space = stripe.space(of: tenant)
+            maintainedCount += 1
+            removeExpired(from: space, now: now, budget: &budget)
+            if space.isUnused { stripe.removeSpace(of: tenant) }
         }
     }
 
+    /// Evicts what this view has added beyond the limit.
+    public func evict() {
+        guard owesEviction, !defersEviction else { return }
+        while usedBytes > limitBytes {
+            if let confinement {
+                guard makeRoom(within: confinement) else { return }
+            } else if !makeRoom() {
+                break
+            }
+        }
+        owesEviction = false
+    }
+
     func table(_ partition: Int, in database: UInt8 = 0, of tenant: TenantID) -> EntryTable? {
-        spaces[tenant]?.table(TenantSpace.index(of: partition, in: database))
+        stripes[stripe(of: partition)].spaces[tenant].flatMap {
+            $0.table($0.index(of: partition, in: database))
+        }
     }
 
     /// Takes over a container that no key refers to any longer.
     func discard(_ container: Container?) {
         guard let container, container.count > Self.freedAtOnceMax else { return }
         if let log = container.undoLog { return log.discarded.append(container) }
-        usedBytes += container.byteCount
-        garbage.append(container)
-    }
-
-    /// Runs `body` with one of a tenant's tables, and then evicts what exceeds the limit.
-    func withTable<Result>(
-        _ index: Int,
-        of tenant: TenantID,
-        _ body: (TenantSpace, EntryTable) -> Result
-    ) -> Result {
-        let space = space(of: tenant)
-        let formerBytes = space.byteCount
-        let result = space.withTable(index) { body(space, $0) }
-        let growth = space.byteCount - formerBytes
-        usedBytes += growth
-        if growth > 0 { allocatedBytes &+= growth }
-        evict()
-        return result
+        addGarbage(container)
+        owesEviction = true
     }
 
     func withKey<Result>(
@@ -230,122 +278,182 @@ public final class Store {
         now: Int64,
         _ body: (inout KeySlot) -> Result
     ) -> Result {
-        withTable(TenantSpace.index(of: key.partition, in: key.database), of: tenant) {
-            space,
-            table in
+        withTable(key.partition, in: key.database, of: tenant) { space, table in
             var slot = KeySlot(key, in: table, of: space, store: self, now: now)
             return body(&slot)
         }
     }
 
-    private func evict() {
-        while usedBytes > limitBytes, !defersEviction, makeRoom() { continue }
-    }
-
-    func space(of tenant: TenantID) -> TenantSpace {
-        if let lastSpace, lastSpace.tenant == tenant { return lastSpace.space }
-        let space = spaces[tenant] ?? TenantSpace(tally: tallies[tenant] ?? Tally())
-        if spaces.updateValue(space, forKey: tenant) == nil {
-            usedBytes += space.byteCount
-            tallies[tenant] = space.tally
+    /// Runs `body` with one of a tenant's tables, and then evicts what exceeds the limit.
+    private func withTable<Result>(
+        _ partition: Int,
+        in database: UInt8,
+        of tenant: TenantID,
+        _ body: (TenantSpace, EntryTable) -> Result
+    ) -> Result {
+        let number = stripe(of: partition)
+        precondition((confinement ?? .max) >> number & 1 == 1, "another thread may use the stripe")
+        let space = stripes[number].space(of: tenant)
+        let formerBytes = space.byteCount
+        let result = space.withTable(space.index(of: partition, in: database)) { body(space, $0) }
+        let growth = space.byteCount - formerBytes
+        if growth != 0 { memory.add(growth) }
+        if growth > 0 {
+            stripes[number].allocatedBytes &+= growth
+            owesEviction = true
         }
-        lastSpace = (tenant, space)
-        return space
+        evict()
+        return result
     }
 
-    private func removeSpace(of tenant: TenantID) {
-        usedBytes -= spaces.removeValue(forKey: tenant)?.byteCount ?? 0
-        (lastSpace, victim) = (nil, nil)
+    private var hasGarbage: Bool { memory.garbageCount.load(ordering: .relaxed) > 0 }
+
+    private func addGarbage(_ container: Container) {
+        memory.add(container.byteCount)
+        memory.garbageCount.add(1, ordering: .relaxed)
+        stripes[confinement?.trailingZeroBitCount ?? 0].garbage.append(container)
     }
 
     /// Returns the number of entries that it has freed, or one if there were none.
     private func collectGarbage(_ limit: Int) -> Int {
-        guard let container = garbage.popLast() else { return 1 }
-        let (place, step) = (garbage.count, min(limit, container.count, Self.freedAtOnceMax))
+        guard let stripe = stripes.first(where: { !$0.garbage.isEmpty }),
+            let container = stripe.garbage.popLast()
+        else { return 1 }
+        let (place, step) = (stripe.garbage.count, min(limit, container.count, Self.freedAtOnceMax))
         var count = step
-        usedBytes -= container.byteCount
+        memory.add(-container.byteCount)
         container.dismantle(step) { nested in
             count += min(nested.count, Self.freedAtOnceMax)
             discard(nested)
         }
         if container.count > 0 {
-            usedBytes += container.byteCount
-            garbage.insert(container, at: place)
+            memory.add(container.byteCount)
+            stripe.garbage.insert(container, at: place)
+        } else {
+            memory.garbageCount.subtract(1, ordering: .relaxed)
         }
         return max(1, count)
     }
 
-    private func removeExpired(of tenant: TenantID, now: Int64, budget: inout Int) {
-        guard let space = spaces[tenant] else { return }
+    private func removeExpired(from space: TenantSpace, now: Int64, budget: inout Int) {
+        let formerBytes = space.byteCount
         for _ in space.tables.indices where budget > 0 {
             let (index, cursor) = space.expiryCursor
             var next: UInt64 = 0
             budget -= 1
             if let table = space.tables[index], table.expiringCount > 0 {
-                let range = table.scanRange(from: cursor, count: Self.removedPerStep)
-                let count = removeExpired(in: range, index, of: tenant, now: now)
+                let (range, formerCount) = (
+                    table.scanRange(from: cursor, count: Self.removedPerStep), table.count
+                )
+                space.withTable(index) { table in
+                    for position in range.reversed()
+                    where table.entries[position].isExpired(at: now) {
+                        discard(space.remove(at: position, from: table))
+                    }
+                }
+                let count = formerCount - table.count
+                space.tally.counters.expired += UInt64(count)
                 budget -= range.count + count * (Self.examinedPerStep / Self.removedPerStep)
                 next = UInt64(range.lowerBound)
             }
-            space.expiryCursor = (
-                next == 0 ? (index + 1) % space.tables.count : index, next
-            )
+            space.expiryCursor = (next == 0 ? (index + 1) % space.tables.count : index, next)
         }
+        memory.add(space.byteCount - formerBytes)
     }
+}
 
-    private func removeExpired(
-        in range: Range<Int>,
-        _ index: Int,
-        of tenant: TenantID,
-        now: Int64
-    ) -> Int {
-        withTable(index, of: tenant) { space, table in
-            let formerCount = table.count
-            for position in range.reversed() where table.entries[position].isExpired(at: now) {
-                discard(space.remove(at: position, from: table))
-            }
-            space.tally.counters.expired += UInt64(formerCount - table.count)
-            return formerCount - table.count
-        }
-    }
-
+// Eviction. Each stripe may give up its share of the victim's keys by itself. Once it has, its writes sample
+// all stripes, so a hash tag cannot make it lose hot keys while other stripes keep cold ones.
+extension Store {
     /// Frees something, or returns false if there is nothing to free.
     private func makeRoom() -> Bool {
-        guard garbage.isEmpty else { return collectGarbage(16) > 0 }
-        guard let space = chooseVictim() else { return false }
-        var worst: (index: Int, position: Int, rank: (UInt8, UInt64))?
-        var samples = 0
+        guard !hasGarbage else { return collectGarbage(16) > 0 }
+        guard let tenant = chooseVictim() else { return false }
+        guard stripes.count > 1 else {
+            evictKey(from: CollectionOfOne(stripes[0].space(of: tenant)))
+            return true
+        }
+        let space = evictKey(from: stripes.compactMap { $0.spaces[tenant] })
+        let stripe = stripes.first { $0.allowance?.space === space }
+        stripe?.allowance?.keys -= 1
+        guard stripe == nil || stripes.reduce(0, { $0 + ($1.allowance?.keys ?? 0) }) <= 0 else {
+            return true
+        }
+        for stripe in stripes {
+            stripe.allowance = stripe.spaces[tenant].map {
+                .init(
+                    space: $0,
+                    floor: $0.byteCount - $0.byteCount / Self.evictedShare,
+                    keys: $0.count / Self.evictedShare
+                )
+            }
+        }
+        return true
+    }
+
+    private func makeRoom(within mask: UInt64) -> Bool {
+        guard mask != 0, !hasGarbage else { return false }
+        let stripe = stripes[mask.trailingZeroBitCount]
+        guard let allowance = stripe.allowance, allowance.keys > 0,
+            allowance.space.count >= Self.evictedShare, allowance.space.byteCount > allowance.floor
+        else { return makeRoom(within: mask & (mask - 1)) }
+        stripe.allowance?.keys -= 1
+        evictKey(from: CollectionOfOne(allowance.space))
+        return true
+    }
+
+    /// Evicts the worst of a uniform sample of the spaces' keys, and returns the space that had it.
+    @discardableResult
+    private func evictKey(from spaces: some Collection<TenantSpace>) -> TenantSpace {
+        let count = spaces.reduce(0) { $0 + $1.count }
+        var worst: (space: TenantSpace, index: Int, position: Int, rank: (UInt8, UInt64))?
+        var (samples, skipsLeft) = (0, 8 * Self.samplesPerEviction)
         while samples < Self.samplesPerEviction {
-            let (index, position) = space.locate(policy.random(below: space.count))
-            guard let table = space.tables[index] else {
+            var (number, place) = (policy.random(below: count), spaces.startIndex)
+            while number >= spaces[place].count {
+                number -= spaces[place].count
+                spaces.formIndex(after: &place)
+            }
+            let (index, position) = spaces[place].locate(number)
+            guard let table = spaces[place].tables[index] else {
                 preconditionFailure("sizes are wrong")
             }
             let rank = policy.rank(of: table.entries[position])
             // The key that was just written stays, even if LFU ranks it lowest.
-            guard rank.1 != policy.clock || space.count == 1 else { continue }
+            if rank.1 == policy.clock, skipsLeft > 0 {
+                skipsLeft -= 1
+                continue
+            }
             samples += 1
-            if worst.map({ rank < $0.rank }) ?? true { worst = (index, position, rank) }
+            if worst.map({ rank < $0.rank }) ?? true {
+                worst = (spaces[place], index, position, rank)
+            }
         }
-        guard let worst else { return false }
-        usedBytes -= space.byteCount
-        space.withTable(worst.index) { table in
-            discard(space.remove(at: worst.position, from: table))
+        guard let (space, index, position, _) = worst else {
+            preconditionFailure("nothing was sampled")
         }
-        usedBytes += space.byteCount
+        let formerBytes = space.byteCount
+        space.withTable(index) { discard(space.remove(at: position, from: $0)) }
+        memory.add(space.byteCount - formerBytes)
         space.tally.counters.evicted += 1
-        return true
+        return space
     }
 
-    private func chooseVictim() -> TenantSpace? {
-        if let victim, victim.space.count > 0, victim.space.byteCount > victim.floor {
-            return victim.space
+    private func chooseVictim() -> TenantID? {
+        if let victim, policy.clock < victim.until,
+            case let (keys, bytes) = usage(of: victim.tenant), keys > 0, bytes > victim.floor
+        {
+            return victim.tenant
         }
-        let ranked = spaces.filter { $0.value.count > 0 }
-            .sorted { ($0.value.byteCount, $0.key) > ($1.value.byteCount, $1.key) }
-        guard let largest = ranked.first?.value else { return nil }
-        // Taking a small part at a time saves ranking the tenants for every eviction.
-        victim = (largest, largest.byteCount - largest.byteCount / 64)
-        return largest
+        let sizes = Set(stripes.lazy.flatMap(\.spaces.keys)).map {
+            (tenant: $0, usage: usage(of: $0))
+        }
+        let largest = sizes.filter { $0.usage.keys > 0 }.max {
+            ($0.usage.bytes, $0.tenant) < ($1.usage.bytes, $1.tenant)
+        }
+        guard let (tenant, (_, bytes)) = largest else { return nil }
+        victim = (tenant, bytes - bytes / Self.evictedShare, policy.clock &+ Self.victimTicks)
+        return tenant
     }
 }
 

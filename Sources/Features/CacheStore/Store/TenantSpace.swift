@@ -1,19 +1,24 @@
 internal import MartletController
 
-/// One tenant's keys on one node, in a table for each partition of each database.
+/// One tenant's keys in one stripe, in a table for each partition of each database.
 ///
 /// Small tables keep the pause for growing an index short, and a partition can be dropped as a whole.
 final class TenantSpace {
     /// Keys under `WATCH`; if there are more, all of their transactions abort.
-    private static let watchedKeysMax = 16_384
+    private var watchedKeysMax: Int {
+        max(2_048, 16_384 * tablesPerDatabase / CacheOwnership.partitionCount)
+    }
 
-    let tally: Store.Tally
+    let tally: Stripe.Tally
+
+    /// A power of two; a partition's high bits select its table, and its low bits the stripe.
+    private let tablesPerDatabase: Int
 
     /// By `index(of:in:)`; the count is a power of two, and grows with the highest database in use.
-    private(set) var tables = [EntryTable?](repeating: nil, count: CacheOwnership.partitionCount)
+    private(set) var tables: [EntryTable?]
 
     /// A Fenwick tree of the tables' sizes, from which samples are drawn uniformly.
-    private var sizes = [Int](repeating: 0, count: CacheOwnership.partitionCount + 1)
+    private var sizes: [Int]
 
     /// The versions of watched keys by their hashes; a write removes the key.
     private var versions: [UInt32: (number: Int64, database: UInt8)] = [:]
@@ -26,10 +31,16 @@ final class TenantSpace {
     /// Where the search for expired keys continues.
     var expiryCursor = (index: 0, position: UInt64(0))
 
-    init(tally: Store.Tally) { self.tally = tally }
+    init(tablesPerDatabase: Int, tally: Stripe.Tally) {
+        self.tablesPerDatabase = tablesPerDatabase
+        self.tally = tally
+        tables = Array(repeating: nil, count: tablesPerDatabase)
+        sizes = Array(repeating: 0, count: tablesPerDatabase + 1)
+    }
 
-    static func index(of partition: Int, in database: UInt8) -> Int {
-        Int(database) * CacheOwnership.partitionCount + partition
+    func index(of partition: Int, in database: UInt8) -> Int {
+        Int(database) * tablesPerDatabase + partition * tablesPerDatabase
+            / CacheOwnership.partitionCount
     }
 
     func table(_ index: Int) -> EntryTable? { index < tables.count ? tables[index] : nil }
@@ -50,7 +61,7 @@ final class TenantSpace {
     }
 
     func removeTable(_ index: Int) -> EntryTable? {
-        let database = index / CacheOwnership.partitionCount
+        let database = index / tablesPerDatabase
         if watchedDatabases & (1 << database) != 0 {
             watchedDatabases ^= 1 << database
             versions = versions.filter { Int($0.value.database) != database }
@@ -78,7 +89,7 @@ final class TenantSpace {
     /// Returns the key's version, which is `fresh` unless the key is being watched already.
     func watch(_ hash: UInt32, in database: UInt8 = 0, fresh: Int64) -> Int64 {
         if let version = versions[hash] { return version.number }
-        if versions.count >= Self.watchedKeysMax { versions = [:] }
+        if versions.count >= watchedKeysMax { versions = [:] }
         versions[hash] = (fresh, database)
         watchedDatabases |= 1 << Int(database)
         return fresh

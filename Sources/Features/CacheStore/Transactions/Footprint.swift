@@ -6,15 +6,24 @@ struct Footprint: Sendable {
     /// The access to all keys, which an operation on any partition stands for.
     private var everything: Command.Access = []
 
-    init(_ operations: [Operation]) { add(operations) }
+    init(_ operations: [Operation]) {
+        writes.reserveCapacity(operations.count(where: \.isWrite))
+        add(operations)
+    }
 
     mutating func add(_ operations: [Operation]) {
         for operation in operations {
             if operation.isOnPartition { everything.formUnion(operation.command.signature.access) }
-            for (key, access) in operation.uses {
-                if access.contains(.write) { writes.insert(key) } else { reads.insert(key) }
+            if let key = operation.key {
+                add(key, operation.command.signature.access)
+            } else {
+                for (key, access) in operation.uses { add(key, access) }
             }
         }
+    }
+
+    private mutating func add(_ key: CacheKey, _ access: Command.Access) {
+        if access.contains(.write) { writes.insert(key) } else { reads.insert(key) }
     }
 
     func conflicts(with key: CacheKey, isWrite: Bool) -> Bool {

@@ -40,10 +40,11 @@ struct BackingJob: Sendable {
         var (units, count, keys, bytes) = (0, 0, 0, 0)
         for size in batch.units {
             bytes += operations[count..<count + size].reduce(0) { $0 + $1.request.byteCount }
-            keys += operations[count..<count + size].reduce(0) { $0 + $1.keys.count }
+            keys += operations[count..<count + size].reduce(0) { $0 + $1.keyCount }
             guard units == 0 || keys <= operationsMax && bytes <= bytesMax else { break }
             (units, count) = (units + 1, count + size)
         }
+        guard count < operations.count else { return }
         batch.units.removeSubrange(units...)
         operations.removeSubrange(count...)
     }
@@ -199,7 +200,7 @@ final class Backing: Sendable {
             var (count, bytes) = (0, 0)
             for var job in state.jobs {
                 job.trim(toOperations: job.isSuspect ? 0 : operationsMax, bytes: bytesMax)
-                count += job.operations.reduce(0) { $0 + $1.keys.count }
+                count += job.operations.reduce(0) { $0 + $1.keyCount }
                 bytes += job.batch.body.count
                 let fits = count <= operationsMax && bytes <= bytesMax
                 guard taken.isEmpty || fits && !job.isSuspect && !taken[0].isSuspect else { break }

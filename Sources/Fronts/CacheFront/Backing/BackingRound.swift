@@ -23,6 +23,8 @@ struct BackingRound {
         self.jobs = jobs
         mode = rule.mode
         var (read, compared) = (Set<ByteSlice>(), Set<ByteSlice>())
+        let hasForeignKeys = jobs.contains { !$0.foreignKeys.isEmpty }
+        keys.reserveCapacity(jobs.reduce(0) { $0 + $1.operations.count })
         for job in jobs {
             let hasWrites = job.hasWrites
             for operation in job.operations {
@@ -32,7 +34,7 @@ struct BackingRound {
                 for key in operation.keys where key.bytes.count <= CacheKey.bytesMax {
                     let isOwn = !job.foreignKeys.contains(key.bytes)
                     keys[key.bytes] = key
-                    if isOwn { ownKeys[key.bytes] = key }
+                    if isOwn, hasForeignKeys { ownKeys[key.bytes] = key }
                     if !operation.isWrite { readCount += 1 }
                     if isBlind, isOwn { continue }
                     read.insert(key.bytes)
@@ -40,6 +42,7 @@ struct BackingRound {
                 }
             }
         }
+        if !hasForeignKeys { ownKeys = keys }
         (keysToRead, keysToCompare) = (Array(read), Array(compared))
     }
 
@@ -59,7 +62,8 @@ struct BackingRound {
         let scratch = Store(
             limitBytes: .max,
             entryBytesMax: largest,
-            policy: EvictionPolicy(.lru, seed: .random(in: 0...UInt64.max))
+            policy: EvictionPolicy(.lru, seed: .random(in: 0...UInt64.max)),
+            isPartitioned: false
         )
         for (bytes, key) in keys {
             if let value = values[bytes] { scratch.put(value, at: key, of: tenant, now: now) }

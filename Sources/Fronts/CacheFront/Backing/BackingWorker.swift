@@ -203,7 +203,7 @@ actor BackingWorker {
     /// The partitions that this node may work on now.
     private func currentTenures() -> [UInt64?] {
         let (now, isAccepting) = (node.now(), backing.isAccepting)
-        return node.state.withLock { state in
+        return node.state.read { state in
             (0..<CacheOwnership.partitionCount).map {
                 isAccepting && state.stage == .running ? state.tenure(of: $0, at: now) : nil
             }
@@ -345,7 +345,7 @@ extension BackingWorker {
 
     /// The node that is leaving may take the keyspace's majority with it.
     private func flushIfMemberLeft() {
-        let count = node.state.withLock { $0.leases.ownership.members.count }
+        let count = node.state.read { $0.leases.ownership.members.count }
         if count < exchange(&memberCount, with: count), flushAt != nil { scheduleFlush(in: 0) }
     }
 
@@ -401,7 +401,7 @@ extension BackingWorker {
         for key in keys {
             guard let write = buffer.writes[key] else { continue }
             let (partition, tenure) = (write.partition, write.tenure)
-            switch node.state.withLock({
+            switch node.state.read({
                 $0.flushPermission(for: partition, since: tenure, at: now)
             }) {
             case .granted: continue

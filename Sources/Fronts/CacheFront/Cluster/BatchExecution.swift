@@ -8,14 +8,18 @@ internal import Synchronization
 extension CacheNode {
     typealias Completion = @Sendable (BatchResult) -> Void
 
-    /// Executes a batch as its keys' owner.
+    /// Executes a batch as its keys' owner; with the calling shard's `view`, it may lock only some stripes.
     ///
     /// It returns nil if the batch must wait; the function that `later` returns then gets the result.
-    func execute(_ batch: Batch, later: () -> Completion) -> BatchResult? {
+    func execute(_ batch: Batch, in view: Store? = nil, later: () -> Completion) -> BatchResult? {
         let now = now()
         guard let operations = batch.operations() else {
             let error = CommandError("ERR the key's node does not know this command: upgrade it")
             return batch.lock == nil ? .failure(error, count: batch.units.first ?? 1) : .rejected
+        }
+        if let view, let result = executeOnStripes(operations, of: batch, in: view, at: now) {
+            chargeTime(since: now.instant, to: batch.tenant)
+            return result
         }
         let (execution, hasTurns) = state.withLock { state in
             let execution = state.admit(operations, of: batch, at: now)
@@ -28,7 +32,7 @@ extension CacheNode {
 
     /// Ends the locks and waits whose time is up; `alive` are the coordinators that can still finish.
     func expireLocks(alive: () -> [NodeID]) {
-        guard state.withLock({ !$0.locks.isEmpty }) else { return }
+        guard state.read({ !$0.locks.isEmpty }) else { return }
         let (now, alive) = (now().instant, alive())
         state.withLock { state in
             let store = state.store
@@ -36,6 +40,24 @@ extension CacheNode {
             state.counters.invalidated += UInt64(count)
         }
         runWaitingBatches()
+    }
+
+    /// Returns nil, and does nothing, if the batch needs the whole cache.
+    ///
+    /// That includes `SETRANGE`, which can add far more than it carries while eviction has to wait.
+    private func executeOnStripes(
+        _ operations: [Operation],
+        of batch: Batch,
+        in view: Store,
+        at now: Moment
+    ) -> BatchResult? {
+        guard batch.lock == nil, operations.allSatisfy({ $0.key != nil && $0.command != .setrange })
+        else { return nil }
+        let mask = operations.reduce(UInt64(0)) { $0 | 1 << view.stripe(of: $1.partition) }
+        return state.withStripes(mask, of: view) { state in
+            guard state.servesAtOnce(operations, of: batch, at: now) else { return nil }
+            return view.execute(operations, of: batch, now: now.milliseconds, scripts: scripts)
+        }
     }
 
     private func runWaitingBatches() {
@@ -78,9 +100,12 @@ extension CacheNode {
         case .backed(let backing, let ticket, let foreignKeys):
             let (completion, deadline) = (later(), now().instant + Limits.commandNanoseconds)
             var job = BackingJob(batch, operations, deadline: deadline) { [self] result in
-                state.withLock { _ = $0.locks.end(ticket) }
+                let hasTurns = state.withLock { state in
+                    state.locks.end(ticket)
+                    return state.locks.hasTurns
+                }
                 completion(result)
-                runWaitingBatches()
+                if hasTurns { runWaitingBatches() }
             }
             job.foreignKeys = foreignKeys
             backing.submit(job)

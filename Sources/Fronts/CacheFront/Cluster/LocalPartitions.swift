@@ -9,12 +9,12 @@ struct LocalPartitions: PartitionHolder {
     let node: CacheNode
 
     var holdsPartitions: Bool { node.settings.holdsPartitions }
-    var isLeaving: Bool { node.state.withLock { $0.stage == .leaving } }
+    var isLeaving: Bool { node.state.read { $0.stage == .leaving } }
     var now: Instant { node.now().instant }
 
     var hasLease: Bool {
         let now = node.now()
-        return node.state.withLock { $0.hasLease(at: now) }
+        return node.state.read { $0.hasLease(at: now) }
     }
 
     func withLeases<Value: Sendable>(

@@ -11,13 +11,24 @@ internal import MartletSessions
 ///
 /// A batch is executed at most once. A link carries nothing until the other node has confirmed it, so a
 /// restarted node never takes a retransmission for a new batch. A newer link ends the one before it, so a
-/// batch that was given up cannot overtake a later one.
+/// batch that was given up cannot overtake a later one. Each shard has its own links, which the shard
+/// with the same number serves, modulo the other node's shard count.
 final class PeerLinks {
     typealias Completion = (BatchResult) -> Void
 
     /// How long a link to a member of the cache may stall, and stay unused.
     private static let stalledNanoseconds: UInt64 = 3_000_000_000
     private static let idleNanoseconds: UInt64 = 60_000_000_000
+
+    /// The node and the shard that have opened an inbound link.
+    private struct Origin: Hashable, Comparable {
+        let node: NodeID
+        let shard: UInt8
+
+        static func < (left: Origin, right: Origin) -> Bool {
+            (left.node, left.shard) < (right.node, right.shard)
+        }
+    }
 
     private final class Outbound {
         let id: UInt64
@@ -27,28 +38,35 @@ final class PeerLinks {
         var pending: [UInt64: Completion] = [:]
         var usedAt = Instant.zero
 
-        init(id: UInt64, to peer: NodeID, over rpc: PeerRPC) {
+        init(id: UInt64, from shard: UInt8, to peer: NodeID, over rpc: PeerRPC) {
             self.id = id
-            stream = PeerStream(to: peer, over: rpc) { CacheNote.link(id, .request($0)) }
+            stream = PeerStream(to: peer, over: rpc) {
+                CacheNote.link(id, .request($0), shard: shard)
+            }
             stream.isPaused = true
         }
     }
 
     private let context: FrontContext
     private let node: CacheNode
+    private let view: Store
+    private let ownShard: UInt8
     private let post: @Sendable (@escaping Router<CacheFront>.Message) -> Void
     private var outbound: [NodeID: Outbound] = [:]
 
     /// A closed link stays here, so that earlier ones are rejected.
-    private var inbound: [NodeID: (id: UInt64, stream: PeerStream)] = [:]
+    private var inbound: [Origin: (id: UInt64, stream: PeerStream)] = [:]
 
     init(
         _ context: FrontContext,
         node: CacheNode,
+        view: Store,
         post: @escaping @Sendable (@escaping Router<CacheFront>.Message) -> Void
     ) {
         self.context = context
         self.node = node
+        self.view = view
+        ownShard = UInt8(context.shard.id.number)
         self.post = post
     }
 
@@ -56,8 +74,9 @@ final class PeerLinks {
         guard context.host.isConnected(to: peer) else { return completion(.rejected) }
         let now = context.clock.now
         let number = context.peers.pending.makeID()
-        let link = outbound[peer] ?? Outbound(id: number, to: peer, over: context.peers)
-        if outbound.updateValue(link, forKey: peer) == nil { send(.open, on: link.id, to: peer) }
+        let link =
+            outbound[peer] ?? Outbound(id: number, from: ownShard, to: peer, over: context.peers)
+        if outbound.updateValue(link, forKey: peer) == nil { open(link.id, to: peer) }
         var writer = ByteWriter(capacity: batch.body.count + 2 * batch.units.count + 64)
         writer.varint(number)
         batch.write(to: &writer)
@@ -66,18 +85,24 @@ final class PeerLinks {
         link.usedAt = now
     }
 
-    func receive(_ message: CacheNote.LinkMessage, on id: UInt64, from peer: NodeID) {
+    func receive(
+        _ message: CacheNote.LinkMessage,
+        on id: UInt64,
+        of shard: UInt8,
+        from peer: NodeID
+    ) {
+        let origin = Origin(node: peer, shard: shard)
         switch message {
         case .open:
-            if id > inbound[peer]?.id ?? 0 {
-                inbound[peer]?.stream.close()
+            if id > inbound[origin]?.id ?? 0 {
+                inbound[origin]?.stream.close()
                 let stream = PeerStream(to: peer, over: context.peers) {
-                    CacheNote.link(id, .response($0))
+                    CacheNote.link(id, .response($0), shard: shard)
                 }
-                inbound[peer] = (id, stream)
+                inbound[origin] = (id, stream)
             }
-            inbound[peer]?.stream.sendHeartbeat()
-        case .request(let segment): receiveRequests(segment, on: id, from: peer)
+            inbound[origin]?.stream.sendHeartbeat()
+        case .request(let segment): receiveRequests(segment, on: id, from: origin)
         case .response(let segment): receiveResults(segment, on: id, from: peer)
         case .reset: if outbound[peer]?.id == id { fail(peer) }
         }
@@ -94,7 +119,7 @@ final class PeerLinks {
             {
                 fail(peer)
             } else if link.stream.isPaused {
-                send(.open, on: link.id, to: peer)
+                open(link.id, to: peer)
             }
             link.stream.flush()
         }
@@ -109,28 +134,29 @@ final class PeerLinks {
     private func receiveRequests(
         _ segment: ReliableStream.Segment,
         on id: UInt64,
-        from peer: NodeID
+        from origin: Origin
     ) {
-        guard let link = inbound[peer], link.id == id, !link.stream.isClosed else {
-            return send(.reset, on: id, to: peer)
+        guard let link = inbound[origin], link.id == id, !link.stream.isClosed else {
+            return reset(id, of: origin)
         }
         do throws(DecodeError) {
             for message in try link.stream.receive(segment) {
                 var reader = ByteReader(message)
                 let number = try reader.varint()
-                let result = node.execute(try Batch(from: &reader)) { [post] in
-                    { result in post { $0.links?.respond(result, to: number, on: id, of: peer) } }
+                let result = node.execute(try Batch(from: &reader), in: view) { [post] in
+                    { result in post { $0.links.respond(result, to: number, on: id, of: origin) } }
                 }
-                if let result { respond(result, to: number, on: id, of: peer) }
+                if let result { respond(result, to: number, on: id, of: origin) }
             }
         } catch {
             link.stream.close()
-            send(.reset, on: id, to: peer)
+            reset(id, of: origin)
         }
     }
 
-    private func respond(_ result: BatchResult, to number: UInt64, on id: UInt64, of peer: NodeID) {
-        guard let link = inbound[peer], link.id == id else { return }
+    private func respond(_ result: BatchResult, to number: UInt64, on id: UInt64, of origin: Origin)
+    {
+        guard let link = inbound[origin], link.id == id else { return }
         var writer = ByteWriter(capacity: 64)
         writer.varint(number)
         result.write(to: &writer)
@@ -160,7 +186,11 @@ final class PeerLinks {
         }
     }
 
-    private func send(_ message: CacheNote.LinkMessage, on id: UInt64, to peer: NodeID) {
-        context.peers.send(CacheNote.link(id, message), to: peer)
+    private func open(_ id: UInt64, to peer: NodeID) {
+        context.peers.send(CacheNote.link(id, .open, shard: ownShard), to: peer)
+    }
+
+    private func reset(_ id: UInt64, of origin: Origin) {
+        context.peers.send(CacheNote.link(id, .reset, shard: origin.shard), to: origin.node)
     }
 }

@@ -38,7 +38,7 @@ struct ServerInfo {
         let (traffic, now) = (node.traffic.counts(of: tenant), node.now())
         switch section {
         case .server:
-            let seconds = (now.instant.number - node.traffic.startedAt.number) / 1_000_000_000
+            let seconds = (now.instant.number - node.traffic[0].startedAt.number) / 1_000_000_000
             return [
                 "redis_version:\(Self.redisVersion)", "redis_mode:standalone",
                 "server_name:martlet", "martlet_version:\(node.settings.version)",

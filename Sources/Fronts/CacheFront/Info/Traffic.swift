@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletModel
 internal import Synchronization
 
-/// What each tenant's connections have done on this node, for `INFO`.
+/// What each tenant's connections have done on one shard, for `INFO`.
 final class Traffic: Sendable {
     struct Counts {
         var openConnections = 0
@@ -20,7 +20,7 @@ final class Traffic: Sendable {
 
     /// Counts one connection for one tenant, as open until the meter is released.
     ///
-    /// It gathers the commands of a burst, so that shards rarely meet at the lock.
+    /// It gathers the commands of a burst, and takes the lock once for them.
     final class Meter {
         let tenant: TenantID
         private let traffic: Traffic
@@ -74,5 +74,20 @@ final class Traffic: Sendable {
         }
     }
 
-    func counts(of tenant: TenantID) -> Counts { tenants.withLock { $0[tenant] } ?? Counts() }
+    fileprivate func counts(of tenant: TenantID) -> Counts {
+        tenants.withLock { $0[tenant] } ?? Counts()
+    }
+}
+
+extension [Traffic] {
+    /// The sums over the shards.
+    func counts(of tenant: TenantID) -> Traffic.Counts {
+        map { $0.counts(of: tenant) }.reduce(into: Traffic.Counts()) { sum, counts in
+            sum.openConnections += counts.openConnections
+            sum.connections += counts.connections
+            sum.inputBytes += counts.inputBytes
+            sum.outputBytes += counts.outputBytes
+            sum.calls = zip(sum.calls, counts.calls).map(+)
+        }
+    }
 }

@@ -49,7 +49,9 @@ struct ClientState {
     }
 
     mutating func count(_ command: Command, _ request: Request, of tenant: TenantID) {
-        if meter?.tenant != tenant { meter = Traffic.Meter(tenant, in: node.traffic) }
+        if meter?.tenant != tenant {
+            meter = Traffic.Meter(tenant, in: node.traffic[Int(id) % node.traffic.count])
+        }
         meter?.count(command, byteCount: request.byteCount)
     }
 

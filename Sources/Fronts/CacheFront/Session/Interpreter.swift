@@ -145,7 +145,7 @@ final class Interpreter {
         // The session sends large replies before more are fetched.
         guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
         let (tenant, now) = (access.identity.tenant, now)
-        let (hasLease, latest) = node.state.withLock {
+        let (hasLease, latest) = node.state.read(hint: front.router.shard.number) {
             ($0.hasLease(at: now), $0.routing(for: tenant))
         }
         // A node that was frozen must not execute what its client has given up on.
@@ -270,17 +270,18 @@ final class Interpreter {
                 access.mayRead(keyspaceOf: backing.rule)
             else { return false }
         }
-        return Self.execute(on: node, &output) { state, reply in
+        let store = front.view
+        return node.state.withStripes(1 << store.stripe(of: key.partition), of: store) { state in
             guard state.serves(key, isWrite: needs.contains(.write), by: routing, at: now),
-                backing == nil || state.store.contains(key, of: tenant, now: now.milliseconds)
+                backing == nil || store.contains(key, of: tenant, now: now.milliseconds)
             else { return false }
-            state.store.execute(
+            store.execute(
                 command,
                 request,
                 on: key,
                 of: tenant,
                 now: now.milliseconds,
-                reply: &reply
+                reply: &output
             )
             return true
         }
@@ -297,7 +298,7 @@ final class Interpreter {
             })
         else { return false }
         let (tenant, now) = (access.identity.tenant, now)
-        let surcharge = Self.execute(on: node, &output) { state, reply -> Surcharge? in
+        let surcharge = node.state.withLock { state -> Surcharge? in
             for (key, _) in operation.uses {
                 guard state.serves(key, isWrite: operation.isWrite, by: routing, at: now) else {
                     return nil
@@ -309,19 +310,11 @@ final class Interpreter {
                 of: tenant,
                 now: now.milliseconds,
                 scripts: state.scripts,
-                reply: &reply
+                reply: &output
             )
         }
         if let surcharge { access.charge(surcharge) }
         return surcharge != nil
-    }
-
-    private static func execute<Value: Sendable>(
-        on node: CacheNode,
-        _ output: inout RESPWriter,
-        _ body: @Sendable (borrowing CacheState, inout RESPWriter) -> Value
-    ) -> Value {
-        node.state.withLock { body($0, &output) }
     }
 
     private func enqueue(_ add: (Round) -> Void) throws(CommandError) {
