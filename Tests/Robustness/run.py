@@ -94,7 +94,7 @@ def main():
 
     nemeses = all_nemeses()
     cells = chosen(options.cells, {
-        name: [*WORKLOADS, *(PROGRAMS if kind in FAULTS and options.system == "martlet" else [])]
+        name: [*WORKLOADS, *(FAULTS.get(kind, []) if options.system == "martlet" else [])]
         for name, kind in nemeses.items()})
     options.library = compile_library(folder)
     print("--- the checker itself", flush=True)

@@ -4,11 +4,13 @@ import time
 from contextlib import ExitStack
 
 from matrix import AFTER_SECONDS, Row
-from nemeses import networks, processes
+from nemeses import networks, processes, storage
 from programs import Program
 
-PROGRAMS = {"bank": "bank_client.py", "compaction": "compaction_kills_client.py"}
-FAULTS = [processes.Freeze, networks.Isolate, networks.Partition, networks.OneWay, networks.Loss]
+PROGRAMS = {"bank": "bank_client.py", "compaction": "compaction_kills_client.py", "bulk": "bulk_client.py"}
+CUTS = [processes.Freeze, networks.Isolate, networks.Partition, networks.OneWay, networks.Loss]
+FAULTS = {kind: ["bank", "compaction"] for kind in CUTS} | {
+    kind: ["bulk"] for kind in (processes.KillAll, storage.PowerLoss)}
 
 
 class StreamsRow(Row):
@@ -21,9 +23,11 @@ class StreamsRow(Row):
         nodes = self.cluster.nodes
         for node in nodes:
             node.command += ["--rack", node.name]
+            if "bulk" in self.workloads:
+                node.command += ["--record-memory-bytes", "8MiB"]
         self.nemesis.prepare()
         self.cluster.start()
-        racks = {"compaction": [node.name for node in nodes]}
+        racks = {name: [node.name for node in nodes] for name in ("compaction", "bulk")}
         with ExitStack() as stack:
             programs = {
                 name: stack.enter_context(
@@ -37,6 +41,11 @@ class StreamsRow(Row):
             time.sleep(AFTER_SECONDS)
             self.found = {name: program.judge() for name, program in programs.items()}
         self.compare_nodes()
+        if "bulk" in self.workloads:
+            if not any(list(node.data.rglob("*.refs")) for node in nodes):
+                self.complaints.append("no segment refers to the journal")
+            # A repair would hide the loss of one replica's records.
+            self.complaints += [f"{node.name} found damage" for node in nodes if "corrupt" in node.log]
 
     def judge(self):
         verdicts = {}

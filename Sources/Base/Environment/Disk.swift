@@ -98,6 +98,14 @@ public protocol Disk: AnyObject {
 
     func truncate(_ file: FileID, to size: Int) throws(DiskError)
 
+    /// Frees the space of `range`, which then reads as zeros; the file keeps its size.
+    ///
+    /// Returns false, changing nothing, if the file system does not support holes.
+    func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool
+
+    /// Advises that `range` will be read soon.
+    func prefetch(_ file: FileID, in range: Range<Int>)
+
     func sync(_ file: FileID) throws(DiskError)
 
     func syncDirectory(_ path: String) throws(DiskError)
@@ -124,6 +132,10 @@ extension Disk {
     }
 
     public func uncache(_ file: FileID, byteCount: Int) {}
+
+    public func prefetch(_ file: FileID, in range: Range<Int>) {}
+
+    public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool { false }
 
     /// Where directories are only parts of paths, they go with their last file.
     public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {}

@@ -24,14 +24,44 @@ extension DataCipher: BatchCipher {
     }
 
     public func open(_ body: ByteSlice, context: ByteSlice) -> ByteSlice? {
-        var source = SliceReader([body])
+        open(body, firstIndex: 0, endsBody: true, context: context)
+    }
+
+    public func sealedRange(of range: Range<Int>, inBodyOf byteCount: Int) -> Range<Int> {
+        let stride = Self.bodyRecordBytes + Self.overheadBytes
+        let first = range.lowerBound / Self.bodyRecordBytes
+        let last = (range.upperBound - 1) / Self.bodyRecordBytes
+        return first * stride..<min((last + 1) * stride, sealedByteCount(byteCount))
+    }
+
+    public func open(
+        _ range: Range<Int>,
+        inBodyOf byteCount: Int,
+        from sealed: ByteSlice,
+        context: ByteSlice
+    ) -> ByteSlice? {
+        let (index, start) = range.lowerBound.quotientAndRemainder(dividingBy: Self.bodyRecordBytes)
+        let end = sealedRange(of: range, inBodyOf: byteCount).upperBound
+        let endsBody = end == sealedByteCount(byteCount)
+        let records = open(sealed, firstIndex: index, endsBody: endsBody, context: context)
+        return records?[start..<start + range.count]
+    }
+
+    private func open(
+        _ records: ByteSlice,
+        firstIndex: Int,
+        endsBody: Bool,
+        context: ByteSlice
+    ) -> ByteSlice? {
+        var source = SliceReader([records])
         var plaintext: [UInt8] = []
-        plaintext.reserveCapacity(body.count)
-        var index = 0
+        plaintext.reserveCapacity(records.count)
+        var index = firstIndex
         repeat {
             let record = source.take(upTo: Self.bodyRecordBytes + Self.overheadBytes)
-            let context = Self.context(context, index: index, isLast: source.remaining == 0)
-            guard let opened = openRecord(record[...], context: context) else { return nil }
+            let isLast = endsBody && source.remaining == 0
+            let context = Self.context(context, index: index, isLast: isLast)
+            guard let opened = openRecord(record, context: context) else { return nil }
             plaintext.append(contentsOf: opened)
             index += 1
         } while source.remaining > 0

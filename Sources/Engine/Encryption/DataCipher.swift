@@ -39,7 +39,11 @@ public final class DataCipher: Sendable {
     }
 
     /// Returns `header` followed by the record, which can be opened only with the same `context`.
-    func sealRecord(_ plaintext: [UInt8], context: [UInt8], after header: [UInt8] = []) -> [UInt8] {
+    func sealRecord(
+        _ plaintext: ByteSlice,
+        context: [UInt8],
+        after header: [UInt8] = []
+    ) -> [UInt8] {
         let fresh = randomBytes(Self.saltBytes + Self.nonceBytes)
         let salt = fresh[..<Self.saltBytes]
         var record: [UInt8] = []
@@ -50,12 +54,11 @@ public final class DataCipher: Sendable {
         }
         record += fresh
         do {
-            let box = try AES.GCM.seal(
-                plaintext,
-                using: Self.recordKey(activeKey, salt: salt),
-                nonce: AES.GCM.Nonce(data: fresh[Self.saltBytes...]),
-                authenticating: context
-            )
+            let key = Self.recordKey(activeKey, salt: salt)
+            let nonce = try AES.GCM.Nonce(data: fresh[Self.saltBytes...])
+            let box = try plaintext.withUnsafeBytes {
+                try AES.GCM.seal($0, using: key, nonce: nonce, authenticating: context)
+            }
             record.append(contentsOf: box.ciphertext)
             record.append(contentsOf: box.tag)
         } catch {
@@ -65,14 +68,15 @@ public final class DataCipher: Sendable {
     }
 
     /// Returns nil if the record or the context was changed, or if its key is not in the keyring.
-    func openRecord(_ record: ArraySlice<UInt8>, context: [UInt8]) -> Data? {
+    func openRecord(_ record: ByteSlice, context: [UInt8]) -> Data? {
         guard record.count >= Self.overheadBytes else { return nil }
-        let id = record.prefix(4).reversed().reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
-        let rest = record.dropFirst(4)
+        let head = record[0..<4 + Self.saltBytes].array
+        let id = head.prefix(4).reversed().reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+        let rest = record[head.count..<record.count]
         guard let dataKey = keys[id],
-            let box = try? AES.GCM.SealedBox(combined: rest.dropFirst(Self.saltBytes))
+            let box = try? rest.withUnsafeBytes({ try AES.GCM.SealedBox(combined: $0) })
         else { return nil }
-        let key = Self.recordKey(dataKey, salt: rest.prefix(Self.saltBytes))
+        let key = Self.recordKey(dataKey, salt: head.dropFirst(4))
         return try? AES.GCM.open(box, using: key, authenticating: context)
     }
 

@@ -79,6 +79,12 @@ public final class EncryptedDisk<Base: Disk>: Disk {
         try base.reserve(file, to: size)
     }
 
+    public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
+        files[file] == nil ? try base.punchHole(file, in: range) : false
+    }
+
+    public func prefetch(_ file: FileID, in range: Range<Int>) { base.prefetch(file, in: range) }
+
     public func uncache(_ file: FileID, byteCount: Int) { base.uncache(file, byteCount: byteCount) }
 
     public func list(_ directory: String) throws(DiskError) -> [String] { try base.list(directory) }

@@ -43,14 +43,14 @@ struct Page {
     }
 
     let number: Int
-    private let bytes: [UInt8]
+    private let bytes: ByteSlice
 
     /// The frames before the first invalid or incomplete one.
     private(set) var frames: [Frame] = []
 
     init(number: Int, bytes: [UInt8]) {
         self.number = number
-        self.bytes = bytes
+        self.bytes = ByteSlice(bytes)
         let (start, page) = (number * Self.byteCount, ByteSlice(bytes))
         var next = number == 0 ? Self.fileHeaderBytes : 0
         while next < page.count, let range = Self.range(inHeader: page[next..<page.count]) {
@@ -64,7 +64,7 @@ struct Page {
     var isFull: Bool { bytes.count == Self.byteCount }
     var isEmpty: Bool { bytes.isEmpty }
 
-    func record(of frame: Frame) -> ArraySlice<UInt8> {
+    func record(of frame: Frame) -> ByteSlice {
         let start = number * Self.byteCount
         return bytes[(frame.position - start + Self.frameHeaderBytes)..<(frame.endPosition - start)]
     }

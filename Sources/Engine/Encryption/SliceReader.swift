@@ -13,9 +13,14 @@ struct SliceReader {
         remaining = slices.reduce(0) { $0 + $1.count }
     }
 
-    /// Returns a contiguous copy of the next `limit` bytes, or of all that remain.
-    mutating func take(upTo limit: Int) -> [UInt8] {
+    /// Returns the next `limit` bytes, or all that remain; they are copied only if they span slices.
+    mutating func take(upTo limit: Int) -> ByteSlice {
         let count = min(limit, remaining)
+        remaining -= count
+        if let slice = slices.first, position + count <= slice.count {
+            position += count
+            return slice[position - count..<position]
+        }
         var writer = ByteWriter(capacity: count)
         while writer.count < count, let slice = slices.first {
             let end = min(slice.count, position + count - writer.count)
@@ -26,7 +31,6 @@ struct SliceReader {
                 position = 0
             }
         }
-        remaining -= count
-        return writer.bytes
+        return writer.slice
     }
 }

@@ -98,6 +98,7 @@ extension EffectBuffer: PartitionOutput {
             submit(snapshotJob: .flush(group, mark, replica))
         case .sweep(let group, let manifest): submit(snapshotJob: .sweep(group, manifest))
         case .distrust(let group): submit(snapshotJob: .distrust(group))
+        case .reclaim: submit(snapshotJob: .reclaim)
         }
     }
 

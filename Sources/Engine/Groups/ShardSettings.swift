@@ -26,6 +26,9 @@ public struct ShardSettings: Sendable {
     /// since the partition's last: the journal is longer by as much, and a start reads it.
     public var snapshotAgeInRecordMemories = 2
 
+    /// See `PartitionSettings.referencedBytesMin`.
+    public var referencedBytesMin: Int?
+
     /// Of how many dropped groups the files are deleted before snapshots and segments have their turn again.
     public var groupsDeletedTogether = 16
 
@@ -70,10 +73,12 @@ public struct ShardSettings: Sendable {
     }
 
     var partitions: PartitionSettings {
-        PartitionSettings(
+        var settings = PartitionSettings(
             recordMemoryBytes: recordMemoryBytes,
             snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
         )
+        settings.referencedBytesMin = referencedBytesMin
+        return settings
     }
 }
 

@@ -13,6 +13,17 @@ public protocol BatchCipher: Sendable {
 
     /// Returns nil if the body or the context was changed, or if the key is unknown.
     func open(_ body: ByteSlice, context: ByteSlice) -> ByteSlice?
+
+    /// The part of a sealed body that is needed to open `range` of its `byteCount` plaintext bytes.
+    func sealedRange(of range: Range<Int>, inBodyOf byteCount: Int) -> Range<Int>
+
+    /// Opens `range` of a body from the bytes at its `sealedRange`; nil as for a whole body.
+    func open(
+        _ range: Range<Int>,
+        inBodyOf byteCount: Int,
+        from sealed: ByteSlice,
+        context: ByteSlice
+    ) -> ByteSlice?
 }
 
 extension JournalSettings {
@@ -39,9 +50,13 @@ extension JournalSettings {
     }
 
     private func context(_ batchNumber: UInt64, _ file: FileHeader) -> ByteSlice {
+        Self.context(batchNumber, file: file.number, salt: file.salt)
+    }
+
+    static func context(_ batchNumber: UInt64, file: UInt64, salt: UInt64) -> ByteSlice {
         var writer = ByteWriter(capacity: 24)
-        writer.integer(file.salt)
-        writer.integer(file.number)
+        writer.integer(salt)
+        writer.integer(file)
         writer.integer(batchNumber)
         return writer.slice
     }

@@ -74,6 +74,7 @@ struct Preparation {
 
 extension Journal {
     static var filePrefix: String { "journal-" }
+    static var recordsPrefix: String { "records-" }
     static var sparePrefix: String { "spare-" }
     static var unfinishedPrefix: String { "unfinished-" }
 
@@ -202,7 +203,22 @@ extension Journal {
         nextFileNumber = file.header.number
     }
 
-    /// Closes a released file and keeps it as a spare, or deletes it if there are enough spares.
+    /// Renames a released file if segments may refer to it, and returns whether it did.
+    func keepIfReferenced(_ name: String) throws(StorageError) -> Bool {
+        let number = Self.number(of: name)
+        guard name == Self.filePrefix + FileNumber.text(number), let ledger = settings.ledger,
+            ledger.release(number)
+        else { return false }
+        try mortal { (disk) throws(DiskError) in
+            try disk.rename(path(name), to: path(Self.recordsPrefix + FileNumber.text(number)))
+            // Under its old name, recovery would take the file's holes for damage.
+            try disk.syncDirectory(directory)
+        }
+        ledger.trim(number)
+        return true
+    }
+
+    /// Closes a released file and keeps it for its records or as a spare, or else deletes it.
     ///
     /// A small journal keeps fewer spares, to leave disk space for snapshots.
     func retire(_ file: JournalFile) throws(StorageError) {
@@ -211,6 +227,7 @@ extension Journal {
             "files must be retired oldest first, and the newest must remain"
         )
         disk.close(file.id)
+        if try keepIfReferenced(file.name) { return }
         try mortal { (disk) throws(DiskError) in
             let wanted = min(settings.sparesMax, max(Limits.sparesMin, files.count))
             if spares.count < wanted, file.size == settings.fileBytes {

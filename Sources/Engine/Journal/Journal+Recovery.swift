@@ -73,6 +73,15 @@ extension Journal {
         if files.isEmpty {
             files.append(try makeNextFile(size: min(settings.fileBytes, Limits.firstFileBytes)))
         }
+        for case .damaged(let path, _, _) in damages {
+            settings.ledger?.distrust(Self.number(of: String(path.dropFirst(directory.count))))
+        }
+        // Without holes, one topic's retention could not free space while another's records remain.
+        if let ledger = settings.ledger, let file = files.last,
+            (try? disk.punchHole(file.id, in: file.size..<file.size + 1)) == true
+        {
+            offers = ExtentOffers(to: ledger)
+        }
         return recovered
     }
 
@@ -127,8 +136,21 @@ extension Journal {
     private func openFiles() throws(StorageError) -> [JournalFile] {
         var found: [JournalFile] = []
         let names = try mortal { (disk) throws(DiskError) in try disk.list(directory) }
+        let kept = Set(names.filter { $0.hasPrefix(Self.recordsPrefix) })
         for name in names {
-            if name.hasPrefix(Self.filePrefix) {
+            let number = Self.number(of: name)
+            let keptName = Self.recordsPrefix + FileNumber.text(number)
+            if name == keptName {
+                nextFileNumber = max(nextFileNumber, number + 1)
+                settings.ledger?.addRecovered(number)
+                settings.ledger?.trim(number)
+            } else if name.hasPrefix(Self.filePrefix) {
+                // Copying a directory twice can leave an outdated copy under the file's earlier name.
+                if kept.contains(keptName) {
+                    try mortal { (disk) throws(DiskError) in try disk.delete(path(name)) }
+                    continue
+                }
+                settings.ledger?.addRecovered(number)
                 if let file = try openFile(name) { found.append(file) }
             } else if name.hasPrefix(Self.sparePrefix) {
                 spares.append(name)

@@ -95,6 +95,9 @@ public final class Journal<Storage: Disk> {
     /// The names of the files whose header is corrupt.
     var unreadable: [String] = []
 
+    /// Nil unless segments may refer to new payloads.
+    var offers: ExtentOffers?
+
     private var death: StorageError?
 
     /// Whether the last batch is a seal.
@@ -130,19 +133,27 @@ public final class Journal<Storage: Disk> {
     public func append(_ batch: JournalBatch) throws(StorageError) {
         try checkAlive()
         if !dropped.isEmpty { try beginAnew(groupsIn: batch) }
-        try write(whole: RecordCodec.encode(batch))
+        try write(whole: RecordCodec.encode(batch), entries: batch.entries)
         note(batch)
     }
 
     /// Writes a batch, first rolling to a new file if it does not fit.
-    func write(whole encoded: EncodedBatch) throws(StorageError) {
+    func write(whole encoded: EncodedBatch, entries: [JournalEntry] = []) throws(StorageError) {
         let length = settings.storedByteCount(of: encoded)
         if let file = files.last, file.position + headLength(of: file) + length > file.size {
             try roll(toHold: length)
         }
         if files.isEmpty { try roll(toHold: length) }
         try writeHeadIfNew()
+        let (header, position) = (files[files.count - 1].header, files[files.count - 1].position)
         try write(encoded)
+        offers?.note(
+            entries,
+            batch: nextBatchNumber - 1,
+            bodyBytes: encoded.byteCount,
+            at: position + BatchHeader.byteCount,
+            in: header
+        )
     }
 
     /// Makes all appended batches durable.
@@ -153,6 +164,7 @@ public final class Journal<Storage: Disk> {
         guard let file = files.last, syncedBatchNumber + 1 < nextBatchNumber else { return }
         try mortal { (disk) throws(DiskError) in try disk.sync(file.id) }
         syncedBatchNumber = nextBatchNumber - 1
+        offers?.didSync(file)
     }
 
     /// Appends a batch of links that records all earlier batches as durable.
@@ -225,6 +237,7 @@ public final class Journal<Storage: Disk> {
     ///
     /// Zero-filling doubles the bytes written and saves only a fixed cost per sync.
     private func hasLongBatches(_ file: JournalFile) -> Bool {
+        if offers?.isDense(file) == true { return true }
         guard let first = file.stretches.first?.firstBatch else { return false }
         return file.position / Limits.longBatchBytes >= nextBatchNumber - first
     }

@@ -14,6 +14,9 @@ public struct JournalSettings: Sendable {
     /// Nil for an unencrypted journal; a journal is either encrypted for its whole life or never.
     public var cipher: (any BatchCipher)?
 
+    /// The references to this journal's files; nil only if there have never been any.
+    public var ledger: ExtentLedger?
+
     /// A value mixed into the checksums of new files.
     ///
     /// It must be random in production, so that a client cannot forge a batch inside a value.

@@ -51,6 +51,12 @@ public enum Limits {
     /// The average batch size from which the next file is not zero-filled.
     static let longBatchBytes = 64 << 10
 
+    /// The file position up to which bytes can be referenced, so that positions fit 32 bits.
+    static let extentEndMax = 1 << 31
+
+    /// The released files whose space is freed before flushes have their turn again.
+    static let filesReclaimedAtOnce = 4
+
     /// The size of recovery's reads; a larger batch is read whole.
     static let scanWindowBytes = 256 << 10
 

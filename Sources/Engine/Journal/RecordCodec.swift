@@ -47,7 +47,7 @@ enum RecordCodec {
     static let linkBytes = 17
 
     /// The size of an entry record without its payload.
-    private static let entryHeadBytes = 30
+    static let entryHeadBytes = 30
 
     static func encode(_ batch: JournalBatch) -> EncodedBatch {
         let copied = batch.entries.reduce(0) { $0 + (isCopied($1) ? $1.payload.count : 0) }

@@ -35,7 +35,7 @@ enum PartitionLimits {
     /// The latest entries that are searched for a new producer's first batch.
     static let entriesSearchedForProducerMax = 256
 
-    /// The interval between attempts to free space while a disk is under pressure.
+    /// The interval between attempts to free disk space.
     static let ticksBetweenReclaims: UInt64 = 10
 
     /// With more free space than this many reserves, pending writes are estimated instead of counted.

@@ -36,6 +36,7 @@ final class PartitionMachine: BulkStateMachine {
     private unowned let service: PartitionService
     private var isWorthCaching = true
     private var keepsRest = true
+    private var origins = BatchOrigins()
 
     /// Whether a command was applied since waiting fetches were last notified.
     private var hasChanges = false
@@ -82,7 +83,13 @@ final class PartitionMachine: BulkStateMachine {
             return
         }
         hasChanges = true
-        if case .success(.appended(let appended)) = result { retention.note(appended) }
+        if case .success(.appended(let appended)) = result {
+            retention.note(appended)
+            if !appended.isDuplicate, endsWithLargeBatch(command) {
+                let offset = appended.baseOffset
+                origins.add(offset, group: replica.id, index: command.index, term: command.term)
+            }
+        }
         if case .success(.compacted) = result { service.compactions.enqueue(self, of: replica) }
         if let waiter = command.waiter { service.output.complete(waiter, with: .partition(result)) }
     }
@@ -92,6 +99,7 @@ final class PartitionMachine: BulkStateMachine {
     func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? PartitionReplica else { return false }
         partition = restored.partition
+        origins = BatchOrigins()
         retention = PartitionRetention(partition, rollPolicy: retention.rollPolicy)
         segments = restored.segments
         partition.forgetCompacted(before: segments.compaction.end)
@@ -168,6 +176,7 @@ final class PartitionMachine: BulkStateMachine {
     func adopt(_ manifest: SegmentManifest, isInSnapshot: Bool) {
         if isInSnapshot, !manifest.names(allOf: segments) { isSweepDue = true }
         segments = manifest
+        origins.forget(before: max(manifest.endOffset ?? .zero, partition.localStartOffset))
         partition.forgetCompacted(before: manifest.compaction.end)
     }
 
@@ -176,11 +185,22 @@ final class PartitionMachine: BulkStateMachine {
         if let end = segments.endOffset { partition.release(before: end, keeping: byteCount) }
     }
 
+    private func endsWithLargeBatch(_ command: CommittedCommand) -> Bool {
+        guard command.body.count >= service.settings.referencedBytesMin ?? .max else {
+            return false
+        }
+        guard command.header.kind == .changePartition,
+            case .appendGuarded? = try? PartitionCommand(decoding: command.body)
+        else { return command.header.kind == .append }
+        return true
+    }
+
     private var value: PartitionReplica {
         var replica = PartitionReplica(partition, segments: segments)
         replica.isBeingCompacted = isBeingCompacted
         replica.isWorthCaching = isWorthCaching
         replica.keepsRest = keepsRest
+        replica.origins = service.allowsReferences ? origins : nil
         replica.rollPolicy = retention.rollPolicy
         return replica
     }

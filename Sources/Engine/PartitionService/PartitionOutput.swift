@@ -44,4 +44,7 @@ public enum SegmentJob: Sendable {
 
     /// Sets the partition's snapshots aside because its segments are corrupt.
     case distrust(GroupID)
+
+    /// Frees the parts of released journal files that no segment refers to.
+    case reclaim
 }

@@ -22,6 +22,9 @@ public struct PartitionReplica: MachineSnapshot {
 
     public var rollPolicy = RollPolicy()
 
+    /// Where the journal has the large batches; nil if segments may not refer to it.
+    public var origins: BatchOrigins?
+
     /// Whether all records go to segments.
     public var isWrittenWhole: Bool { isBeingCompacted || !keepsRest }
 

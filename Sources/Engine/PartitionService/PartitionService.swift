@@ -1,5 +1,6 @@
 internal import MartletBytes
 public import MartletControlPlane
+internal import MartletController
 internal import MartletEnvironment
 public import MartletModel
 public import MartletRaftCore
@@ -8,6 +9,9 @@ public import MartletSegments
 public import MartletStreams
 
 public struct PartitionSettings: Sendable {
+    /// The size from which segments refer to a batch in the journal; nil if the disk cannot (ADR 75).
+    public var referencedBytesMin: Int?
+
     /// The memory for the records of all partitions of the node.
     public var recordMemoryBytes: Int
 
@@ -35,6 +39,7 @@ public final class PartitionService {
     public let resources: NodeResources
     public let memory: RecordMemory
     public let diskSpace: DiskSpaceGuard
+    private var isReclaiming = false
 
     let engine: ReplicationEngine
     let plane: ControlPlane
@@ -106,6 +111,23 @@ public final class PartitionService {
         memory.tick()
         diskSpace.tick()
         compactions.advance()
+        guard settings.referencedBytesMin != nil, !isReclaiming, plane.cluster.isReady,
+            engine.context.tick.number % PartitionLimits.ticksBetweenReclaims == 0
+        else { return }
+        isReclaiming = true
+        output.submit(.reclaim)
+    }
+
+    /// A `SegmentJob.reclaim` has ended.
+    public func didReclaim(hasMore: Bool) {
+        isReclaiming = hasMore
+        if hasMore { output.submit(.reclaim) }
+    }
+
+    /// Whether no version that lacks segment format 2 can receive or open this node's segments.
+    var allowsReferences: Bool {
+        settings.referencedBytesMin != nil && plane.cluster.knowsAllNodes
+            && plane.cluster.commonLevel >= .isolation
     }
 
     /// A snapshot or flush is durable, with these segments.

@@ -7,6 +7,7 @@ public struct SegmentFiles: Sendable, Equatable {
 
     static let suffix = ".log"
     static let indexSuffix = ".index"
+    static let referencesSuffix = ".refs"
     static let temporarySuffix = ".tmp"
 
     public init(in directory: String, of group: GroupID) {
@@ -15,6 +16,10 @@ public struct SegmentFiles: Sendable, Equatable {
 
     func path(of state: SegmentState) -> String {
         "\(folder)/\(Self.name(of: state))\(Self.suffix)"
+    }
+
+    public func referencesPath(of state: SegmentState) -> String {
+        "\(folder)/\(Self.name(of: state))\(Self.referencesSuffix)"
     }
 
     func indexPath(of state: SegmentState) -> String {

@@ -6,14 +6,17 @@ struct SegmentHeader: Equatable {
     var group: GroupID
     var baseOffset: Offset
 
+    /// Whether the segment has format 2, which may refer to journal files; otherwise format 1.
+    var allowsReferences = false
+
     static let byteCount = 64
-    static let format: UInt32 = 1
+    static let format: UInt32 = 2
     private static let magic: ByteSlice = "MRTLSEGM"
 
     var encoded: ByteSlice {
         var writer = ByteWriter(capacity: Self.byteCount)
         writer.slice(Self.magic)
-        writer.integer(Self.format)
+        writer.integer(allowsReferences ? Self.format : 1)
         writer.integer(UInt32(0))
         writer.integer(group.number)
         writer.integer(baseOffset.number)
@@ -38,7 +41,8 @@ struct SegmentHeader: Equatable {
             try reader.skip(4)
             let header = SegmentHeader(
                 group: GroupID(try reader.integer()),
-                baseOffset: Offset(try reader.integer())
+                baseOffset: Offset(try reader.integer()),
+                allowsReferences: format >= 2
             )
             guard try reader.integer(UInt32.self) == CRC32C.of(bytes[0..<32]) else { return .none }
             return format > Self.format ? .newer(format) : .header(header)

@@ -77,18 +77,17 @@ extension SegmentReader {
         let file = try open(range.path)
         defer { disk.close(file) }
         guard let shared = disk.share(file) else { return nil }
-        for block in try uncheckedBlocks(of: range) { try check(block, in: file, at: range.path) }
+        for block in try blocks(overlapping: range) { try check(block, in: file, at: range.path) }
         return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
     }
 
-    /// Returns the blocks entirely inside `range`, which the lookup may not have verified.
-    private func uncheckedBlocks(
-        of range: SegmentRange
+    private func blocks(
+        overlapping range: SegmentRange
     ) throws(StorageError) -> ArraySlice<SegmentIndex.Block> {
         guard let (_, index) = try segment(holding: range.offsets.lowerBound) else { return [] }
         let end = range.position + range.byteCount
         let first = index.block(of: range.offsets.lowerBound)
-        return index.blocks[first...].drop { $0.position < range.position }.prefix { $0.end <= end }
+        return index.blocks[first...].drop { $0.end <= range.position }.prefix { $0.position < end }
     }
 
     private func check(
@@ -131,9 +130,13 @@ extension SegmentReader {
                 reason: "invalid record batch header"
             )
         }
-        for block in try uncheckedBlocks(of: range) {
+        // The lookup has verified the blocks that are only partly in the range.
+        for block in try blocks(overlapping: range)
+        where block.position >= range.position && block.end <= position {
             let part = bytes[block.position - range.position..<block.end - range.position]
-            guard CRC32C.of(part) == block.checksum.value else {
+            var checksum = CRC32C()
+            for batch in Self.batches(in: part) { checksum.add(checkedBatch: batch.received) }
+            guard checksum == block.checksum else {
                 throw block.damage(in: range.path)
             }
         }

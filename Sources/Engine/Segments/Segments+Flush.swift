@@ -28,7 +28,8 @@ extension Segments {
             try append(batches)
             next = last.lastOffset.next
             // One large sync would delay the journal, which shares the disk.
-            if next < partition.highWatermark { _ = try sync() }
+            let isLarge = active?.unsyncedBytes ?? 0 >= Limits.bytesFlushedAtOnce / 2
+            if isLarge, next < partition.highWatermark { _ = try sync() }
         }
     }
 
@@ -44,6 +45,7 @@ extension Segments {
             disk.uncache(file, byteCount: active.state.byteCount)
         }
         active?.isSynced = true
+        active?.unsyncedBytes = 0
         active?.isNameSynced = true
     }
 

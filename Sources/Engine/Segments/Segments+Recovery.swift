@@ -39,10 +39,11 @@ extension Segments {
     /// Checks one segment's header and length, and returns the file's actual size in bytes.
     func check(_ state: SegmentState) throws(StorageError) -> Int {
         let path = files.path(of: state)
-        let (size, head) = try reader.reading(path) { (file) throws(DiskError) in
+        let (size, head, damage) = try reader.reading(path) { (file) throws(DiskError) in
             (
                 try disk.size(of: file),
-                try disk.read(file, at: 0, count: SegmentHeader.byteCount)
+                try disk.read(file, at: 0, count: SegmentHeader.byteCount),
+                try splicer?.check(file, upTo: state.byteCount)
             )
         }
         switch SegmentHeader.read(ByteSlice(head)) {
@@ -57,6 +58,7 @@ extension Segments {
         guard size >= state.byteCount else {
             throw .damaged(path: path, offset: size, reason: "the file is truncated")
         }
+        if let damage { throw damage }
         return size
     }
 
@@ -65,6 +67,7 @@ extension Segments {
         for state in manifest.segments {
             let name = SegmentFiles.name(of: state)
             known.insert(name + SegmentFiles.suffix)
+            known.insert(name + SegmentFiles.referencesSuffix)
             known.insert(name + SegmentFiles.indexSuffix)
         }
         if manifest.isLastActive, let last = manifest.segments.last {

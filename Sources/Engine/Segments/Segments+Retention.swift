@@ -24,7 +24,9 @@ extension Segments {
         guard !condemned.isEmpty else { return }
         let known = Set(manifest.segments.map { SegmentFiles.name(of: $0) })
         for state in condemned where !known.contains(SegmentFiles.name(of: state)) {
-            try remove([files.path(of: state), files.indexPath(of: state)])
+            try remove([
+                files.path(of: state), files.indexPath(of: state), files.referencesPath(of: state),
+            ])
         }
         condemned.removeAll { !known.contains(SegmentFiles.name(of: $0)) }
     }
@@ -47,7 +49,7 @@ extension Segments {
                 do throws(DiskError) {
                     try disk.delete(path)
                 } catch .notFound {
-                    // An index that was never written, or a file deleted before.
+                    // The file was never written, or was deleted before.
                 }
             }
         }

@@ -1,5 +1,6 @@
 internal import MartletBytes
 public import MartletEnvironment
+internal import MartletJournal
 public import MartletModel
 public import MartletStreams
 
@@ -12,6 +13,7 @@ public import MartletStreams
 //              · zeros                                                                64 bytes
 //              then stamped record batches without anything between them
 //     index    see SegmentIndex; written when the segment is sealed
+//     refs     see ReferenceTable; the large batches that stay in journal files instead
 //
 // Only the last segment is written to, and it is sealed by size or age. The manifest in the
 // partition's snapshot records each segment's length and checksum. Data beyond the manifest,
@@ -26,6 +28,9 @@ public import MartletStreams
 /// The segments of one partition replica, owned by a single thread.
 public final class Segments<Storage: Disk> {
     let disk: Storage
+
+    /// The same disk, if it supports references.
+    let splicer: (any SplicingDisk)?
     let group: GroupID
     let files: SegmentFiles
     let settings: SegmentSettings
@@ -51,6 +56,9 @@ public final class Segments<Storage: Disk> {
     /// The topic's limits, which may seal a segment earlier than `settings` do.
     public var rollPolicy = RollPolicy()
 
+    /// The batches that may be referenced; nil while segments must keep format 1.
+    public var origins: BatchOrigins?
+
     /// Resumes segments that this process has already written or checked, without any I/O.
     public init(
         on disk: Storage,
@@ -60,6 +68,7 @@ public final class Segments<Storage: Disk> {
         resuming manifest: SegmentManifest
     ) {
         self.disk = disk
+        splicer = disk as? any SplicingDisk
         self.group = group
         self.settings = settings
         files = SegmentFiles(in: directory, of: group)
@@ -203,16 +212,16 @@ public final class Segments<Storage: Disk> {
     /// it.
     func makeFile(of state: SegmentState) throws(StorageError) -> FileID {
         let path = files.path(of: state)
+        try remove([path, files.referencesPath(of: state)])
         let file = try mortal { (disk) throws(DiskError) in
             try disk.makeDirectory(files.folder)
-            do throws(DiskError) {
-                try disk.delete(path)
-            } catch .notFound {
-                // No earlier attempt left a file.
-            }
             return try disk.open(path, .create)
         }
-        let header = SegmentHeader(group: group, baseOffset: state.baseOffset)
+        let header = SegmentHeader(
+            group: group,
+            baseOffset: state.baseOffset,
+            allowsReferences: origins != nil
+        )
         do throws(StorageError) {
             try mortal { (disk) throws(DiskError) in
                 try disk.write(file, at: 0, [header.encoded])
@@ -239,7 +248,14 @@ public final class Segments<Storage: Disk> {
         to segment: inout ActiveSegment
     ) throws(StorageError) {
         do throws(StorageError) {
-            try put(batches, into: &segment)
+            if origins != nil, segment.allowsReferences == nil, let file = segment.file {
+                let head = try reader.read(file, at: 0, count: SegmentHeader.byteCount)
+                if case .header(let header) = SegmentHeader.read(head) {
+                    segment.allowsReferences = header.allowsReferences
+                }
+            }
+            let usable = segment.allowsReferences == true ? origins : nil
+            try put(batches, into: &segment, origins: usable)
         } catch {
             // Discard a new segment that is still empty. The next attempt replaces its file.
             if active == nil, let file = segment.file { disk.close(file) }
@@ -249,19 +265,28 @@ public final class Segments<Storage: Disk> {
 
     func put(
         _ batches: ArraySlice<StoredBatch>,
-        into segment: inout ActiveSegment
+        into segment: inout ActiveSegment,
+        origins: BatchOrigins? = nil
     ) throws(StorageError) {
         guard let file = segment.file else { return }
         precondition(!batches.isEmpty, "a write must have at least one batch")
         let stamps = Self.stamps(of: batches)
         var slices: [ByteSlice] = []
         slices.reserveCapacity(2 * batches.count)
+        var entries: [Int: JournalEntryID] = [:]
         for (batch, stamp) in zip(batches, stamps) {
             slices.append(stamp)
+            if let entry = origins?[batch.baseOffset] { entries[slices.count] = entry }
             slices.append(batch.unstamped)
         }
         let position = segment.state.byteCount
-        try mortal { (disk) throws(DiskError) in try disk.write(file, at: position, slices) }
+        segment.unsyncedBytes += try mortal { (disk) throws(DiskError) in
+            if let splicer, !entries.isEmpty {
+                return try splicer.write(file, at: position, slices, origins: entries)
+            }
+            try disk.write(file, at: position, slices)
+            return slices.reduce(0) { $0 + $1.count }
+        }
         for (batch, stamp) in zip(batches, stamps) { segment.add(batch, stamp) }
         segment.state.checksum = segment.index.checksum
         segment.isSynced = false
@@ -326,6 +351,12 @@ struct ActiveSegment {
     var file: FileID?
 
     var isSynced: Bool
+
+    /// The bytes copied to the file since its last sync.
+    var unsyncedBytes = 0
+
+    /// What the file's header says; nil until it is read.
+    var allowsReferences: Bool?
 
     /// Whether the file's directory entry is durable.
     var isNameSynced: Bool

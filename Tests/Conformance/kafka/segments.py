@@ -99,7 +99,7 @@ def few_partitions(checks):
         # The oldest segments of one node rot; whoever leads there loses its voice and is repaired.
         for path in segments(second)[::2]:
             with open(path, "r+b") as file:
-                file.seek(5000)
+                file.seek(min(5000, path.stat().st_size - 16))
                 file.write(b"rot" * 20)
         client("read")
 

@@ -40,6 +40,11 @@ import Testing
         #expect(process.trims(size: 300, inUse: 10, ticks: 3 * (HeapTrimmer.pauseTicks + 1)) == 3)
     }
 
+    @Test func aLoadJustAboveTheBoundKeepsItsPages() {
+        var process = Process()
+        #expect(process.trims(size: 230, inUse: 10, ticks: 2 * HeapTrimmer.memoryTicks) == 4)
+    }
+
     @Test func aNodeWithoutRecordsIsLeftAlone() {
         var process = Process()
         #expect(process.trims(size: 1_000, inUse: 10, recordBytesPerTick: 0) == 0)

@@ -170,12 +170,12 @@ struct DamageTests {
         let manifest = try written()
         let path = path(manifest.segments[0])
         disk.change(path) { bytes in
-            bytes[8] = 2
+            bytes[8] = 3
             var writer = ByteWriter()
             writer.integer(CRC32C.of(Array(bytes[0..<32])))
             bytes.replaceSubrange(32..<36, with: writer.bytes)
         }
-        #expect(throws: StorageError.newerFormat(path: path, found: 2, supported: 1)) {
+        #expect(throws: StorageError.newerFormat(path: path, found: 3, supported: 2)) {
             try opened(on: disk, manifest: manifest)
         }
     }

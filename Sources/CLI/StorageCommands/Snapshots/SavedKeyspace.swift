@@ -10,6 +10,7 @@ import MartletJournal
 import MartletKeyspace
 import MartletModel
 import MartletRaftCore
+import MartletSegments
 import MartletSystemEnvironment
 
 /// The verified content of a snapshot file.

@@ -23,6 +23,11 @@ extension SnapshotThread {
         hasPeers: Bool,
         didApply: @escaping (GroupID, LogIndex, MartletStreams.Partition) -> Void = { _, _, _ in }
     ) throws(RecoveryError) -> [RecoveredGroup] {
+        do throws(DiskError) {
+            try splicer?.loadReferences(of: found.groups, in: snapshots.directory)
+        } catch {
+            throw .storage(.failed(error))
+        }
         var limit = recordBytes
         while true {
             var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit, didApply)

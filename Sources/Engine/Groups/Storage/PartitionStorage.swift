@@ -44,6 +44,7 @@ final class PartitionStorage<Storage: Disk> {
             let segments = open(group, replica.segments)
             segments.isWorthCaching = replica.isWorthCaching
             segments.rollPolicy = replica.rollPolicy
+            segments.origins = replica.origins
             try segments.write(replica.partition, whole: replica.isWrittenWhole)
         }
     }

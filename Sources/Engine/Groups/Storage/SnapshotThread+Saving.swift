@@ -175,7 +175,7 @@ extension SnapshotJob {
             SnapshotToSave(group: group, mark: mark, source: source)
         case .flush(let group, let mark, let replica):
             SnapshotToSave(group: group, mark: mark, source: .partition(replica), isPutOff: true)
-        case .sweep, .scrub, .read, .receive, .drop, .distrust: nil
+        case .sweep, .scrub, .read, .receive, .drop, .distrust, .reclaim: nil
         }
     }
 

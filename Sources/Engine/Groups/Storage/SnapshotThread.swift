@@ -69,6 +69,18 @@ public final class SnapshotThread<Storage: Disk> {
             receive(group, mark, offset: offset, totalBytes: totalBytes, bytes: bytes)
         case .drop(let group): drop([group])[0]
         case .distrust(let group): distrust(group)
+        case .reclaim: reclaim()
+        }
+    }
+
+    /// Nil if segments cannot refer to journal files on this disk.
+    var splicer: (any SplicingDisk)? { snapshots.disk as? any SplicingDisk }
+
+    private func reclaim() -> StorageCompletion {
+        do throws(DiskError) {
+            return .reclaimed(hasMore: try splicer?.reclaim() ?? false)
+        } catch {
+            return .failed("\(StorageError.failed(error))")
         }
     }
 
@@ -79,7 +91,11 @@ public final class SnapshotThread<Storage: Disk> {
             unscrubbed = ((try? snapshots.groups()) ?? []).reversed().map { ($0, 0) }
         }
         var report = scrubber.advance(byteCount: byteCount)
+        if case .journal(.damaged(let path, _, _))? = report.finding {
+            splicer?.distrustJournalFile(at: path)
+        }
         guard report.isPassDone else { return .scrubbed(report) }
+        scrubSuspectsFirst()
         while report.hasRoom(within: byteCount), let (group, number) = unscrubbed.popLast() {
             let known = partitions.manifest(of: group)
             guard let manifest = known ?? savedSegments(of: group) else { continue }
@@ -107,6 +123,20 @@ public final class SnapshotThread<Storage: Disk> {
         }
         report.isPassDone = unscrubbed.isEmpty
         return .scrubbed(report)
+    }
+
+    /// Damage in the journal may have hit referenced batches, and a whole pass can take days.
+    private func scrubSuspectsFirst() {
+        guard let paths = splicer?.takeSuspects(), !paths.isEmpty else { return }
+        let suspects = Set(paths)
+        for group in (try? snapshots.groups()) ?? [] {
+            let files = SegmentFiles(in: snapshots.directory, of: group)
+            let manifest = partitions.manifest(of: group) ?? savedSegments(of: group)
+            let number = manifest?.segments.firstIndex {
+                suspects.contains(files.referencesPath(of: $0))
+            }
+            if let number { unscrubbed.append((group, number)) }
+        }
     }
 
     /// What this disk's own last snapshot names, and flushes have added since; nil if neither is known.

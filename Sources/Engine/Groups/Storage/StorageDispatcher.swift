@@ -30,6 +30,7 @@ struct StorageDispatcher {
         case .coldFiles(let files): scrubber.read(files)
         case .scrubbed(let report): scrubber.didRead(report)
         case .rotFound(let finding): scrubber.repair(finding)
+        case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .segmentsSwept, .snapshotsDistrusted: break
         case .snapshotSaved(let group, let mark, let byteCount, let segments):
             didSave(mark, of: group, byteCount: byteCount, segments: segments)

@@ -34,6 +34,9 @@ public enum SnapshotJob: Sendable {
     /// The partition's segments are not what was written: its snapshots count no more, and all of its
     /// segments are to come anew.
     case distrust(GroupID)
+
+    /// Frees the parts of released journal files that no segment refers to.
+    case reclaim
 }
 
 /// A state machine's value at a snapshot; copying it cost nothing.
@@ -107,6 +110,7 @@ public enum StorageCompletion: Sendable {
     /// Also of a flush.
     case snapshotNotSaved(GroupID, SnapshotMark, String)
     case segmentsSwept(GroupID)
+    case reclaimed(hasMore: Bool)
     case snapshotRead(
         GroupID,
         SnapshotMark,

@@ -40,7 +40,9 @@ struct RecoveredStorage: Sendable {
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.snapshotBytes = configuration.memory.logBytes
+        settings.referencedBytesMin = ExtentPolicy().payloadBytesMin
         settings.diskReserveBytes = layout.reserveBytes
+        settings.batchDelayNanoseconds = 2_000_000
         settings.apply(configuration.raftTiming)
         if id == .home { Self.reportRounding(of: configuration) }
         return Shard(
@@ -97,9 +99,15 @@ struct RecoveredStorage: Sendable {
         }
         let snapshots = IOThread<SnapshotThread<GroupsDisk>?>(name: "snapshots-\(id)") { nil }
         let seeds = id == .home ? seeds(of: plan.configuration) : []
+        let commits = SystemDisk.IOClass.commit { job in snapshots.submit { _ in job() } }
+        let ledger = ExtentLedger(plan.extentPolicy(of: id))
         // In parallel, because one waits for the disk while the other decodes.
-        async let scanning = journal.open { try scanJournal(of: id, by: plan, into: &$0) }
-        async let loading = snapshots.open { try loadSnapshots(of: id, seeds, by: plan, into: &$0) }
+        async let scanning = journal.open {
+            try scanJournal(of: id, by: plan, as: commits, ledger, into: &$0)
+        }
+        async let loading = snapshots.open {
+            try loadSnapshots(of: id, seeds, by: plan, ledger, into: &$0)
+        }
         let (index, journalDamages, batch) = try await scanning
         let (loaded, folders) = try await loading
         let (groups, found) = try await snapshots.open { thread in
@@ -141,12 +149,14 @@ struct RecoveredStorage: Sendable {
     private static func scanJournal(
         of id: ShardID,
         by plan: RecoveryPlan,
+        as ioClass: SystemDisk.IOClass,
+        _ ledger: ExtentLedger,
         into thread: inout JournalThread<SystemDisk>?
     ) throws -> (index: JournalIndex, damages: [StorageError], durableBatch: UInt64) {
         let (journal, index) = try Journal.scan(
-            on: SystemDisk(root: plan.directory.path),
+            on: SystemDisk(root: plan.directory.path, as: ioClass),
             in: id.journalFolder,
-            settings: journalSettings(plan)
+            settings: journalSettings(plan, ledger)
         )
         try plan.checkJournal(
             of: id,
@@ -163,11 +173,16 @@ struct RecoveredStorage: Sendable {
         of id: ShardID,
         _ seeds: [GroupSeed],
         by plan: RecoveryPlan,
+        _ ledger: ExtentLedger,
         into thread: inout SnapshotThread<GroupsDisk>?
     ) throws -> (LoadedSnapshots, [GroupID]) {
-        let disk = SystemDisk(root: plan.directory.path, floor: plan.layout.segmentFloor)
+        let disk = SystemDisk(
+            root: plan.directory.path,
+            floor: plan.layout.segmentFloor,
+            as: .background(plan.scheduler)
+        )
         let store = try SnapshotStore(
-            on: id.groupsDisk(on: disk, cipher: plan.cipher),
+            on: id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger),
             in: id.groupsFolder,
             settings: JournalSettings()
         )
@@ -179,12 +194,16 @@ struct RecoveredStorage: Sendable {
         return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)
     }
 
-    private static func journalSettings(_ plan: RecoveryPlan) -> JournalSettings {
+    private static func journalSettings(
+        _ plan: RecoveryPlan,
+        _ ledger: ExtentLedger
+    ) -> JournalSettings {
         var settings = JournalSettings()
         // What no client can guess, no client can forge a batch of within a value.
         settings.salt = SystemRandomSource().next()
         settings.fileBytes = plan.layout.journalFileBytes
         settings.isRepairable = plan.hasPeers
+        settings.ledger = ledger
         settings.cipher = plan.cipher
         return settings
     }

@@ -1,8 +1,10 @@
+internal import Glibc
 public import MartletEncryption
 internal import MartletGroups
-internal import MartletJournal
+public import MartletJournal
 public import MartletModel
 internal import MartletNodeSettings
+public import MartletSegments
 public import MartletSystemEnvironment
 
 /// What the recovery of each shard needs to know about the node.
@@ -20,6 +22,7 @@ struct RecoveryPlan: Sendable {
     let shardCount: Int
     let layout: DiskLayout
     let watermarks: JournalWatermarks?
+    let scheduler = DiskScheduler()
 
     /// Whether damaged data is tolerated.
     ///
@@ -27,6 +30,21 @@ struct RecoveryPlan: Sendable {
     var hasPeers: Bool {
         !configuration.firstPeers.isEmpty || configuration.forcesNewCluster
             || !configuration.formerClusters.isEmpty
+    }
+
+    /// Records do not stay in a journal on a separate volume, which is not sized for them.
+    func extentPolicy(of shard: ShardID) -> ExtentPolicy {
+        func device(of folder: String) -> dev_t? {
+            var status = stat()
+            let existing = [folder, "shard-\(shard)", ""]
+                .first { stat("\(directory.path)/\($0)", &status) == 0 }
+            return existing == nil ? nil : status.st_dev
+        }
+        var policy = ExtentPolicy()
+        if device(of: shard.journalFolder) != device(of: shard.groupsFolder) {
+            policy.payloadBytesMin = .max
+        }
+        return policy
     }
 
     /// Checks that a journal that was just scanned fits the other shards' journals.
@@ -38,7 +56,7 @@ struct RecoveryPlan: Sendable {
     ) throws(CLIError) {
         guard let watermark = watermarks?.watermark(of: shard), map.count > 1 else { return }
         try checkOwner(of: groups, in: shard.journalFolder, is: shard)
-        // Coordinators are on the home shard whatever their IDs, so only the control group identifies it.
+        // Coordinators may be on the home shard whatever their IDs, so only the control group identifies it.
         if shard == .home, !isDamaged, groups.allSatisfy({ $0 > .lastReserved }), !groups.isEmpty {
             throw mismatch(
                 shard.journalFolder,
@@ -71,11 +89,16 @@ struct RecoveryPlan: Sendable {
 }
 
 /// The disk of a shard's snapshots and segments.
-public typealias GroupsDisk = EncryptedDisk<SystemDisk>
+public typealias GroupsDisk = SplicedDisk<EncryptedDisk<SystemDisk>>
 
 extension ShardID {
-    public func groupsDisk(on disk: SystemDisk, cipher: DataCipher?) -> GroupsDisk {
-        EncryptedDisk(disk, cipher: cipher, journalFolder: journalFolder)
+    public func groupsDisk(
+        on disk: SystemDisk,
+        cipher: DataCipher?,
+        ledger: ExtentLedger? = nil
+    ) -> GroupsDisk {
+        let files = EncryptedDisk(disk, cipher: cipher, journalFolder: journalFolder)
+        return SplicedDisk(files, journalFolder: journalFolder, cipher: cipher, ledger: ledger)
     }
 
     /// The shard's folders, relative to the data directory.

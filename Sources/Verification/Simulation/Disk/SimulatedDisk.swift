@@ -33,6 +33,7 @@ final class SimulatedDisk: Disk {
     private(set) var isOff = false
 
     private(set) var syncs = 0
+    private(set) var holes = 0
 
     /// Called with the path and the bytes of every write, even one that fails.
     var onWrite: ((String, [ByteSlice]) -> Void)?
@@ -166,6 +167,16 @@ final class SimulatedDisk: Disk {
         try checkSpace(open.path, for: size - open.file.size)
         try change(open.path, .truncate)
         open.file.resize(size)
+    }
+
+    /// The hole is durable at once, which is the worst case for whatever still needs the bytes.
+    func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
+        let open = try findWritable(file)
+        guard range.lowerBound < open.file.size else { return true }
+        try change(open.path, .truncate)
+        open.file.erase(range)
+        holes += 1
+        return true
     }
 
     func sync(_ file: FileID) throws(DiskError) {
@@ -394,7 +405,8 @@ extension FaultPoint {
         case .write: self = isJournal ? .batchWritten : .snapshotWritten
         case .sync: self = isJournal ? .journalSynced : .snapshotSynced
         case .fill: self = .journalFileFilled
-        case .rename where path.contains("/spare-"): self = .journalFileKept
+        case .rename where path.contains("/spare-") || path.contains("/records-"):
+            self = .journalFileKept
         case .rename: self = isJournal ? .journalFileNamed : .snapshotNamed
         case .delete: self = isJournal ? .journalFileDeleted : .snapshotDeleted
         case .syncFolder: self = isJournal ? .journalFolderSynced : .snapshotFolderSynced

@@ -189,6 +189,17 @@ final class SimulatedFile {
         return start
     }
 
+    func erase(_ range: Range<Int>) {
+        func erase(in bytes: inout [UInt8]) {
+            let part = range.clamped(to: bytes.indices)
+            bytes.withUnsafeMutableBytes {
+                _ = $0[part].initializeMemory(as: UInt8.self, repeating: 0)
+            }
+        }
+        erase(in: &content)
+        erase(in: &durable)
+    }
+
     func truncateAtRest(to size: Int) {
         content = Array(content.prefix(size))
         durable = Array(durable.prefix(size))

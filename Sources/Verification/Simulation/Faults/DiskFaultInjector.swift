@@ -91,6 +91,11 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
             return corruptSegment(on: volume, of: node)
         }
         if faultRandom.happens(permille: 400) { return corruptWhileRunning(volume, of: node) }
+        let kept = volume.disk.files.map(\.path).filter { $0.hasPrefix("journal/records-") }
+        if !kept.isEmpty, faultRandom.happens(permille: 400) {
+            let damage = faultRandom.pick([Damage.garbledSector, .truncatedFile, .lostFile])
+            return killAndDamage(faultRandom.pick(kept), on: volume, of: node, by: damage)
+        }
         let candidates = pickColdFiles(on: volume.disk)
         guard !candidates.isEmpty else { return }
         let path = faultRandom.pick(candidates)
@@ -180,6 +185,9 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
         log("node \(node.id): \(path) is corrupted by \(detail)")
         node.isDamaged = true
         volume.corruptedPaths.append(path)
+        if options.shard.referencedBytesMin != nil, path.hasPrefix("journal/") {
+            volume.mayHaveCorruptRecords = true
+        }
         host.monitors.catalog.noteDataLoss()
     }
 }

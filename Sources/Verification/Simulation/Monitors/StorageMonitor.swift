@@ -18,6 +18,11 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
     func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) throws(Violation) {
         let recoveries = process.shards.map(\.recovery)
         for recovery in recoveries { markCoverage(of: recovery, boots: node.boots) }
+        for (recovery, volume) in zip(recoveries, node.volumes) where volume.corruptedPaths.isEmpty
+        {
+            guard let damage = recovery.damages.first, !node.mayStop else { continue }
+            throw Violation(.recovery, "node \(node.id) finds damage on a good disk: \(damage)")
+        }
         let damaged = recoveries.flatMap(\.fixed).filter(\.isDamaged).map(\.id)
         guard !damaged.isEmpty else {
             // A dynamic group may have lost entries too. A second damaged node could then leave
@@ -26,7 +31,7 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
                 options.keyspaces > 1 || options.keyspacePause > 0 || options.streams.isOn
             let mayLackData =
                 hasDynamicGroups && recoveries.contains(where: \.mayLackDynamicGroups)
-                || node.volumes.contains { !$0.unrepairedPaths.isEmpty }
+                || node.volumes.contains { !$0.unrepairedPaths.isEmpty || $0.mayHaveCorruptRecords }
             node.isDamaged = node.hasReplacedDisk || node.isDamaged && mayLackData
             return
         }
@@ -50,8 +55,18 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
     }
 
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
+        // The repair that follows would hide the loss.
+        for case .recordsUnreadable(_, let reason) in effects.events
+        where !host.node.mayStop && host.volume.corruptedPaths.isEmpty {
+            throw Violation(.scrubbing, "\(host) cannot read records on a good disk: \(reason)")
+        }
         for case .rotFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
+                continue
+            }
+            if case .damaged(let path, _, _) = error, host.volume.mayHaveCorruptRecords,
+                path.hasSuffix(".log") || path.hasPrefix("journal/records-")
+            {
                 continue
             }
             throw Violation(.scrubbing, "\(host) finds corruption on a good disk: \(error)")

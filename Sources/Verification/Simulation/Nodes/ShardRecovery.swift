@@ -6,6 +6,7 @@ internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletSegments
 
 /// A shard as recovery has built it from its volume, and what recovery found there.
 struct ShardRecovery {
@@ -23,6 +24,9 @@ struct ShardRecovery {
     /// The replicas that the shard opens once the metadata names them.
     let dynamic: [RecoveredReplica]
     let hasTornSnapshot: Bool
+
+    /// The damage that was found in snapshots and segments.
+    let damages: [StorageError]
     private let isJournalDamaged: Bool
 
     var hasDamagedGroups: Bool { fixed.contains(where: \.isDamaged) }
@@ -65,6 +69,7 @@ struct ShardRecovery {
                 !groups.contains { $0.isDropped && $0.group == seed.id }
             }
             dynamic = try Recovery.replicas(of: kept, journal: groups, snapshots: found.loaded)
+            damages = found.damages
             held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
         } catch {
             throw .recovery(error)
@@ -72,7 +77,7 @@ struct ShardRecovery {
         hasTornSnapshot = !store.torn.isEmpty
         shard = Shard(
             node: node.id,
-            peers: Self.firstPeers(of: node, in: host.cluster),
+            peers: node.membersAtAdmission,
             boots: node.boots,
             settings: options.shard(at: node.level),
             recovered: fixed,
@@ -83,6 +88,8 @@ struct ShardRecovery {
             map: map,
             resources: resources
         )
+        // Simulated records are too small for the real bounds to hold any back.
+        if options.seed % 3 == 0 { shard.engine.journal.boundBulk(to: 128...1_024) }
         self.journal = JournalThread(journal)
     }
 
@@ -91,8 +98,10 @@ struct ShardRecovery {
         of node: SimulatedNode,
         _ options: SimulationOptions
     ) throws(Failure) -> (Journal<SimulatedDisk>, JournalIndex, SnapshotStore<GroupsDisk>) {
-        let (disk, groups) = (volume.disk, node.groupsDisk(on: volume))
+        let ledger = ExtentLedger(options.streams.extents)
+        let (disk, groups) = (volume.disk, node.groupsDisk(on: volume, ledger: ledger))
         var settings = JournalSettings()
+        settings.ledger = ledger
         settings.cipher = node.keys?.cipher
         settings.fileBytes = options.journalFileBytes
         settings.slotBytesMax = options.snapshotSlotBytesMax
@@ -104,14 +113,6 @@ struct ShardRecovery {
         } catch {
             throw .storage(error)
         }
-    }
-
-    /// A joining node waits for a majority of these, so a spare that can never join is left out.
-    private static func firstPeers(of node: SimulatedNode, in cluster: Cluster) -> [NodeID] {
-        let founders = cluster.founders
-        let isFounder = founders.contains(node)
-        return cluster.nodes.filter { isFounder || founders.contains($0) || !$0.hasReplacedDisk }
-            .map(\.id)
     }
 
     /// The groups of a new data directory.

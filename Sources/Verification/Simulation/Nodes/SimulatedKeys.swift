@@ -1,5 +1,7 @@
 internal import MartletEncryption
 internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletSegments
 internal import Synchronization
 
 /// The data keys of one node, which outlast its processes.
@@ -30,11 +32,12 @@ struct SimulatedKeys {
     }
 }
 
-typealias GroupsDisk = EncryptedDisk<SimulatedDisk>
+typealias GroupsDisk = SplicedDisk<EncryptedDisk<SimulatedDisk>>
 
 extension SimulatedNode {
     /// The disk on which a shard keeps its snapshots and segments.
-    func groupsDisk(on volume: SimulatedVolume) -> GroupsDisk {
-        EncryptedDisk(volume.disk, cipher: keys?.cipher, journalFolder: "journal")
+    func groupsDisk(on volume: SimulatedVolume, ledger: ExtentLedger? = nil) -> GroupsDisk {
+        let files = EncryptedDisk(volume.disk, cipher: keys?.cipher, journalFolder: "journal")
+        return SplicedDisk(files, journalFolder: "journal", cipher: keys?.cipher, ledger: ledger)
     }
 }

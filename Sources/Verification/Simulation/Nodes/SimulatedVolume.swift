@@ -34,6 +34,9 @@ final class SimulatedVolume {
     var corruptedFiles: [CorruptedFile] = []
     var corruptedSegments: [CorruptedSegment] = []
 
+    /// Whether a file was corrupted that segments may refer to, so that any of them may be damaged.
+    var mayHaveCorruptRecords = false
+
     init(disk: SimulatedDisk) { self.disk = disk }
 
     /// The paths that were corrupted under a running process and have not been replaced since.

@@ -6,6 +6,7 @@ internal import MartletGroups
 internal import MartletJournal
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletSegments
 
 /// The journal and snapshot threads of one shard.
 ///
@@ -147,7 +148,9 @@ final class StorageModel: SimulationComponent, ShardStorage {
         guard let jobs = SnapshotJob.parted(snapshotJobs).first else { return }
         snapshotJobs.removeFirst(jobs.count)
         if jobs.count > 1, case .save = jobs[0] { mark(.snapshotsSavedTogether) }
+        let holes = host.volume.disk.holes
         let completions = snapshots.run(jobs)
+        if host.volume.disk.holes > holes { mark(.referencedFileTrimmed) }
         for (job, completion) in zip(jobs, completions) {
             log("\(host) \(job.summary): \(completion.summary)")
         }

@@ -18,6 +18,7 @@ extension SnapshotJob {
         case .receive(let group, let mark, let offset, let total, let bytes):
             "writes snapshot \(mark.index) of group \(group) at \(offset) \(bytes.count) of \(total)"
         case .sweep(let group, _): "sweeps old segments of group \(group)"
+        case .reclaim: "frees unreferenced space"
         case .drop(let group): "drops group \(group)"
         case .distrust(let group): "sets the snapshots of group \(group) aside"
         }
@@ -34,7 +35,7 @@ extension StorageCompletion {
         case .snapshotReceived: "whole"
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
             .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept,
-            .recordsFlushed:
+            .recordsFlushed, .reclaimed:
             "ok"
         case .rotFound(let finding): "\(finding.damage)"
         case .coldFiles(let files): "\(files.count) files"

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletGroups
+internal import MartletJournal
 internal import MartletSegments
 internal import MartletStreams
 
@@ -55,6 +56,9 @@ struct StreamsOptions: Sendable {
 
     /// Where records go from memory.
     var segments = SegmentSettings()
+
+    /// Which batches stay in the journal's files.
+    var extents = ExtentPolicy()
 
     /// Whether the topics are tiered.
     var isTiered = false
@@ -121,6 +125,7 @@ extension SimulationOptions {
         shard.groupsDeletedTogether = random.pick([1, shard.groupsDeletedTogether])
         // Here most of what is applied are no records, and would age every snapshot before the next flush.
         shard.snapshotAgeInRecordMemories = random.pick([200, shard.snapshotAgeInRecordMemories])
+        if random.happens(permille: 750) { addReferences() }
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
         level = max(level, streams.requiresLogin ? .access : .streams)
@@ -130,6 +135,19 @@ extension SimulationOptions {
         if haste.happens(permille: 150) {
             moveAllTheTime(every: haste.pick([40_000_000, 100_000_000]))
         }
+    }
+
+    /// Segments refer to the journal for all batches, or for the longer ones.
+    mutating func addReferences() {
+        var random = SeededGenerator(seed: seed, subsystem: "streams' references")
+        shard.referencedBytesMin = 1
+        streams.extents.payloadBytesMin = random.pick([1, 1, 110, 130])
+        streams.extents.percentMin = random.pick([0, 0, 0, 10])
+        streams.extents.referencesMax = random.pick([30, .max, .max, .max])
+        streams.extents.blockBytes = random.pick([1, 1, 512])
+        if random.happens(permille: 750) { streams.segments.restBytesMax = 0 }
+        // Only the scrubber finds the records that were lost with a journal file.
+        shard.scrubBytesPerSecond = max(shard.scrubBytesPerSecond, 100_000)
     }
 
     /// A short run of three nodes, in which partitions are often back before they have quite gone.

@@ -104,7 +104,10 @@ final class RecoveryPhase: SimulationComponent {
     private var scrubTime: UInt64 {
         let rate = options.shard.scrubBytesPerSecond
         let corrupted = nodes.filter { node in
-            node.volumes.contains { !$0.corruptedFiles.isEmpty || !$0.corruptedSegments.isEmpty }
+            node.volumes.contains {
+                !$0.corruptedFiles.isEmpty || !$0.corruptedSegments.isEmpty
+                    || $0.mayHaveCorruptRecords
+            }
         }
         let seconds = corrupted.map { node in
             node.volumes.flatMap(\.disk.files).reduce(0) { $0 + ($1.size + 100_000) / rate + 1 }

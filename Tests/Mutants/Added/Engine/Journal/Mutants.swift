@@ -35,4 +35,24 @@ public enum JournalMutant: Int, CaseIterable, Sendable {
 
     /// The scrubber takes what stands behind a file's last batch for one that has rotted.
     case coldFileIsReadTooFar
+
+    /// A released file is reused although segments refer to it.
+    case referencedFileIsRecycled
+
+    /// The references written before a restart do not protect their bytes.
+    case storedReferencesAreForgotten
+
+    /// A flush syncs a segment, but not its references.
+    case referencesAreNotSynced
+
+    /// A hole begins in the sector in which a referenced batch ends.
+    case holesAreRoundedOutward
+
+    /// A file gets holes while a power failure can still return it to the journal.
+    case holesPrecedeDurableRename
+
+    /// Only a batch's own bytes are kept, not the whole encrypted records that hold them.
+    case claimIgnoresEncryption
+
+    public var isOfReferences: Bool { rawValue >= Self.referencedFileIsRecycled.rawValue }
 }

@@ -92,6 +92,7 @@ extension Mutant {
             if isolation < .takeoverDoesNotWait { return SimulationOptions(encryptionSeed: seed) }
             return SimulationOptions(cacheSeed: seed)
         }
+        if journal?.isOfReferences == true { return controlOfReferences(seed: seed) }
         var options =
             if isOfMembership {
                 SimulationOptions(membershipSeed: seed)
@@ -109,6 +110,20 @@ extension Mutant {
         if compaction != nil { options.streams.addKeys(seed: seed) }
         provoke(&options)
         provoke(ofFronts: &options)
+        return options
+    }
+
+    /// Every batch is referenced, journal files are released quickly, and the power often fails.
+    private func controlOfReferences(seed: UInt64) -> SimulationOptions {
+        var options =
+            journal == .claimIgnoresEncryption
+            ? SimulationOptions(encryptionSeed: seed) : SimulationOptions(streamsSeed: seed)
+        options.concentrate(on: [.powerLoss, .quickRestart])
+        options.addReferences()
+        options.level = .newest
+        options.journalFileBytes = 4_096
+        options.shard.snapshotEntries = 3
+        options.streams.segments.restBytesMax = 0
         return options
     }
 
@@ -388,6 +403,7 @@ extension SimulationOptions {
     public func infected(by mutant: Mutant) -> SimulationOptions {
         var options = self
         options.mutant = mutant
+        options.streams.extents.mutant = mutant.journal
         options.shard.mutant = mutant.groups
         options.shard.partitionMutant = mutant.partition
         options.shard.compactionMutant = mutant.compaction

@@ -1,0 +1,122 @@
+public import MartletBytes
+public import MartletEnvironment
+
+/// Reads and frees referenced ranges of journal files, on any one thread beside the journal's.
+public final class ExtentFiles<Storage: Disk> {
+    public let cipher: (any BatchCipher)?
+
+    /// Nil for a reader.
+    public let ledger: ExtentLedger?
+    private let disk: Storage
+    private let directory: String
+
+    /// The sizes that `check` has seen; a journal file keeps its size.
+    private var sizes: [UInt64: Int] = [:]
+
+    /// `directory`, `cipher` and `ledger` are the journal's.
+    public init(
+        on disk: Storage,
+        in directory: String,
+        cipher: (any BatchCipher)?,
+        ledger: ExtentLedger?
+    ) {
+        self.disk = disk
+        self.directory = directory
+        self.cipher = cipher
+        self.ledger = ledger
+    }
+
+    /// Returns the extents' bytes, up to the first that is missing or fails authentication.
+    ///
+    /// The caller must verify their checksums.
+    public func read(_ extents: [JournalExtent]) throws(DiskError) -> [ByteSlice] {
+        var contents: [ByteSlice] = []
+        var rest = extents[...]
+        while let number = rest.first?.file, let file = try open(number) {
+            defer { disk.close(file) }
+            let run = rest.prefix { $0.file == number }
+            rest = rest.dropFirst(run.count)
+            // Other groups' entries lie in between, which defeats the kernel's readahead.
+            for extent in run { disk.prefetch(file, in: extent.storedRange(under: cipher)) }
+            for extent in run {
+                guard let bytes = try read(extent, from: file) else { return contents }
+                contents.append(bytes)
+            }
+        }
+        return contents
+    }
+
+    /// Returns the damage if the extent's file is missing or too short.
+    public func check(_ extent: JournalExtent) throws(DiskError) -> StorageError? {
+        if sizes[extent.file] == nil, let file = try open(extent.file) {
+            defer { disk.close(file) }
+            sizes[extent.file] = try disk.size(of: file)
+        }
+        let size = sizes[extent.file]
+        guard size ?? 0 < extent.storedRange(under: cipher).upperBound else { return nil }
+        let reason = size == nil ? "the file is missing" : "the file is truncated"
+        return .damaged(path: path(extent.file), offset: size ?? 0, reason: reason)
+    }
+
+    /// Prevents new references to the journal file at `path`.
+    public func distrust(_ path: String) {
+        ledger?.distrust(Journal<Storage>.number(of: String(path.dropFirst(directory.count))))
+    }
+
+    /// Frees unreferenced space in a few files, and returns whether more may be left.
+    public func reclaim() throws(DiskError) -> Bool {
+        for _ in 0..<Limits.filesReclaimedAtOnce {
+            guard let ledger, let garbage = ledger.takeGarbage() else { return false }
+            do throws(DiskError) {
+                try free(garbage)
+            } catch .full {
+                // Splitting an extent can need a block of metadata.
+                ledger.trim(garbage.file)
+                return false
+            } catch .notFound {
+                // Reads and the scrubber report the loss if anything needs the file.
+            }
+            guard garbage.ranges == nil else { continue }
+            ledger.didDelete(garbage.file)
+            sizes[garbage.file] = nil
+        }
+        return true
+    }
+
+    /// Nothing is synced, because the next start frees the same space again.
+    private func free(_ garbage: ExtentLedger.Garbage) throws(DiskError) {
+        guard let ranges = garbage.ranges else { return try disk.delete(path(garbage.file)) }
+        let file = try disk.open(path(garbage.file), .reopen)
+        defer { disk.close(file) }
+        let whole = 0..<(try disk.size(of: file))
+        for range in ranges where range.overlaps(whole) {
+            _ = try disk.punchHole(file, in: range.clamped(to: whole))
+        }
+    }
+
+    private func read(_ extent: JournalExtent, from file: FileID) throws(DiskError) -> ByteSlice? {
+        let range = extent.storedRange(under: cipher)
+        let stored = ByteSlice(try disk.read(file, at: range.lowerBound, count: range.count))
+        guard stored.count == range.count else { return nil }
+        guard let cipher else { return stored }
+        let context = JournalSettings.context(extent.batch, file: extent.file, salt: extent.salt)
+        return cipher.open(extent.range, inBodyOf: extent.bodyBytes, from: stored, context: context)
+    }
+
+    /// The journal may rename the file between the first two attempts.
+    private func open(_ number: UInt64) throws(DiskError) -> FileID? {
+        for isReleased in [true, false, true] {
+            do throws(DiskError) {
+                return try disk.open(path(number, isReleased: isReleased), .read)
+            } catch .notFound {
+                continue
+            }
+        }
+        return nil
+    }
+
+    private func path(_ number: UInt64, isReleased: Bool = true) -> String {
+        let prefix = isReleased ? Journal<Storage>.recordsPrefix : Journal<Storage>.filePrefix
+        return "\(directory)/\(prefix)\(FileNumber.text(number))"
+    }
+}

@@ -1,0 +1,268 @@
+internal import Synchronization
+
+/// Decides which payloads of a journal may be referenced instead of copied.
+public struct ExtentPolicy: Sendable {
+    /// The smallest payload; smaller ones would fragment both reads and free space.
+    public var payloadBytesMin = 64 << 10
+
+    /// The share of a file that such payloads must fill, because a referenced file is not recycled.
+    public var percentMin = 50
+
+    /// The most references to one journal, at up to 20 bytes of memory each.
+    public var referencesMax = 2_000_000
+
+    /// The unit in which space is freed.
+    public var blockBytes = 4 << 10
+
+    public init() {}
+}
+
+/// Tracks which bytes of a shard's journal files are referenced by other files (ADR 75).
+///
+/// The journal's thread offers synced payloads and releases files. The snapshot thread claims payloads
+/// for an owner, which is the path of the file that stores the references, and frees the rest. One lock
+/// orders a claim and a release: either the file is kept, or the claim fails.
+public final class ExtentLedger: Sendable {
+    let policy: ExtentPolicy
+    private let state = Mutex(State())
+
+    /// Space in a released file that nothing needs.
+    struct Garbage {
+        let file: UInt64
+
+        /// The unreferenced ranges, of which the last may extend beyond the end; nil for the whole file.
+        let ranges: [Range<Int>]?
+    }
+
+    private struct Claim {
+        let range: Range<UInt32>
+        let owner: UInt32
+    }
+
+    private struct File {
+        /// Whether an earlier process wrote the file, so that only stored references show its use.
+        var isRecovered = false
+
+        /// Whether the file durably has its `records-` name.
+        var isReleased = false
+
+        /// Whether all space outside `claims` has been freed.
+        var isTrimmed = false
+        var isDense = false
+        var isCorrupt = false
+
+        /// The claims, including those of removed owners until their space is freed.
+        var claims: [Claim] = []
+    }
+
+    private struct Owner {
+        let id: UInt32
+        var files: [UInt64] = []
+        var claimCount = 0
+    }
+
+    private struct State {
+        var offers: [JournalEntryID: JournalExtent] = [:]
+        var files: [UInt64: File] = [:]
+        var owners: [String: Owner] = [:]
+        var liveOwners: Set<UInt32> = []
+
+        /// The owners with references that could not be read.
+        var unreadOwners: Set<UInt32> = []
+        var lastOwner: UInt32 = 0
+        var claimCount = 0
+        var isLoaded = false
+
+        /// The released files that may have garbage.
+        var changed: Set<UInt64> = []
+
+        /// The corrupt files whose owners have not been reported yet.
+        var suspects: Set<UInt64> = []
+
+        func knowsClaims(on file: File) -> Bool {
+            !file.isRecovered || isLoaded && unreadOwners.isEmpty
+        }
+
+        var oldestChanged: UInt64? {
+            var oldest: UInt64?
+            for number in changed where number < oldest ?? .max {
+                if let file = files[number], knowsClaims(on: file) { oldest = number }
+            }
+            return oldest
+        }
+
+        mutating func ownerID(of path: String) -> UInt32 {
+            if let id = owners[path]?.id { return id }
+            repeat { lastOwner &+= 1 } while !liveOwners.insert(lastOwner).inserted
+            owners[path] = Owner(id: lastOwner)
+            return lastOwner
+        }
+
+        mutating func add(_ extent: JournalExtent, to path: String, _ cipher: (any BatchCipher)?) {
+            let stored = extent.storedRange(under: cipher)
+            let range = UInt32(stored.lowerBound)..<UInt32(stored.upperBound)
+            let claim = Claim(range: range, owner: ownerID(of: path))
+            files[extent.file]?.claims.append(claim)
+            if owners[path]?.files.last != extent.file { owners[path]?.files.append(extent.file) }
+            owners[path]?.claimCount += 1
+            claimCount += 1
+        }
+
+        mutating func remove(_ path: String) {
+            guard let owner = owners.removeValue(forKey: path) else { return }
+            liveOwners.remove(owner.id)
+            unreadOwners.remove(owner.id)
+            claimCount -= owner.claimCount
+            for number in owner.files where files[number]?.isReleased == true {
+                changed.insert(number)
+            }
+        }
+    }
+
+    public init(_ policy: ExtentPolicy = ExtentPolicy()) { self.policy = policy }
+}
+
+// The journal's side.
+extension ExtentLedger {
+    func addRecovered(_ number: UInt64) {
+        state.withLock { $0.files[number] = File(isRecovered: true) }
+    }
+
+    /// Offers payloads of one file, which must be durable.
+    func offer(_ payloads: [(JournalEntryID, JournalExtent)], in number: UInt64, isDense: Bool) {
+        state.withLock { state in
+            state.files[number, default: File()].isDense = isDense
+            for (entry, extent) in payloads { state.offers[entry] = extent }
+        }
+    }
+
+    /// Withdraws a file's offers, and returns whether it must be kept.
+    func release(_ number: UInt64) -> Bool {
+        state.withLock { state in
+            guard let file = state.files[number] else { return false }
+            state.offers = state.offers.filter { $0.value.file != number }
+            let live = state.liveOwners
+            if !state.knowsClaims(on: file) { return true }
+            if file.claims.contains(where: { live.contains($0.owner) }) { return true }
+            state.files[number] = nil
+            return false
+        }
+    }
+
+    /// Schedules the freeing of all unreferenced space in a file that recovery will never read again.
+    func trim(_ number: UInt64) {
+        state.withLock { state in
+            state.files[number]?.isReleased = true
+            state.files[number]?.isTrimmed = false
+            state.changed.insert(number)
+        }
+    }
+}
+
+// The side of the files that hold references.
+extension ExtentLedger {
+    /// Protects the last `byteCount` bytes of an entry's payload; nil if they must be copied instead.
+    public func claim(
+        last byteCount: Int,
+        of entry: JournalEntryID,
+        for owner: String,
+        cipher: (any BatchCipher)?
+    ) -> JournalExtent? {
+        state.withLock { state in
+            guard state.claimCount < policy.referencesMax, let payload = state.offers[entry],
+                state.files[payload.file].map({ $0.isDense && !$0.isCorrupt }) == true
+            else { return nil }
+            let extent = payload[payload.byteCount - byteCount..<payload.byteCount]
+            state.add(extent, to: owner, cipher)
+            return extent
+        }
+    }
+
+    /// Replaces an owner's claims with its stored references; nil stands for an unreadable one.
+    public func setClaims(_ extents: [JournalExtent?], of owner: String, cipher: (any BatchCipher)?)
+    {
+        state.withLock { state in
+            state.remove(owner)
+            let id = state.ownerID(of: owner)
+            for extent in extents {
+                if let extent {
+                    state.add(extent, to: owner, cipher)
+                } else {
+                    state.unreadOwners.insert(id)
+                }
+            }
+        }
+    }
+
+    /// Records that the claims of all stored owners were set after the journal's recovery.
+    public func finishLoading() { state.withLock { $0.isLoaded = true } }
+
+    public func removeOwner(_ owner: String) { state.withLock { $0.remove(owner) } }
+
+    public func renameOwner(_ source: String, to target: String) {
+        state.withLock { state in
+            state.remove(target)
+            let owner = state.owners.removeValue(forKey: source)
+            state.owners[target] = owner
+        }
+    }
+
+    /// Prevents new references to a corrupt file, whose unflushed payloads are intact in memory.
+    func distrust(_ number: UInt64) {
+        state.withLock { state in
+            if state.files[number]?.isCorrupt != true { state.suspects.insert(number) }
+            state.files[number]?.isCorrupt = true
+        }
+    }
+
+    /// Returns the owners that refer to files found corrupt since the last call, sorted.
+    public func takeSuspectOwners() -> [String] {
+        state.withLock { state in
+            guard state.isLoaded, !state.suspects.isEmpty else { return [] }
+            let suspects = exchange(&state.suspects, with: [])
+            return state.owners.filter { !suspects.isDisjoint(with: $0.value.files) }.keys.sorted()
+        }
+    }
+
+    /// Returns the garbage of one file; the caller then calls `didDelete`, or `trim` if it failed.
+    func takeGarbage() -> Garbage? {
+        state.withLock { state in
+            guard let number = state.oldestChanged, var file = state.files[number] else {
+                return nil
+            }
+            precondition(file.isReleased, "the journal still needs the file")
+            let live = state.liveOwners
+            let ranges = gaps(in: file, between: live)
+            file.claims = file.claims.filter { live.contains($0.owner) }
+            file.isTrimmed = true
+            state.files[number] = file
+            state.changed.remove(number)
+            return Garbage(file: number, ranges: file.claims.isEmpty ? nil : ranges)
+        }
+    }
+
+    func didDelete(_ number: UInt64) { state.withLock { $0.files[number] = nil } }
+
+    /// Returns the whole blocks outside the live claims, omitting gaps that are holes already.
+    ///
+    /// Claims overlap where payloads share an encrypted record.
+    private func gaps(in file: File, between live: Set<UInt32>) -> [Range<Int>] {
+        var gaps: [Range<Int>] = []
+        var (liveEnd, deadEnd) = (0, file.isTrimmed ? 0 : Int.max)
+        func addGap(before end: Int) {
+            let block = policy.blockBytes
+            let (lower, upper) = ((liveEnd + block - 1) / block * block, end / block * block)
+            if deadEnd > liveEnd, lower < upper { gaps.append(lower..<upper) }
+        }
+        for claim in file.claims.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
+            if live.contains(claim.owner) {
+                addGap(before: Int(claim.range.lowerBound))
+                liveEnd = max(liveEnd, Int(claim.range.upperBound))
+            } else {
+                deadEnd = max(deadEnd, Int(claim.range.upperBound))
+            }
+        }
+        addGap(before: .max)
+        return gaps
+    }
+}

@@ -1,0 +1,174 @@
+public import MartletBytes
+public import MartletEnvironment
+public import MartletJournal
+public import MartletModel
+
+/// A disk on which segments can refer to bytes in journal files (ADR 75).
+public protocol SplicingDisk: Disk {
+    /// Writes to a segment like `Disk.write`, and returns the number of bytes that were copied.
+    ///
+    /// `origins` maps the number of a slice to the entry whose payload ends with that slice.
+    func write(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        origins: [Int: JournalEntryID]
+    ) throws(DiskError) -> Int
+
+    /// Returns the damage if a file that the segment's first bytes need is missing or too short.
+    func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError?
+
+    /// Reads the references of all stored `groups`, after the journal's recovery and before any flush.
+    func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError)
+
+    /// Prevents new references to a corrupt journal file.
+    func distrustJournalFile(at path: String)
+
+    /// Returns the paths of the `.refs` files that refer to journal files newly found corrupt.
+    func takeSuspects() -> [String]
+
+    /// Frees some unreferenced space, and returns whether more may be left.
+    func reclaim() throws(DiskError) -> Bool
+}
+
+/// Presents each segment on another disk as one file, whichever of its bytes are in journal files.
+///
+/// Those bytes stay until the segment's `.refs` file is deleted through this disk.
+public final class SplicedDisk<Base: Disk>: SplicingDisk {
+    private let base: Base
+    private let extents: ExtentFiles<Base>
+    private var segments: [FileID: SplicedFile<Base>] = [:]
+
+    /// `cipher` and `ledger` are the journal's; a disk that only reads needs no ledger.
+    public init(
+        _ base: Base,
+        journalFolder: String,
+        cipher: (any BatchCipher)?,
+        ledger: ExtentLedger?
+    ) {
+        self.base = base
+        extents = ExtentFiles(on: base, in: journalFolder, cipher: cipher, ledger: ledger)
+    }
+
+    public func write(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        origins: [Int: JournalEntryID]
+    ) throws(DiskError) -> Int {
+        guard let segment = segments[file] else { preconditionFailure("the file is no segment") }
+        return try segment.write(at: offset, slices, origins: origins)
+    }
+
+    public func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError? {
+        try segments[file]?.check(upTo: byteCount)
+    }
+
+    public func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError) {
+        guard let ledger = extents.ledger else { return }
+        for group in groups {
+            let folder = SegmentFiles(in: directory, of: group).folder
+            for name in try base.list(folder) where name.hasSuffix(SegmentFiles.referencesSuffix) {
+                let path = "\(folder)/\(name)"
+                let table = try? ReferenceTable(at: path, on: base)
+                let found = table?.map { $0?.extent } ?? [nil]
+                ledger.setClaims(found, of: path, cipher: extents.cipher)
+            }
+        }
+        ledger.finishLoading()
+    }
+
+    public func distrustJournalFile(at path: String) { extents.distrust(path) }
+
+    public func takeSuspects() -> [String] { extents.ledger?.takeSuspectOwners() ?? [] }
+
+    public func reclaim() throws(DiskError) -> Bool { try extents.reclaim() }
+
+    public func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
+        let file = try base.open(path, mode)
+        if path.hasSuffix(SegmentFiles.suffix) {
+            segments[file] = SplicedFile(file, at: path, on: base, extents: extents)
+        }
+        return file
+    }
+
+    public func close(_ file: FileID) {
+        segments.removeValue(forKey: file)?.closeReferences()
+        base.close(file)
+    }
+
+    public func size(of file: FileID) throws(DiskError) -> Int {
+        guard let segment = segments[file] else { return try base.size(of: file) }
+        return try segment.size()
+    }
+
+    public func read(_ file: FileID, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
+        guard let segment = segments[file] else {
+            return try base.read(file, at: offset, count: count)
+        }
+        return try segment.read(at: offset, count: count)
+    }
+
+    /// Referenced bytes are not shared, because an open descriptor does not protect them from holes.
+    public func share(_ file: FileID) -> SharedFile? {
+        (try? segments[file]?.table().isEmpty) == true ? base.share(file) : nil
+    }
+
+    public func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+        guard let segment = segments[file] else { return try base.write(file, at: offset, slices) }
+        _ = try segment.write(at: offset, slices, origins: [:])
+    }
+
+    public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
+        guard let segment = segments[file] else { return try base.truncate(file, to: size) }
+        try segment.truncate(to: size)
+    }
+
+    public func uncache(_ file: FileID, byteCount: Int) {
+        base.uncache(file, byteCount: max(0, byteCount - (segments[file]?.omittedBytes ?? 0)))
+    }
+
+    public func sync(_ file: FileID) throws(DiskError) { try sync([file], []) }
+
+    public func sync(_ files: [FileID], _ directories: [String]) throws(DiskError) {
+        let spliced = files.compactMap { segments[$0] }
+        let references = spliced.compactMap(\.unsyncedFile)
+        let folders = spliced.compactMap(\.unsyncedDirectory).filter { !directories.contains($0) }
+        try base.sync(files + references, directories + folders)
+        for segment in spliced { segment.didSync() }
+    }
+
+    public func rename(_ source: String, to target: String) throws(DiskError) {
+        try base.rename(source, to: target)
+        extents.ledger?.renameOwner(source, to: target)
+    }
+
+    public func delete(_ path: String) throws(DiskError) {
+        do throws(DiskError) {
+            try base.delete(path)
+        } catch .notFound {
+            // A write may have claimed its extents and then failed to create the file.
+            extents.ledger?.removeOwner(path)
+            throw .notFound(path: path)
+        }
+        extents.ledger?.removeOwner(path)
+    }
+
+    public func list(_ directory: String) throws(DiskError) -> [String] { try base.list(directory) }
+
+    public func makeDirectory(_ path: String) throws(DiskError) { try base.makeDirectory(path) }
+
+    public func makeDirectories(_ paths: [String]) throws(DiskError) {
+        try base.makeDirectories(paths)
+    }
+
+    public func zeroFill(_ file: FileID, to size: Int) throws(DiskError) {
+        try base.zeroFill(file, to: size)
+    }
+
+    public func syncDirectory(_ path: String) throws(DiskError) { try base.syncDirectory(path) }
+
+    public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {
+        try base.deleteDirectoryIfEmpty(path)
+    }
+}

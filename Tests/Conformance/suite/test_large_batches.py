@@ -1,0 +1,90 @@
+"""Large batches stay in the journal's files, and segments refer to them."""
+
+import contextlib
+import os
+import tarfile
+
+import pytest
+from confluent_kafka import Producer
+
+from fixtures import references
+from harness import consume, create_topic, produce, wait_until
+
+RECORDS = [b"%04d" % number * 75_000 for number in range(60)]
+TOPIC_BYTES = sum(map(len, RECORDS))
+
+
+def values(cluster, topic):
+    return [message.value() for message in consume(cluster, topic)]
+
+
+def allocated(node, pattern):
+    total = 0
+    for path in node.data.rglob(pattern):
+        with contextlib.suppress(FileNotFoundError):
+            total += path.stat().st_blocks * 512
+    return total
+
+
+def make_node(make_cluster, kind):
+    cluster = make_cluster(1, start=False)
+    (node,) = cluster.nodes
+    (node.folder / "wrapping.key").write_text(references.WRAPPING_KEY)
+    node.flags = ["--shards", "1", "--record-memory-bytes", "8MiB", *references.KINDS[kind]]
+    return cluster, node
+
+
+@pytest.mark.parametrize("kind", ["plain", pytest.param("encrypted", marks=pytest.mark.long)])
+def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
+    cluster, node = make_node(make_cluster, kind)
+    cluster.start()
+    topics = ["kept", "deleted"]
+    for topic in topics:
+        create_topic(cluster, topic)
+    producer = Producer(cluster.kafka_config({"enable.idempotence": True}))
+    for record in RECORDS:
+        for topic in topics:
+            producer.produce(topic, record)
+        assert producer.flush(120) == 0
+    wait_until(lambda: allocated(node, "records-*") > TOPIC_BYTES / 2, "released files to be kept")
+    assert allocated(node, "segments/*") < TOPIC_BYTES / 10
+
+    node.kill()
+    node.start()
+    files = [path.name for path in node.data.rglob("records-*")]
+    before = sum(allocated(node, name) for name in files)
+    cluster.cli("topic", "delete", "deleted", "--yes")
+    wait_until(lambda: sum(allocated(node, name) for name in files) < before * 0.7, "holes")
+    assert values(cluster, "kept") == RECORDS
+    cluster.cli("topic", "delete", "kept", "--yes")
+    wait_until(lambda: not list(node.data.rglob("records-*")), "the files to be deleted")
+    assert "corrupt" not in node.log
+
+
+@pytest.mark.long
+def test_a_corrupt_batch_is_found_and_repaired(make_cluster):
+    cluster = make_cluster(3, flags=["--record-memory-bytes", "8MiB"])
+    node = cluster.nodes[2]
+    create_topic(cluster, "events")
+    for record in RECORDS:
+        produce(cluster, "events", [record])
+    wait_until(lambda: list(node.data.rglob("records-*")), "released files to be kept")
+    damaged = min(node.data.rglob("records-*"))
+    with damaged.open("r+b") as file:
+        file.seek(200_000)
+        file.write(b"rot")
+    wait_until(lambda: "the group is repaired" in node.log, "the repair", 180)
+    wait_until(lambda: not damaged.exists(), "the file to be deleted")
+    assert values(cluster, "events") == RECORDS
+
+
+@pytest.mark.parametrize("kind", references.KINDS)
+def test_stored_references_open_whole(make_cluster, kind):
+    cluster, node = make_node(make_cluster, kind)
+    with tarfile.open(references.ARCHIVE) as archive:
+        archive.extractall(node.folder)
+    for path in node.folder.rglob("*"):
+        os.chown(path, os.geteuid(), os.getegid())
+    node.data = node.folder / kind
+    cluster.start()
+    assert values(cluster, "large") == references.RECORDS
