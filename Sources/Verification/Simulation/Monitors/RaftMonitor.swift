@@ -146,7 +146,11 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             // A shard whose storage has failed starts no further append.
             let wroteAll = !host.observed.wasAppending && !mayHaveProposed && !host.shard.isStopped
             let node = host.node.id
-            try observer.remembers(upTo: status.lastIndex, in: group, on: node, wroteAll: wroteAll)
+            let lastIndex =
+                host.shard.engine.replicas[group].flatMap {
+                    $0.raft.isBatching ? $0.raft.writtenIndex : nil
+                } ?? status.lastIndex
+            try observer.remembers(upTo: lastIndex, in: group, on: node, wroteAll: wroteAll)
             try observer.countsOn(status.durableIndex, in: group, on: node)
             try observer.committed(
                 upTo: status.commitIndex,
