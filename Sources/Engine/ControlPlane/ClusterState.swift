@@ -29,6 +29,9 @@ struct NodeKnowledge: Sendable, Equatable {
     var startIndex = LogIndex.zero
     var isReplaying = true
     var hasAppliedKnownCommits = false
+
+    /// The control group's voters if its leader has announced newer ones than the log has; else empty.
+    var announcedVoters: [NodeID] = []
 }
 
 /// One shard's access to the cluster's metadata.
@@ -122,6 +125,7 @@ public final class ClusterState {
     /// The shard that holds the group's replica, if this node has one.
     public func owner(of group: GroupID) -> ShardID {
         guard map.count > 1 else { return .home }
+        if map.spreadsCoordinators { return map.shard(of: group) }
         if coordinatorsVersion != version {
             coordinatorsVersion = version
             coordinators = image.coordinators.map(\.group)

@@ -5,7 +5,7 @@ public import MartletModel
 public import MartletSessions
 public import MartletStreams
 
-/// What the coordinators need from the front that hosts them on the home shard.
+/// What the coordinators need from the front that hosts them on their shard.
 public protocol CoordinatorHost: AnyObject {
     /// The time of the latest tick.
     var now: Instant { get }
@@ -21,6 +21,13 @@ public protocol CoordinatorHost: AnyObject {
     var transactionSettings: TransactionSettings { get }
 
     var peers: PeerRPC { get }
+
+    /// Runs `work` with a shard's service, directly if it is this one, and `completion` on this shard.
+    func call<Value: Sendable>(
+        _ shard: ShardID,
+        _ work: @escaping CoordinatorService.Work<Value>,
+        completion: @escaping (Value) -> Void
+    )
 
     /// Returns a waiter for one proposal or read, whose result goes to `completion`, and schedules a turn.
     func waiter(_ completion: @escaping (CompletionResult) -> Void) -> Waiter

@@ -6,12 +6,16 @@ public import MartletKafkaWire
 public import MartletModel
 internal import MartletSessions
 
-/// Runs the group and transaction coordinators that this node leads; it lives on the home shard.
+/// Runs the group and transaction coordinators that one shard leads.
 ///
 /// A coordinator is loaded from its replicated state once this node serves its Raft group, and resigns
 /// when the term changes. A key, which is a consumer group ID or a transactional ID, maps to the same
-/// coordinator on every node and forever.
+/// coordinator on every node and forever. Requests must be submitted on the key's ``owner(of:)``, while
+/// only the home shard knows all leaders and calls other nodes.
 public final class CoordinatorService {
+    /// Work on some shard, which must call its second argument exactly once.
+    public typealias Work<Value> = @Sendable (CoordinatorService, @escaping (Value) -> Void) -> Void
+
     /// A coordinator during one term of this node's leadership.
     private struct Active {
         let term: Term
@@ -40,10 +44,16 @@ public final class CoordinatorService {
 
     public var peers: TransactionPeers { TransactionPeers(service: self) }
 
-    /// Serves transaction requests and the commit barrier to all nodes; call it once.
+    /// Serves transaction requests and the commit barrier to all nodes; call it once, on the home shard.
     public func servePeers() {
         host.peers.serve(TransactionPeerRequest.self, peers.serve)
-        host.peers.serve(BarrierRequest.self) { $0.execute(on: self, completion: $1) }
+        host.peers.serve(BarrierRequest.self) { [self] request, reply in
+            host.call(
+                shard.owner(of: request.coordinator),
+                { request.execute(on: $0, completion: $1) },
+                completion: reply
+            )
+        }
     }
 
     /// The Raft groups of all coordinators; empty until the first Kafka client needs them.
@@ -69,7 +79,12 @@ public final class CoordinatorService {
         Int(FNV1a.hash(of: key) % UInt64(count))
     }
 
-    /// The node that leads the coordinator of a key, if one is known.
+    /// The shard that serves a key if this node does.
+    public func owner(of key: ByteSlice) -> ShardID {
+        coordinator(for: key).map(shard.owner) ?? .home
+    }
+
+    /// On the home shard, the node that leads the coordinator of a key, if one is known.
     public func leader(for key: ByteSlice) -> NodeID? {
         coordinator(for: key).flatMap { shard.leader(of: $0)?.node }
     }
@@ -117,7 +132,7 @@ public final class CoordinatorService {
         return nil
     }
 
-    /// The share coordinators that this node serves.
+    /// The share coordinators that this shard serves.
     public var shareCoordinators: [ShareCoordinatorRuntime] {
         coordinators.compactMap { activate($0)?.shares }
     }
@@ -241,7 +256,10 @@ public final class CoordinatorService {
         let deleted = catalogCache.update(image.topics, version: version)
         guard !active.isEmpty else { return }
         let settings = host.groupSettings
-        for id in coordinatorIDs { active[id]?.groups.configure(settings) }
+        for id in coordinatorIDs {
+            active[id]?.groups.configure(settings)
+            active[id]?.transactions.configure(host.transactionSettings)
+        }
         guard !deleted.isEmpty else { return }
         for id in coordinatorIDs where active[id] != nil {
             _ = submit(GroupRequest.forgetTopics(deleted), to: id) { _ in }

@@ -20,7 +20,7 @@ final class GroupCoordinatorRuntime {
         )
     }
 
-    func configure(_ settings: GroupSettings) { coordinator.settings = settings }
+    func configure(_ settings: GroupSettings) { coordinator.configure(settings, now: log.time) }
 
     /// Submits a request; one that changes nothing is completed before this returns.
     func submit(

@@ -61,17 +61,26 @@ final class MarkerSender {
     /// Sends one request to each node that leads a remaining partition or group.
     private func attempt(_ id: ByteSlice) {
         guard let delivery = deliveries[id] else { return }
-        let markers = delivery.markers
-        var batches = MarkerBatches(markers, term: term)
-        var unknown: [TopicPartition] = []
-        for partition in delivery.partitions {
-            if let group = log.host.group(of: partition) {
-                batches.add(partition, for: log.shard.leader(of: group)?.node)
-            } else {
-                unknown.append(partition)
+        deliveries[id]?.pendingCount = 1
+        log.host.call(.home) { [term] home, reply in
+            var batches = MarkerBatches(delivery.markers, term: term)
+            for partition in delivery.partitions {
+                if let group = home.host.group(of: partition) {
+                    batches.add(partition, for: home.shard.leader(of: group)?.node)
+                } else {
+                    batches.unknown.append(partition)
+                }
             }
+            for group in delivery.groups { batches.add(group, for: home.leader(for: group)) }
+            reply(batches)
+        } completion: { [weak self] (batches: MarkerBatches) in
+            self?.send(batches, of: delivery.markers)
         }
-        for group in delivery.groups { batches.add(group, for: service.leader(for: group)) }
+    }
+
+    private func send(_ batches: MarkerBatches, of markers: TransactionMarkers) {
+        let (id, unknown) = (markers.identity.transactionalID, batches.unknown)
+        guard deliveries[id]?.markers.stamp == markers.stamp else { return }
         let count = batches.all.count + (unknown.isEmpty ? 0 : 1)
         deliveries[id]?.pendingCount = count
         guard count > 0 else { return scheduleRetry(id) }
@@ -130,6 +139,9 @@ final class MarkerSender {
 /// The markers of one transaction, as one request per node.
 private struct MarkerBatches {
     private(set) var all: [(node: NodeID, request: TransactionPeerRequest)] = []
+
+    /// The partitions that the metadata lacks.
+    var unknown: [TopicPartition] = []
     private let emptyRequest: TransactionPeerRequest
 
     init(_ markers: TransactionMarkers, term: Term) {

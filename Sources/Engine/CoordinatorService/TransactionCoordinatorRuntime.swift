@@ -83,6 +83,10 @@ final class TransactionCoordinatorRuntime {
     }
 
     /// Aborts overdue transactions, resends markers, and retries delayed requests for the last time.
+    func configure(_ settings: TransactionSettings) {
+        coordinator.configure(settings, now: log.time)
+    }
+
     func tick() {
         let now = log.time
         if coordinator.nextDeadline <= now, let state = log.state {

@@ -17,24 +17,30 @@ public struct TransactionPeers {
         _ request: TransactionPeerRequest,
         completion: @escaping Completion
     ) {
-        guard let node = service.leader(for: request.identity.transactionalID) else {
-            return completion(TransactionPeerResponse(.coordinatorNotAvailable, to: request))
-        }
-        send(request, to: node, completion: completion)
+        send(request, to: nil, completion: completion)
     }
 
-    func send(_ request: TransactionPeerRequest, to node: NodeID, completion: @escaping Completion)
+    /// Sends a request through the home shard: to `node`, or for nil to its coordinator's leader.
+    func send(_ request: TransactionPeerRequest, to node: NodeID?, completion: @escaping Completion)
     {
-        service.host.peers.call(request, at: node) {
-            completion($0 ?? TransactionPeerResponse(.networkException, to: request))
+        let work: CoordinatorService.Work<TransactionPeerResponse> = { home, reply in
+            guard let node = node ?? home.leader(for: request.identity.transactionalID) else {
+                return reply(TransactionPeerResponse(.coordinatorNotAvailable, to: request))
+            }
+            home.host.peers.call(request, at: node) {
+                reply($0 ?? TransactionPeerResponse(.networkException, to: request))
+            }
         }
+        service.host.call(.home, work, completion: completion)
     }
 
-    /// Executes a request on this node.
+    /// Executes a request on the shards of this node that it concerns.
     public func serve(_ request: TransactionPeerRequest, completion: @escaping Completion) {
+        let owner = service.owner(of: request.identity.transactionalID)
         switch request.kind {
-        case .add: add(request, completion)
-        case .verify: verify(request, completion)
+        case .add: service.host.call(owner, { $0.peers.add(request, $1) }, completion: completion)
+        case .verify:
+            service.host.call(owner, { $0.peers.verify(request, $1) }, completion: completion)
         case .commit, .abort: writeMarkers(request, completion)
         }
     }
@@ -106,11 +112,14 @@ public struct TransactionPeers {
             stamp: request.stamp
         )
         for (slot, group) in zip(1..., request.groups) {
-            let error = service.submit(.endOffsets(group: group, offsets), forGroup: group) {
-                guard case .endOffsets(let error) = $0 else { return }
-                results.set([error.code], at: slot)
+            service.host.call(service.owner(of: group)) { owner, reply in
+                let error = owner.submit(.endOffsets(group: group, offsets), forGroup: group) {
+                    if case .endOffsets(let error) = $0 { reply(error.code) }
+                }
+                if let error { reply(error.code) }
+            } completion: { (code: KafkaErrorCode) in
+                results.set([code], at: slot)
             }
-            if let error { results.set([error.code], at: slot) }
         }
     }
 }

@@ -49,8 +49,15 @@ public final class NodeRuntime: Sendable {
     public func mailbox(of shard: ShardID) -> ShardMailbox { mailboxes[shard.number] }
 
     /// Takes a frame from a peer; its checksum is verified unless the transport has done that.
-    public func receive(_ frame: ByteSlice, from peer: NodeID, isVerified: Bool = false) {
-        mailbox(of: .home).post(.frame(frame, from: peer, isVerified: isVerified))
+    ///
+    /// `shard` decodes it, and passes on the items that are not its own.
+    public func receive(
+        _ frame: ByteSlice,
+        from peer: NodeID,
+        isVerified: Bool = false,
+        on shard: ShardID = .home
+    ) {
+        mailbox(of: shard).post(.frame(frame, from: peer, isVerified: isVerified))
     }
 
     /// Takes an event of a peer connection.
@@ -58,6 +65,8 @@ public final class NodeRuntime: Sendable {
         switch event {
         case .connected(let peer): connectedPeers.withLock { $0.append(peer) }
         case .disconnected(let peer, _): connectedPeers.withLock { $0.removeAll { $0 == peer } }
+        case .portClosed(let peer):
+            for mailbox in mailboxes { mailbox.post(.task { $0.failOver(from: peer) }) }
         case .roundTrip, .removed, .refused: break
         }
         mailbox(of: .home).post(.peerEvent(event))

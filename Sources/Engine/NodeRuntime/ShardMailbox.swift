@@ -33,21 +33,34 @@ public enum ShardInput: Sendable {
 public final class ShardMailbox: FrontMailbox {
     private struct State {
         var inputs: [ShardInput] = []
+        var needsTurn = false
         var isClosed = false
     }
+
+    /// This many messages wake the shard even if each of them could wait.
+    private static let deferredMax = 1_024
 
     private let state = Mutex(State())
     private let wake: @Sendable () -> Void
 
     init(wake: @escaping @Sendable () -> Void) { self.wake = wake }
 
-    public var isEmpty: Bool { state.withLock { $0.inputs.isEmpty } }
+    /// Whether the queue holds nothing but messages that may wait for the next input.
+    public var isEmpty: Bool { state.withLock { !$0.needsTurn } }
 
     public func post(_ input: ShardInput) {
+        let mayWait =
+            switch input {
+            case .shard(let message, _): message.mayWait
+            // The append's completion follows.
+            case .appendTiming: true
+            default: false
+            }
         let isFirst = state.withLock { state in
             guard !state.isClosed else { return false }
             state.inputs.append(input)
-            return state.inputs.count == 1
+            if mayWait, state.inputs.count < Self.deferredMax { return false }
+            return !exchange(&state.needsTurn, with: true)
         }
         if isFirst { wake() }
     }
@@ -57,7 +70,10 @@ public final class ShardMailbox: FrontMailbox {
     /// Exchanges the queue for `inputs`, which must be empty, so that both buffers are reused.
     func drain(into inputs: inout [ShardInput]) {
         precondition(inputs.isEmpty, "undelivered inputs would be reordered")
-        state.withLock { swap(&$0.inputs, &inputs) }
+        state.withLock {
+            swap(&$0.inputs, &inputs)
+            $0.needsTurn = false
+        }
     }
 
     func close() { state.withLock { $0.isClosed = true } }

@@ -3,6 +3,7 @@ public import MartletController
 public import MartletSessions
 public import NIOCore
 public import NIOSSL
+internal import Synchronization
 
 /// Lists a connection in its node's directory, and keeps a revoked certificate's input from the front.
 ///
@@ -10,8 +11,48 @@ public import NIOSSL
 public final class ConnectionTracker: ChannelInboundHandler {
     public typealias InboundIn = ByteBuffer
 
+    /// A connection's place in the directory, which it keeps when it moves to another channel.
+    public final class Listing: Sendable {
+        private final class Target: Sendable {
+            let state = Mutex<(channel: (any Channel)?, isAborted: Bool)>((nil, false))
+        }
+
+        fileprivate let connection: TrackedConnection
+        private let directory: ConnectionDirectory
+        private let target = Target()
+
+        fileprivate init(service: String, host: String, in directory: ConnectionDirectory) {
+            self.directory = directory
+            let now = Int64(Date().timeIntervalSince1970 * 1_000)
+            connection = directory.add(service: service, host: host, at: now) { [target] in
+                let channel = target.state.withLock { state in
+                    state.isAborted = true
+                    return state.channel
+                }
+                guard let channel else { return }
+                if channel.eventLoop.inEventLoop { return ConnectionTracker.abort(channel) }
+                channel.eventLoop.execute { ConnectionTracker.abort(channel) }
+            }
+        }
+
+        deinit {
+            target.state.withLock { $0.channel = nil }
+            directory.remove(connection)
+        }
+
+        /// Returns false if the connection has been closed through the directory.
+        fileprivate func attach(_ channel: any Channel) -> Bool {
+            target.state.withLock { state in
+                state.channel = channel
+                return !state.isAborted
+            }
+        }
+    }
+
     public let connection: TrackedConnection
-    private let directory: ConnectionDirectory
+
+    /// Nil once the channel has closed.
+    public private(set) var listing: Listing?
     private let metadata: () -> MetadataImage?
 
     /// Nil once the first input has arrived, and with it the client's certificate.
@@ -25,17 +66,22 @@ public final class ConnectionTracker: ChannelInboundHandler {
         in directory: ConnectionDirectory,
         metadata: @escaping () -> MetadataImage?
     ) {
-        self.directory = directory
         self.metadata = metadata
         unchecked = tls
-        let (host, now) = (
-            channel.remoteAddress?.ipAddress ?? "", Int64(Date().timeIntervalSince1970 * 1_000)
+        let listing = Listing(
+            service: service,
+            host: channel.remoteAddress?.ipAddress ?? "",
+            in: directory
         )
-        connection = directory.add(service: service, host: host, at: now) { [weak channel] in
-            guard let channel else { return }
-            if channel.eventLoop.inEventLoop { return Self.abort(channel) }
-            channel.eventLoop.execute { Self.abort(channel) }
-        }
+        (self.listing, connection) = (listing, listing.connection)
+        isRejected = !listing.attach(channel)
+    }
+
+    /// Continues a plaintext connection on a new channel; throws if it was closed on the way.
+    public init(_ channel: any Channel, continuing listing: Listing) throws {
+        guard listing.attach(channel) else { throw ChannelError.ioOnClosedChannel }
+        (self.listing, connection) = (listing, listing.connection)
+        metadata = { nil }
     }
 
     /// The entry of a channel that has a tracker.
@@ -43,7 +89,7 @@ public final class ConnectionTracker: ChannelInboundHandler {
         try? channel.pipeline.syncOperations.handler(type: Self.self).connection
     }
 
-    public func handlerRemoved(context: ChannelHandlerContext) { directory.remove(connection) }
+    public func handlerRemoved(context: ChannelHandlerContext) { listing = nil }
 
     public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if let certificate = unchecked.take()?.peerCertificate {

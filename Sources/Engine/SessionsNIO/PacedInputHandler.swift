@@ -32,6 +32,9 @@ public final class PacedInputHandler: ChannelDuplexHandler {
         self.isMultiplexed = isMultiplexed
     }
 
+    /// Whether input has been read from the socket and not passed on yet.
+    public var holdsInput: Bool { !waiting.isEmpty }
+
     public func handlerAdded(context: ChannelHandlerContext) { self.context = context }
 
     public func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }

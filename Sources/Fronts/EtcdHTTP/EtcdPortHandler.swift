@@ -17,6 +17,9 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
 
     private let front: EtcdFront
     private let certificateName: () -> String?
+
+    /// Gets the session of an HTTP/2 connection before it opens.
+    public var prepareSession: (EtcdSession) -> Void = { _ in }
     private var received: ByteBuffer?
     private var charge: SilentConnection?
     private var timeout: Scheduled<Void>?
@@ -52,7 +55,9 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
         switch buffer.withUnsafeReadableBytes(HTTP2Connection.sniff) {
         case .undecided: return
         case .http2:
-            handlers = [SessionHandler(EtcdSession(front), certificateName: certificateName)]
+            let session = EtcdSession(front)
+            prepareSession(session)
+            handlers = [SessionHandler(session, certificateName: certificateName)]
         case .http1:
             handlers = HTTP1Handler.pipeline(
                 front,

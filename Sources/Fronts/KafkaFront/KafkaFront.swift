@@ -12,8 +12,8 @@ public import MartletTiering
 /// stateful components and passes the shard's events to them:
 ///
 ///     KafkaSession → RequestDispatcher ┬ login and ApiVersions: on the connection's shard
-///                                      ├ partition requests: split by owning shard, rejoined in order
-///                                      └ metadata, admin and coordinator requests: on the home shard
+///                                      ├ partition and coordinator requests: split by owning shard
+///                                      └ metadata and admin requests: on the home shard
 ///
 /// It holds no durable state, and takes time and randomness only from its `FrontContext`.
 public final class KafkaFront: ProtocolFront {
@@ -62,10 +62,8 @@ public final class KafkaFront: ProtocolFront {
         fetches.tick()
         shareRequests.fetcher.tick()
         context.shares.tick()
-        if context.isHome {
-            context.coordinators.tick()
-            endpointRecovery.tick()
-        }
+        context.coordinators.tick()
+        if context.isHome { endpointRecovery.tick() }
         retention.tick()
         context.tiering?.tick()
         appender.tick()
@@ -80,6 +78,8 @@ public final class KafkaFront: ProtocolFront {
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
         context.shares.forget(effects.droppedGroups)
+        retention.forget(effects.droppedGroups)
+        context.elections.poll()
         wakeFetches(of: effects.advancedGroups)
         flush()
     }

@@ -50,7 +50,9 @@ struct NodeIdentity: Equatable {
     var dataKey: String?
 
     /// The format of the whole data directory; 2 has several shards and 3 is encrypted.
-    static let formatNewest: UInt64 = 3
+    ///
+    /// Format 4 has several shards that share the coordinators, and may be encrypted.
+    static let formatNewest: UInt64 = 4
 
     init(cluster: ClusterID, node: NodeID, name: String, boots: UInt64) {
         self.cluster = cluster
@@ -71,7 +73,7 @@ struct NodeIdentity: Equatable {
     var text: String {
         let hasOneShard = shards.shardCount == 1
         let file = IdentityFile(
-            format: dataKey != nil ? 3 : hasOneShard ? 1 : 2,
+            format: shards.spreadsCoordinators ? 4 : dataKey != nil ? 3 : hasOneShard ? 1 : 2,
             cluster: String(cluster.number, radix: 16),
             node: String(node.number, radix: 16),
             name: name,
@@ -123,13 +125,12 @@ struct NodeIdentity: Equatable {
             guard let number = UInt64(text, radix: 16) else { return nil }
             formerClusters.append(ClusterID(number))
         }
-        if format == 3 {
-            guard file.dataKey != nil else { return nil }
-            dataKey = file.dataKey
-        }
-        if format == 2 || format == 3 && file.shards != nil {
+        if format == 3, file.dataKey == nil { return nil }
+        if format >= 3 { dataKey = file.dataKey }
+        if format == 2 || format == 4 || format == 3 && file.shards != nil {
             guard let layout = file.shards.flatMap(ShardLayout.init) else { return nil }
             shards = layout
+            shards.spreadsCoordinators = format == 4
         }
         if let text = file.incarnation {
             guard let number = UInt64(text, radix: 16) else { return nil }

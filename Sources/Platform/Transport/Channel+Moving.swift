@@ -8,20 +8,21 @@ public struct ConnectionMoved: Error {
 }
 
 extension Channel {
-    /// Continues a newly accepted connection on `loop`, as a new channel that `prepare` sets up.
+    /// Continues a connection on `loop`, as a new channel that the result of `detach` sets up.
     ///
-    /// A server bootstrap assigns loops only round-robin, so the socket is duplicated instead. Call this
-    /// from the child initializer, which must then throw ``ConnectionMoved``. Returns nil, and changes
-    /// nothing, if no descriptor is free.
+    /// A channel cannot change its loop, so the socket is duplicated. The caller must then close this channel,
+    /// which a child initializer does by throwing ``ConnectionMoved``. Returns nil, without calling `detach`,
+    /// if no descriptor is free.
     public func move(
         to loop: any EventLoop,
         readBytesMax: Int,
-        _ prepare: @escaping @Sendable (any Channel) throws -> Void
+        detach: () -> @Sendable (any Channel) throws -> Void
     ) -> EventLoopFuture<any Channel>? {
         let duplicate = try? pipeline.syncOperations.withUnsafeTransportIfAvailable(
             of: NIOBSDSocket.Handle.self
         ) { fcntl($0, F_DUPFD_CLOEXEC, 0) }
         guard let duplicate, duplicate >= 0 else { return nil }
+        let prepare = detach()
         return ClientBootstrap(group: loop)
             .channelOption(
                 .recvAllocator,
@@ -31,6 +32,15 @@ extension Channel {
                 channel.eventLoop.makeCompletedFuture { try prepare(channel) }
             }
             .withConnectedSocket(duplicate)
+    }
+
+    /// The same for a connection that has no state yet.
+    public func move(
+        to loop: any EventLoop,
+        readBytesMax: Int,
+        _ prepare: @escaping @Sendable (any Channel) throws -> Void
+    ) -> EventLoopFuture<any Channel>? {
+        move(to: loop, readBytesMax: readBytesMax, detach: { prepare })
     }
 }
 

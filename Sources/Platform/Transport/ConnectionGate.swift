@@ -43,15 +43,22 @@ public final class ConnectionGate: Sendable {
         channel.closeFuture.whenComplete { _ in self.openCount.subtract(1, ordering: .relaxed) }
     }
 
+    /// Counts the channel on which an admitted connection continues, whatever the limit.
+    public func readmit(_ channel: any Channel) {
+        openCount.add(1, ordering: .relaxed)
+        channel.closeFuture.whenComplete { _ in self.openCount.subtract(1, ordering: .relaxed) }
+    }
+
     /// Adds TLS to an accepted connection, and reports it if the handshake fails.
     @discardableResult
     public func secure(
         _ channel: any Channel,
         on listener: String,
-        with context: NIOSSLContext
+        with context: NIOSSLContext,
+        filter: CertificateFilter?
     ) throws -> NIOSSLServerHandler {
         let source = channel.remoteAddress
-        let tls = NIOSSLServerHandler(context: context)
+        let tls = filter?.acceptingHandler(context) ?? NIOSSLServerHandler(context: context)
         try channel.pipeline.syncOperations.addHandler(tls)
         try channel.pipeline.syncOperations.addHandler(
             HandshakeFailureHandler {
@@ -82,6 +89,7 @@ private final class HandshakeFailureHandler: ChannelInboundHandler {
         {
             report(NetworkErrorText.sentence(of: error))
         }
+        if let rejection = error as? CertificateFilter.Rejection { report(rejection.description) }
         context.fireErrorCaught(error)
     }
 }

@@ -5,7 +5,7 @@ internal import MartletBytes
 struct FrameQueue {
     private var frames = Deque<ByteSlices>()
     private var byteCount = 0
-    private var isOpen = false
+    private(set) var isOpen = false
 
     /// Whether the loop will look into the queue without being woken.
     private var isAwake = false
@@ -41,6 +41,8 @@ struct FrameQueue {
         if batch.isEmpty { isAwake = false }
         return batch
     }
+
+    mutating func noteDropped(_ count: UInt64) { droppedCount += count }
 
     mutating func open() { isOpen = true }
 

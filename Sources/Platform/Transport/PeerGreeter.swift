@@ -123,7 +123,7 @@ final class PeerGreeter: ChannelInboundHandler {
             greeter.ping(context)
         }
         state = .open(pings: pings)
-        link.opened(context.channel)
+        link.opened(context.channel, offer: LaneOffer(bytes))
     }
 
     private func ping(_ context: ChannelHandlerContext) {

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MartletBytes
 internal import MartletModel
 internal import MartletPeerWire
@@ -8,6 +9,8 @@ internal import NIOSSL
 internal import Synchronization
 
 /// The dialling side: keeps a connection to one peer and sends this node's frames on it.
+///
+/// While it is connected, the link of lane 0 has a link for each further lane that the peer offers.
 final class PeerLink: Sendable {
     let peer: PeerAddress
     private let settings: PeerTransportSettings
@@ -16,6 +19,10 @@ final class PeerLink: Sendable {
     private let tell: @Sendable (PeerFact) -> Void
     private let queue = Mutex(FrameQueue())
     private let state: NIOLoopBoundBox<State>
+
+    /// How a further lane opens, and the IP address that lane 0 has reached; nil on lane 0.
+    private let lane: (preface: LanePreface, host: String)?
+    private let otherLanes = Mutex<[PeerLink]>([])
 
     /// On the link's loop only.
     private struct State {
@@ -29,19 +36,24 @@ final class PeerLink: Sendable {
         var isStopped = false
         var isFlushing = false
         var lastComplaint: String?
+
+        /// When the last connection was opened, and how many refusals after it may still be reported.
+        var openedAt = NIODeadline.distantPast
+        var refusalsToReport = 0
     }
 
     init(
         to peer: PeerAddress,
         from settings: PeerTransportSettings,
         office: PeerOffice,
-        on loop: any EventLoop,
+        lane: (preface: LanePreface, host: String)? = nil,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         self.peer = peer
         self.settings = settings
         self.office = office
-        self.loop = loop
+        self.lane = lane
+        loop = office.loops[Int(lane?.preface.lane ?? 0)]
         self.tell = tell
         state = NIOLoopBoundBox.makeBoxSendingValue(
             State(pause: settings.timings.redialMin),
@@ -49,7 +61,11 @@ final class PeerLink: Sendable {
         )
     }
 
-    var droppedCount: UInt64 { queue.withLock { $0.droppedCount } }
+    var droppedCount: UInt64 {
+        otherLanes.withLock {
+            $0.reduce(queue.withLock { $0.droppedCount }) { $0 + $1.droppedCount }
+        }
+    }
 
     func start() { loop.execute { self.dial() } }
 
@@ -71,17 +87,63 @@ final class PeerLink: Sendable {
         loop.execute { self.flush() }
     }
 
+    /// Sends a shard's frame on its lane, or on lane 0 while that is broken.
+    func send(_ frame: ByteSlices, from shard: ShardID) {
+        let link = otherLanes.withLock { links -> PeerLink? in
+            let lane = shard.number % (links.count + 1)
+            return lane > 0 ? links[lane - 1] : nil
+        }
+        guard let link, let mustWake = link.queue.withLock({ $0.isOpen ? $0.append(frame) : nil })
+        else { return send(frame) }
+        if mustWake { link.loop.execute { link.flush() } }
+    }
+
+    /// A lane queues frames during its first handshake, because a later change of lanes would reorder them.
+    private func openLanes(_ offer: LaneOffer, at host: String) {
+        let links = stride(from: 1, to: min(Int(offer.count), office.laneCount), by: 1).map {
+            let preface = LanePreface(lane: UInt8($0), token: offer.token)
+            return PeerLink(to: peer, from: settings, office: office, lane: (preface, host)) { _ in
+            }
+        }
+        for link in links {
+            link.queue.withLock { $0.open() }
+            link.start()
+        }
+        otherLanes.withLock { $0 = links }
+    }
+
+    private func closeLanes() {
+        otherLanes.withLock { links in
+            for link in exchange(&links, with: []) {
+                let count = link.droppedCount
+                queue.withLock { $0.noteDropped(count) }
+                _ = link.stop()
+            }
+        }
+    }
+
     /// Resolves the peer's name before the connect timeout starts.
     ///
     /// A slow answer is therefore still used, and a link never has more than one lookup in flight.
     private func dial() {
         guard !state.value.isStopped else { return }
-        let lookup = HostLookup(host: peer.host, port: peer.port, on: loop)
+        let lookup = HostLookup(host: lane?.host ?? peer.host, port: peer.port, on: loop)
         lookup.addresses.flatMap { _ in self.connect(lookup) }
             .whenFailure { error in
+                self.queue.withLock { $0.close() }
                 self.complain("cannot be reached: \(NetworkErrorText.sentence(of: error))")
+                self.reportIfRefused(error)
                 self.redial()
             }
+    }
+
+    private func reportIfRefused(_ error: any Error) {
+        let attempts = (error as? NIOConnectionError)?.connectionErrors.map(\.error) ?? [error]
+        guard !state.value.isStopped, state.value.refusalsToReport > 0,
+            attempts.contains(where: { ($0 as? IOError)?.errnoCode == ECONNREFUSED })
+        else { return }
+        state.value.refusalsToReport -= 1
+        tell(.portClosed(at: peer.node))
     }
 
     private func connect(_ lookup: HostLookup) -> EventLoopFuture<any Channel> {
@@ -103,8 +165,11 @@ final class PeerLink: Sendable {
     private func prepare(_ channel: any Channel) throws {
         try Keepalive.enable(on: channel)
         channel.stopPacing(ifLoopback: try? SocketAddress(ipAddress: peer.host, port: peer.port))
+        if let lane {
+            try channel.pipeline.syncOperations.addHandler(FirstBytes(sent: lane.preface.encoded))
+        }
         let session = try settings.tls.map {
-            try NIOSSLClientHandler(context: $0.client, serverHostname: peer.hostname)
+            try $0.diallingHandler(hostname: peer.hostname)
         }
         if let session { try channel.pipeline.syncOperations.addHandler(session) }
         let hello = PeerHello(cluster: settings.cluster, source: settings.own, target: peer.node)
@@ -121,6 +186,7 @@ final class PeerLink: Sendable {
         let backoff = loop.makePromise(of: Void.self)
         backoff.futureResult.whenSuccess { self.dial() }
         loop.scheduleTask(in: PeerTimings.jittered(pause)) {}.futureResult.cascade(to: backoff)
+        guard lane == nil else { return }
         // A wiped peer waits only an election timeout for this node's objection (ADR 13).
         office.onNextHello(from: peer.node) { [loop, shortest = settings.timings.redialMin] in
             loop.scheduleTask(in: shortest) { backoff.succeed() }
@@ -143,12 +209,18 @@ extension PeerLink {
     }
 
     /// The peer has answered the hello: frames may go.
-    func opened(_ channel: any Channel) {
+    func opened(_ channel: any Channel, offer: LaneOffer?) {
+        if lane == nil, let offer, let host = channel.remoteAddress?.ipAddress {
+            openLanes(offer, at: host)
+        }
         state.value.channel = channel
         state.value.pause = settings.timings.redialMin
         state.value.lastComplaint = nil
+        state.value.openedAt = .now()
+        state.value.refusalsToReport = Limits.refusalsReportedMax
         queue.withLock { $0.open() }
         tell(.connected(to: peer.node))
+        flush()
     }
 
     /// Returns false if the verdict is another cluster's; older versions do not name their `directory`.
@@ -169,8 +241,11 @@ extension PeerLink {
         state.value.channel = nil
         state.value.dialled = nil
         queue.withLock { $0.close() }
+        closeLanes()
         if wasOpen {
             tell(.disconnected(from: peer.node, reason))
+            // A failover waits for the outcome. Only a peer that keeps closing connections needs a pause.
+            if .now() - state.value.openedAt > settings.timings.redialMax { return dial() }
         } else {
             complain(reason)
         }

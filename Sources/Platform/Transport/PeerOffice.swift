@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletModel
 internal import MartletPeerWire
 internal import NIOCore
+internal import NIOSSL
 internal import Synchronization
 
 /// What all accepted connections of a transport share.
@@ -10,10 +11,14 @@ final class PeerOffice: Sendable {
     let formerClusters: [ClusterID]
     let own: NodeID
     let timings: PeerTimings
-    let deliver: @Sendable (NodeID, ByteSlice) -> Void
+    let deliver: @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void
     let roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
     let inheritedSettings: String
     let tls: PeerTLS?
+
+    /// Indexed by lane.
+    let loops: [any EventLoop]
+    private let lanesByToken = Mutex<[UInt64: AcceptedLanes]>([:])
     private let connectionsMax: Int
     private let directory: Mutex<Directory>
     private let tell: @Sendable (PeerFact) -> Void
@@ -30,7 +35,8 @@ final class PeerOffice: Sendable {
 
     init(
         _ settings: PeerTransportSettings,
-        deliver: @escaping @Sendable (NodeID, ByteSlice) -> Void,
+        loops: [any EventLoop],
+        deliver: @escaping @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         cluster = settings.cluster
@@ -42,6 +48,7 @@ final class PeerOffice: Sendable {
         tls = settings.tls
         connectionsMax = settings.connectionsMax
         directory = Mutex(Directory(peers: settings.peers.filter { $0.node != settings.own }))
+        self.loops = loops
         self.deliver = deliver
         self.tell = tell
     }
@@ -92,8 +99,43 @@ final class PeerOffice: Sendable {
         tell(.refused("connection from \(source?.ipAddress ?? "an unknown address"): \(reason)"))
     }
 
+    /// The lanes for each peer and direction; all beyond the first take half of the connection limit at most.
+    var laneCount: Int {
+        min(loops.count, 1 + connectionsMax / 4 / max(1, directory.withLock { $0.peers.count }))
+    }
+
+    /// Accepts further lanes for as long as `channel` is open; nil if this node has only one.
+    func offerLanes(to node: NodeID, on channel: any Channel) -> AcceptedLanes? {
+        guard case let count = laneCount, count > 1 else { return nil }
+        let lanes = AcceptedLanes(count: count, of: node, on: channel.eventLoop)
+        lanesByToken.withLock { $0[lanes.offer.token] = lanes }
+        channel.closeFuture.whenComplete { _ in
+            self.lanesByToken.withLock { $0[lanes.offer.token] = nil }
+            lanes.close()
+        }
+        return lanes
+    }
+
+    func lanes(for token: UInt64) -> AcceptedLanes? { lanesByToken.withLock { $0[token] } }
+
+    /// Sets up a connection that the listener has accepted, or that has moved to its lane's loop.
+    func accept(_ channel: any Channel, as lane: PeerReceiver.Lane? = nil) throws {
+        guard admit(channel) else {
+            refused("too many connections on the peer port", from: channel.remoteAddress)
+            throw TooManyConnections()
+        }
+        let pipeline = channel.pipeline.syncOperations
+        let session = tls.map { $0.acceptingHandler() }
+        let receiver = PeerReceiver(self, tls: session, lane: lane)
+        if lane == nil, loops.count > 1 {
+            try pipeline.addHandler(LaneDetector(self, before: receiver))
+        }
+        if let session { try pipeline.addHandler(session) }
+        try pipeline.addHandler(receiver)
+    }
+
     /// Remembers the connection until it is closed; false if there are too many.
-    func admit(_ channel: any Channel) -> Bool {
+    private func admit(_ channel: any Channel) -> Bool {
         guard open.withLock({ $0.insert(channel, limit: connectionsMax) }) else { return false }
         channel.closeFuture.whenComplete { _ in self.open.withLock { $0.remove(channel) } }
         return true

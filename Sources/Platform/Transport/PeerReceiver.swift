@@ -9,6 +9,7 @@ internal import NIOSSL
 final class PeerReceiver: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
+    typealias Lane = (number: Int, siblings: AcceptedLanes)
 
     private enum State {
         /// Becomes `receiving` or `answeringQuery` with a valid hello, or `closed`.
@@ -29,12 +30,21 @@ final class PeerReceiver: ChannelInboundHandler {
     private var watch: RepeatedTask?
 
     /// Nil once the peer is admitted.
-    private var screen: PeerScreen? = PeerScreen()
+    private var screen: PeerScreen?
 
-    init(_ office: PeerOffice, tls: NIOSSLServerHandler? = nil) {
+    /// Nil on lane 0, which has `offered` the others instead.
+    private let lane: Lane?
+    private var offered: AcceptedLanes?
+
+    init(_ office: PeerOffice, tls: NIOSSLServerHandler? = nil, lane: Lane? = nil) {
         self.office = office
         self.tls = tls
+        self.lane = lane
+        screen = lane == nil ? PeerScreen() : nil
     }
+
+    /// Keeps the end of the connection from being reported.
+    func ignoreClosing() { state = .closed }
 
     func channelActive(context: ChannelHandlerContext) {
         let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
@@ -87,6 +97,12 @@ final class PeerReceiver: ChannelInboundHandler {
                 )
             }
             let verdict = office.verdict(on: hello.source)
+            if let lane, lane.siblings.node != hello.source {
+                return close(context, "node \(hello.source.hex) opened a lane of another node")
+            }
+            if lane == nil, verdict == .welcome {
+                offered = office.offerLanes(to: hello.source, on: context.channel)
+            }
             answer(hello, verdict, context)
             try hello.check(cluster: office.cluster, own: office.own, dialled: nil)
             switch verdict {
@@ -95,6 +111,7 @@ final class PeerReceiver: ChannelInboundHandler {
             case .removed: throw .removedNode(hello.source, by: office.own)
             }
             state = .receiving(from: hello.source)
+            if let lane { return lane.siblings.assign(context.channel, to: lane.number) }
             office.assign(context.channel, to: hello.source)
             office.noteHello(from: hello.source)
         } catch {
@@ -134,7 +151,7 @@ final class PeerReceiver: ChannelInboundHandler {
     ///
     /// The signature alone is not enough, because the same authority may sign client certificates.
     private func hasCertificate(for hosts: [String], _ context: ChannelHandlerContext) -> Bool {
-        guard let tls else { return true }
+        guard let tls, office.tls?.verifiesHost != false else { return true }
         guard let certificate = tls.peerCertificate else { return false }
         let names = CertificateNames(certificate)
         return hosts.contains(where: names.covers)
@@ -157,6 +174,7 @@ final class PeerReceiver: ChannelInboundHandler {
         if verdict == .removed, let own = office.directories?.own {
             bytes.writeInteger(own.number, endianness: .little)
         }
+        offered?.offer.write(to: &bytes)
         context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
     }
 
@@ -201,11 +219,12 @@ final class PeerReceiver: ChannelInboundHandler {
             return false
         }
         switch screen?.examine(frame, from: node, office.directories) {
-        case nil: office.deliver(node, frame)
+        case nil: office.deliver(node, frame, lane?.number ?? 0)
         case .undecided?: break
         case .admitted(let frames)?:
             screen = nil
-            for frame in frames { office.deliver(node, frame) }
+            for frame in frames { office.deliver(node, frame, 0) }
+            offered?.admission.succeed()
         case .foreign?:
             let reason =
                 "ignoring node \(node.hex): it was wiped, or belongs to another cluster with the same "

@@ -3,7 +3,6 @@ public import MartletEnvironment
 public import MartletModel
 public import NIOCore
 internal import NIOPosix
-internal import NIOSSL
 public import MartletPeerWire
 internal import Synchronization
 
@@ -15,11 +14,12 @@ internal import Synchronization
 /// length of zero is a ping, which the other side answers with the same; a side that hears nothing
 /// for ten seconds closes the connection, and the dialling side dials again.
 ///
+/// If both nodes have several shards, each shard gets such a connection on its own event loop, a *lane*.
+///
 /// A frame that finds no connection or too long a queue is dropped: whoever sent it repeats what
 /// matters. A frame that is damaged, or in another node's name, ends the connection.
 public final class PeerTransport: Network, Sendable {
     private let settings: PeerTransportSettings
-    private let group: any EventLoopGroup
     private let links = Mutex(Links())
     private let tell: @Sendable (PeerFact) -> Void
     private let office: PeerOffice
@@ -32,17 +32,16 @@ public final class PeerTransport: Network, Sendable {
         var isStopped = false
     }
 
-    /// `deliver` is called on the group's loops with each frame and the node that it came from, in
-    /// the order in which that node sent them; `tell` with what happens to connections.
+    /// `deliver` is called on each lane's loop with its frames, in the order in which they were sent;
+    /// `tell` with what happens to connections.
     public init(
         _ settings: PeerTransportSettings,
-        on group: any EventLoopGroup,
-        deliver: @escaping @Sendable (NodeID, ByteSlice) -> Void,
+        on loops: [any EventLoop],
+        deliver: @escaping @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         self.settings = settings
-        self.group = group
-        office = PeerOffice(settings, deliver: deliver, tell: tell)
+        office = PeerOffice(settings, loops: loops, deliver: deliver, tell: tell)
         self.tell = tell
         let peers = settings.peers.filter { $0.node != settings.own }
         links.withLock { links in
@@ -51,7 +50,7 @@ public final class PeerTransport: Network, Sendable {
     }
 
     private func link(to peer: PeerAddress) -> PeerLink {
-        PeerLink(to: peer, from: settings, office: office, on: group.next(), tell: tell)
+        PeerLink(to: peer, from: settings, office: office, tell: tell)
     }
 
     /// Makes the transport ignore nodes of another cluster that has the same IDs.
@@ -88,7 +87,9 @@ public final class PeerTransport: Network, Sendable {
     public func start() async throws -> Int {
         let channel =
             try await ServerBootstrap
-            .connections(on: group, readBytesMax: Limits.readBytesMax) { try self.accept($0) }
+            .connections(on: office.loops[0], readBytesMax: Limits.readBytesMax) {
+                try self.office.accept($0)
+            }
             .bind(host: settings.host, port: settings.port).get()
         listener.withLock { $0 = channel }
         let opened = links.withLock { links in
@@ -110,10 +111,29 @@ public final class PeerTransport: Network, Sendable {
         }
         var closed = open.map { $0.stop() } + office.stop()
         if let channel { closed.append(channel.closeFuture) }
-        return .andAllComplete(closed, on: group.next())
+        return .andAllComplete(closed, on: office.loops[0])
     }
 
     public func send(_ frame: ByteSlices, to node: NodeID) { link(of: node)?.send(frame) }
+
+    /// The network of one shard, which sends on that shard's lane.
+    public func network(of shard: ShardID) -> any Network {
+        shard == .home ? self : ShardNetwork(self, shard)
+    }
+
+    private final class ShardNetwork: Network {
+        private let transport: PeerTransport
+        private let shard: ShardID
+
+        init(_ transport: PeerTransport, _ shard: ShardID) {
+            self.transport = transport
+            self.shard = shard
+        }
+
+        func send(_ frame: ByteSlices, to node: NodeID) {
+            transport.link(of: node)?.send(frame, from: shard)
+        }
+    }
 
     private func link(of node: NodeID) -> PeerLink? { links.withLock { $0.ofPeers[node] } }
 
@@ -125,16 +145,6 @@ public final class PeerTransport: Network, Sendable {
     /// The same, of those for one node.
     public func droppedFrameCount(for node: NodeID) -> UInt64 {
         link(of: node)?.droppedCount ?? 0
-    }
-
-    private func accept(_ channel: any Channel) throws {
-        guard office.admit(channel) else {
-            office.refused("too many connections on the peer port", from: channel.remoteAddress)
-            throw TooManyConnections()
-        }
-        let tls = settings.tls.map { NIOSSLServerHandler(context: $0.server) }
-        if let tls { try channel.pipeline.syncOperations.addHandler(tls) }
-        try channel.pipeline.syncOperations.addHandler(PeerReceiver(office, tls: tls))
     }
 }
 

@@ -35,5 +35,8 @@ final class ConnectionPlacement: Sendable {
         }
     }
 
+    /// Counts a connection that has moved to a shard.
+    func add(to shard: ShardID) { loads.withLock { $0[shard.number] += 1 } }
+
     func release(_ shard: ShardID) { loads.withLock { $0[shard.number] -= 1 } }
 }

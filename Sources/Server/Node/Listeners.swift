@@ -7,6 +7,7 @@ internal import MartletNodeSettings
 internal import MartletEtcdFront
 internal import MartletEtcdHTTP
 internal import MartletKafkaFront
+internal import MartletPKI
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
@@ -27,7 +28,7 @@ struct Listeners: Sendable {
     private let xds: XDSServer?
 
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
-    private static let readBytesMax = 128 << 10
+    static let readBytesMax = 128 << 10
 
     init(
         shards: [ShardLoop],
@@ -175,7 +176,7 @@ struct Listeners: Sendable {
         let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)
         try pipeline.addHandler(input)
         let session = try tls.map {
-            try gate.secure(channel, on: service.rawValue, with: $0.context)
+            try gate.secure(channel, on: service.rawValue, with: $0.context, filter: $0.filter)
         }
         let identifying = try track(channel, on: listener, tls: session, shard: shard)
         input.tenant = { [tracked = ConnectionTracker.connection(of: channel)] in tracked?.tenant }
@@ -183,6 +184,10 @@ struct Listeners: Sendable {
         case .etcd:
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
                 identifying?.peerCommonName
+            }
+            if tls == nil, let placement = placements[.etcd] {
+                let mover = EtcdConnectionMover(shards: shards, gate: gate, placement: placement)
+                handler.prepareSession = { mover.allowMoves(of: $0, on: channel) }
             }
             try pipeline.addHandler(handler)
         case .kafka:
@@ -193,7 +198,11 @@ struct Listeners: Sendable {
             )
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
             if let identifying, listener.tls?.clientAuthority != nil {
-                session.identifyByCertificate { [weak identifying] in identifying?.peerCommonName }
+                session.identifyByCertificate { [weak identifying] in
+                    identifying?.peerCommonName
+                } subject: { [weak identifying] in
+                    (try? identifying?.peerCertificate?.toDERBytes()).flatMap(SubjectName.of)
+                }
             }
             try pipeline.addHandler(SessionHandler(session))
         case .http:

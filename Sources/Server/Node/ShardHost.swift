@@ -45,6 +45,7 @@ final class ShardHost: Sendable {
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
+    private let vaultRenewal: Task<Void, Never>?
     private let isolation: PeerIsolation?
     private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
@@ -73,6 +74,7 @@ final class ShardHost: Sendable {
         self.shards = shards
         var settings = configuration.runtimeSettings
         settings.tokens = tokens
+        vaultRenewal = VaultTokenRenewal.start(for: configuration.wrappingKey, log: log)
         let tracing = configuration.startTracing(log: log)
         exporter = tracing?.exporter
         settings.tracing = tracing?.shared
@@ -87,7 +89,7 @@ final class ShardHost: Sendable {
             storage: recovered,
             workers: reportWorkers
         )
-        let (cache, meter) = (configuration.cacheNode(), ServiceMeter())
+        let (cache, meter) = (configuration.cacheNode(shardCount: shards.count), ServiceMeter())
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
@@ -108,14 +110,10 @@ final class ShardHost: Sendable {
             limits: configuration.httpLimits,
             logger: log.logger
         )
-        // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.
-        // That pays off if it takes encryption or bulk traffic away from the home shard.
-        let spreadsPeers =
-            certificates.peer != nil || shards.count >= ShardMap.shardsForDedicatedHome
         transport = PeerTransport.make(
             for: configuration,
             tls: certificates.peer,
-            on: spreadsPeers ? group : home.loop,
+            on: shards.map(\.loop),
             runtime: runtime,
             home: home,
             isolation: isolation
@@ -146,7 +144,7 @@ final class ShardHost: Sendable {
                     in: path,
                     mailbox: runtime.mailbox(of: id)
                 ),
-                network: transport.map { isolation?.filtering($0) ?? $0 },
+                network: (transport?.network(of: id)).map { isolation?.filtering($0) ?? $0 },
                 clock: SystemClock(),
                 wallClock: SystemWallClock(),
                 random: SystemRandomSource(),
@@ -188,6 +186,7 @@ final class ShardHost: Sendable {
     ///
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
+        vaultRenewal?.cancel()
         await backups.stop()
         await xds?.stop()
         await schemaIDs.stop()

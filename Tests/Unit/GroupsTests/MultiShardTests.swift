@@ -134,12 +134,12 @@ import Testing
         #expect(record?.shardBatches == cluster.nodes[0].dropFirst().map(\.batch))
     }
 
-    @Test func coordinatorsStayOnTheHomeShard() throws {
+    @Test func coordinatorsSpreadLikePartitions() throws {
         cluster[1].shard.propose(.coordinatorsFounded)
         cluster.tick(30)
         let coordinators = try #require(cluster[1].shard.metadata?.coordinators.map(\.group))
         #expect(!coordinators.isEmpty)
-        #expect(coordinators.allSatisfy { cluster[1].shard.status($0)?.leader != nil })
-        #expect(coordinators.allSatisfy { cluster[1, 2].shard.owner(of: $0) == .home })
+        #expect(coordinators.allSatisfy { cluster[1].shard.leader(of: $0) != nil })
+        #expect(Set(coordinators.map { cluster[1, 2].shard.owner(of: $0).number }) == [1, 2])
     }
 }

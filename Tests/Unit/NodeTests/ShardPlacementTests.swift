@@ -43,7 +43,7 @@ struct ShardPlacementTests {
             change(&capacity)
             return capacity.shardCount
         }
-        #expect(ample.shardCount == 4)
+        #expect(ample.shardCount == 3 && count { $0.cpuCount = 2 } == 1)
         #expect(count { $0.cpuCount = 64 } == 8)
         #expect(count { $0.cpuCount = 0 } == 1)
         #expect(count { $0.memoryBytes = 512 << 20 } == 2)

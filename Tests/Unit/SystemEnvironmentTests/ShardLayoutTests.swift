@@ -33,7 +33,7 @@ import Testing
     @Test func severalShardsNeedTheNewFormatAndCannotBecomeFewer() throws {
         _ = try open(.automatic(3))
         #expect(
-            try identity.contains("\"format\" : 2,") && identity.contains("\"shards\" : \"0:3\"")
+            try identity.contains("\"format\" : 4,") && identity.contains("\"shards\" : \"0:3\"")
         )
         #expect(throws: DataDirectoryError.tooFewShards(path, requested: 2, recorded: 3)) {
             try open(.exactly(2))

@@ -11,6 +11,7 @@ import Synchronization
 final class Inbox: Sendable {
     enum Letter: Sendable, Equatable {
         case frame(NodeID, ByteSlice)
+        case laneFrame(Int, ByteSlice)
         case fact(PeerFact)
     }
 
@@ -28,7 +29,7 @@ final class Inbox: Sendable {
     }
 
     func frame() async -> Letter? {
-        await first { if case .frame = $0 { true } else { false } }
+        await first { if case .fact = $0 { false } else { true } }
     }
 
     /// The next fact whose sentence contains the text.
@@ -60,7 +61,8 @@ struct Station {
         at peerPort: Int? = nil,
         tls: Certificates? = nil,
         timings: PeerTimings = PeerTimings(),
-        roster: MemberRoster? = nil
+        roster: MemberRoster? = nil,
+        lanes: Int = 1
     ) async throws {
         let inbox = Inbox()
         var settings = PeerTransportSettings(
@@ -78,10 +80,14 @@ struct Station {
                 MultiThreadedEventLoopGroup.singleton.next().makeSucceededFuture(roster)
             }
         }
+        let loops = (0..<lanes).map { _ in MultiThreadedEventLoopGroup.singleton.next() }
         transport = PeerTransport(
             settings,
-            on: MultiThreadedEventLoopGroup.singleton,
-            deliver: { inbox.post(.frame($0, $1)) },
+            on: loops,
+            deliver: { node, frame, lane in
+                loops[lane].preconditionInEventLoop()
+                inbox.post(lane == 0 ? .frame(node, frame) : .laneFrame(lane, frame))
+            },
             tell: { inbox.post(.fact($0)) }
         )
         self.inbox = inbox

@@ -3,7 +3,7 @@ public import MartletModel
 internal import MartletPeerWire
 internal import MartletReplication
 
-/// Decodes peers' frames on the home shard, and passes each item to the shard and component it is for.
+/// Decodes the peer frames that arrive on one shard, and passes each item to the shard and component it is for.
 public final class PeerInbox {
     private unowned let plane: ControlPlane
     private let engine: ReplicationEngine
@@ -15,6 +15,9 @@ public final class PeerInbox {
 
     /// The note that precedes the current frame's next greeting.
     private var witnessed: ShardWatermarks?
+
+    /// The first bytes of the notes that this shard's fronts route themselves; others go to the home shard.
+    public var localNoteKinds: [UInt8] = []
 
     init(
         _ plane: ControlPlane,
@@ -33,7 +36,6 @@ public final class PeerInbox {
     ///
     /// Removed nodes are ignored.
     public func receive(_ frame: ByteSlice, from node: NodeID, isVerified: Bool) {
-        precondition(cluster.isHome, "peer frames go to the home shard")
         guard !cluster.removedNodes.contains(node) else { return }
         do throws(DecodeError) {
             var reader = try PeerFrameReader(frame, isSound: isVerified)
@@ -42,6 +44,17 @@ public final class PeerInbox {
         } catch {
             engine.context.report(.malformedFrame(from: node, "\(error)"))
         }
+        finishFrame(of: node)
+    }
+
+    /// Handles the part of a frame that another shard has passed on.
+    func receive(_ inputs: [PeerInput], from node: NodeID) {
+        guard !cluster.removedNodes.contains(node) else { return }
+        for input in inputs { handle(input, from: node) }
+        finishFrame(of: node)
+    }
+
+    private func finishFrame(of node: NodeID) {
         witnessed = nil
         for shard in forwarded.indices where !forwarded[shard].isEmpty {
             output.send(.peerInput(forwarded[shard], from: node), to: ShardID(shard))
@@ -49,9 +62,12 @@ public final class PeerInbox {
         }
     }
 
-    /// Handles input that the home shard has routed to this shard.
-    func handle(_ input: PeerInput, from node: NodeID) {
+    private func handle(_ input: PeerInput, from node: NodeID) {
         switch input {
+        case .forNode(let item):
+            do throws(DecodeError) { try route(item, from: node) } catch {
+                engine.context.report(.malformedFrame(from: node, "\(error)"))
+            }
         case .heartbeat(let heartbeat):
             if plane.monitor.receiveHeartbeat(from: node, boots: heartbeat.boots) {
                 plane.leaders.announceAll(to: node)
@@ -72,10 +88,13 @@ public final class PeerInbox {
     private func route(_ item: PeerItem, from node: NodeID) throws(DecodeError) {
         if let group = item.group {
             let owner = cluster.owner(of: group)
-            if case .leads = item, owner != .home { handle(.item(item), from: node) }
+            if case .leads = item, owner != .home { send(.item(item), from: node, to: .home) }
             return send(.item(item), from: node, to: owner)
         }
         switch item {
+        case .note(let note) where !note.isEmpty && localNoteKinds.contains(note[0]):
+            if plane.disks.isConfirmed { output.deliver(note, from: node) }
+        case _ where !cluster.isHome: send(.forNode(item), from: node, to: .home)
         case .greeting(let greeting):
             let heartbeats = plane.disks.receive(greeting, witnessed: witnessed.take(), from: node)
             for (shard, heartbeat) in heartbeats.enumerated() {
@@ -94,13 +113,14 @@ public final class PeerInbox {
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
         case .supportedLevel, .finalizeLevel: try plane.upgrade.receive(note, from: node)
+        case .controlVoters: try plane.voters.receive(note)
         case .groupLoads: plane.loads.receive(try LoadReport(decoding: note), from: node)
         case nil: if plane.disks.isConfirmed { output.deliver(note, from: node) }
         }
     }
 
     private func send(_ input: PeerInput, from node: NodeID, to shard: ShardID) {
-        if shard == .home {
+        if shard == cluster.shard {
             handle(input, from: node)
         } else {
             forwarded[shard.number].append(input)

@@ -7,7 +7,7 @@ internal import MartletModel
 /// Zero says nothing about a journal.
 public struct ShardWatermarks: Equatable, Sendable {
     let incarnation: Incarnation
-    private(set) var batches: [UInt64]
+    public private(set) var batches: [UInt64]
 
     init(incarnation: Incarnation, batches: [UInt64] = []) {
         self.incarnation = incarnation

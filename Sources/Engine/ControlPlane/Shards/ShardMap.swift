@@ -18,13 +18,16 @@ public struct ShardMap: Sendable, Equatable {
 
     public static let shardsMax = 64
 
-    /// From this many shards on, the home shard gets no spread groups, which keeps the default keyspace and
-    /// the coordinators out of bulk traffic's queue and sync.
+    /// From this many shards on, the home shard gets no spread groups, which keeps the default keyspace
+    /// out of bulk traffic's queue and sync.
     public static let shardsForDedicatedHome = 3
 
     public static let single = ShardMap(count: 1)
 
     public private(set) var ranges: [Range]
+
+    /// False in a data directory whose format keeps the coordinators on the home shard.
+    public var spreadsCoordinators = true
 
     public init(count: Int) {
         precondition((1...Self.shardsMax).contains(count), "invalid shard count \(count)")
@@ -55,7 +58,7 @@ public struct ShardMap: Sendable, Equatable {
         return map
     }
 
-    /// The shard of any group but a coordinator; see `ClusterState.owner(of:)`.
+    /// The shard of a group, unless it is a coordinator that is not spread; see `ClusterState.owner(of:)`.
     public func shard(of group: GroupID) -> ShardID {
         guard group > .lastReserved, let range = ranges.last(where: { $0.firstGroup <= group })
         else { return .home }

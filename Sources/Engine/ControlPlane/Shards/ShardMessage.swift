@@ -3,12 +3,13 @@ internal import MartletModel
 internal import MartletPeerWire
 internal import MartletReplication
 
-/// A message between the home shard and another shard of the same node.
+/// A message between two shards of the same node.
 public struct ShardMessage: Sendable {
     enum Body: Sendable {
+        case peerInput([PeerInput], from: NodeID)
+
         // From the home shard.
         case view(ClusterView, GroupChanges, urgentLeaders: [GroupID])
-        case peerInput([PeerInput], from: NodeID)
         case controlReadCompleted(UInt64, ReplicationOutcome)
 
         // To the home shard.
@@ -22,11 +23,28 @@ public struct ShardMessage: Sendable {
     }
 
     let body: Body
+
+    /// Whether the message need not wake its shard, as long as it precedes later inputs.
+    ///
+    /// A peer's watermarks matter only once that peer restarts, and then its greeting follows them.
+    public var mayWait: Bool {
+        guard case .peerInput(let inputs, _) = body else { return false }
+        return inputs.allSatisfy {
+            if case .forNode(.note(let note)) = $0 {
+                ShardNoteKind(of: note) == .ownWatermarks
+            } else {
+                false
+            }
+        }
+    }
 }
 
 /// A part of a peer's frame that concerns one shard.
 enum PeerInput: Sendable {
     case item(PeerItem)
+
+    /// An item of no group that has arrived on another shard, and that the home shard has yet to route.
+    case forNode(PeerItem)
     case heartbeat(PeerHeartbeat)
 }
 

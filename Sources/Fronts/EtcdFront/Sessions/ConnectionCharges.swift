@@ -32,7 +32,7 @@ final class ConnectionCharges {
 
     private let registry: ConnectionRegistry
     private let context: ShardContext
-    private var slot: ConnectionSlot?
+    private(set) var slot: ConnectionSlot?
     private var requestBytes = 0
     private var unresolvedCount = 0
     private var period = (end: Instant.zero, owedBytes: 0)
@@ -45,12 +45,15 @@ final class ConnectionCharges {
         self.context = context
     }
 
-    func open() {
-        let opened = ConnectionSlot(
-            in: context.budgets.tenantConnections,
-            under: context.access.tenancy,
-            at: context.now
-        )
+    /// A connection that comes from another shard brings its slot.
+    func open(keeping former: ConnectionSlot? = nil) {
+        let opened =
+            former
+            ?? ConnectionSlot(
+                in: context.budgets.tenantConnections,
+                under: context.access.tenancy,
+                at: context.now
+            )
         slot = opened
         move(to: opened.holder)
     }

@@ -36,7 +36,9 @@ final class HandlerContext {
     /// The time of the latest tick.
     private(set) var now: Instant
 
-    private lazy var coordinatorService = CoordinatorService(shard: shard, host: self)
+    private(set) lazy var coordinators = CoordinatorService(shard: shard, host: self)
+
+    private(set) lazy var elections = FirstElections(context: self)
 
     /// Serves share groups in this shard's partitions.
     private(set) lazy var shares = SharePartitionLeader(context: self)
@@ -56,7 +58,7 @@ final class HandlerContext {
         now = environment.clock.now
         router = ShardRouter(environment.routes, shard: shard)
         sessions = SessionRegistry(shared: shared, router: router)
-        metadata = MetadataCache(shard: shard, groupDefaults: shared.settings.groups)
+        metadata = MetadataCache(shard: shard, defaults: shared.settings)
     }
 
     var isHome: Bool { router.shard == .home }
@@ -83,15 +85,11 @@ final class HandlerContext {
         return call
     }
 
-    var coordinators: CoordinatorService {
-        precondition(isHome, "coordinators run on the home shard")
-        return coordinatorService
-    }
-
     func advance(to now: Instant) {
         self.now = max(self.now, now)
         traffic.tick(shard)
         deferred.runReady(at: self.now)
+        elections.poll()
     }
 
     func nanoseconds(since start: Instant) -> UInt64 {
@@ -168,7 +166,7 @@ extension HandlerContext: CoordinatorHost {
     var wallTime: Int64 { environment.wallClock.milliseconds }
     var nextConnectionID: UInt64 { shared.nextConnectionID }
     var groupSettings: GroupSettings { metadata.groupSettings }
-    var transactionSettings: TransactionSettings { shared.settings.transactions }
+    var transactionSettings: TransactionSettings { metadata.transactionSettings }
 
     func requestTurn() { environment.host.requestTurn() }
 
@@ -177,6 +175,14 @@ extension HandlerContext: CoordinatorHost {
         completions[lastWaiter] = completion
         requestTurn()
         return .ofStreams(0, request: lastWaiter)
+    }
+
+    func call<Value: Sendable>(
+        _ shard: ShardID,
+        _ work: @escaping CoordinatorService.Work<Value>,
+        completion: @escaping (Value) -> Void
+    ) {
+        router.call(shard, { work($0.context.coordinators, $1) }, completion: completion)
     }
 
     func group(of partition: TopicPartition) -> GroupID? {

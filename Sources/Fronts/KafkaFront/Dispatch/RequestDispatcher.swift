@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletController
+internal import MartletCoordinatorService
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
@@ -123,36 +124,55 @@ struct RequestDispatcher {
 
     private func routeToCoordinators(_ incoming: Incoming) throws(Rejection) {
         switch incoming.api {
-        case .joinGroup: try home(incoming) { GroupHandler(context: $0).joinGroup($1, $2) }
-        case .syncGroup: try home(incoming) { GroupHandler(context: $0).syncGroup($1, $2) }
-        case .heartbeat: try home(incoming) { GroupHandler(context: $0).heartbeat($1, $2) }
-        case .leaveGroup: try home(incoming) { GroupHandler(context: $0).leaveGroup($1, $2) }
+        case .joinGroup:
+            try coordinated(incoming, by: { $0.groupID }) { GroupHandler(context: $0).joinGroup }
+        case .syncGroup:
+            try coordinated(incoming, by: { $0.groupID }) { GroupHandler(context: $0).syncGroup }
+        case .heartbeat:
+            try coordinated(incoming, by: { $0.groupID }) { GroupHandler(context: $0).heartbeat }
+        case .leaveGroup:
+            try coordinated(incoming, by: { $0.groupID }) { GroupHandler(context: $0).leaveGroup }
         case .consumerGroupHeartbeat:
-            try home(incoming) { ConsumerGroupHandler(context: $0).heartbeat($1, $2) }
+            try coordinated(incoming, by: { $0.groupID }) {
+                ConsumerGroupHandler(context: $0).heartbeat
+            }
         case .consumerGroupDescribe:
-            try home(incoming) { ConsumerGroupHandler(context: $0).describeGroups($1, $2) }
+            try local(incoming, ConsumerGroupHandler(context: context).describeGroups)
         case .offsetCommit:
-            try home(incoming) { GroupOffsetHandler(context: $0).commitOffsets($1, $2) }
+            try coordinated(incoming, by: { $0.groupID }) {
+                GroupOffsetHandler(context: $0).commitOffsets
+            }
         case .offsetFetch:
-            try home(incoming) { GroupOffsetHandler(context: $0).fetchOffsets($1, $2) }
+            try local(incoming, GroupOffsetHandler(context: context).fetchOffsets)
         case .offsetDelete:
-            try home(incoming) { GroupOffsetHandler(context: $0).deleteOffsets($1, $2) }
+            try coordinated(incoming, by: { $0.groupID }) {
+                GroupOffsetHandler(context: $0).deleteOffsets
+            }
         case .describeGroups:
-            try home(incoming) { GroupAdminHandler(context: $0).describeGroups($1, $2) }
+            try local(incoming, GroupAdminHandler(context: context).describeGroups)
         case .listGroups: try home(incoming) { GroupAdminHandler(context: $0).listGroups($1, $2) }
         case .deleteGroups:
-            try home(incoming) { GroupAdminHandler(context: $0).deleteGroups($1, $2) }
+            try local(incoming, GroupAdminHandler(context: context).deleteGroups)
         case .initProducerID:
-            try home(incoming) { TransactionHandler(context: $0).initProducerID($1, $2) }
+            try coordinated(incoming, by: { $0.transactionalID }) {
+                TransactionHandler(context: $0).initProducerID
+            }
         case .addPartitionsToTxn:
-            try home(incoming) { TransactionHandler(context: $0).addPartitions($1, $2) }
+            try local(incoming, TransactionHandler(context: context).addPartitions)
         case .addOffsetsToTxn:
-            try home(incoming) { TransactionHandler(context: $0).addOffsets($1, $2) }
-        case .endTxn: try home(incoming) { TransactionHandler(context: $0).endTransaction($1, $2) }
+            try coordinated(incoming, by: { $0.transactionalID }) {
+                TransactionHandler(context: $0).addOffsets
+            }
+        case .endTxn:
+            try coordinated(incoming, by: { $0.transactionalID }) {
+                TransactionHandler(context: $0).endTransaction
+            }
         case .txnOffsetCommit:
-            try home(incoming) { TransactionHandler(context: $0).commitOffsets($1, $2) }
+            try coordinated(incoming, by: { $0.groupID }) {
+                TransactionHandler(context: $0).commitOffsets
+            }
         case .describeTransactions:
-            try home(incoming) { TransactionAdminHandler(context: $0).describeTransactions($1, $2) }
+            try local(incoming, TransactionAdminHandler(context: context).describeTransactions)
         case .listTransactions:
             try home(incoming) { TransactionAdminHandler(context: $0).listTransactions($1, $2) }
         default: try routeToShareGroups(incoming)
@@ -164,9 +184,11 @@ struct RequestDispatcher {
         case .shareFetch: try local(incoming, timeout: { $0.maxWaitMs }, front.shareRequests.fetch)
         case .shareAcknowledge: try local(incoming, front.shareRequests.acknowledge)
         case .shareGroupHeartbeat:
-            try home(incoming) { ShareGroupHandler(context: $0).heartbeat($1, $2) }
+            try coordinated(incoming, by: { $0.groupID }) {
+                ShareGroupHandler(context: $0).heartbeat
+            }
         case .shareGroupDescribe:
-            try home(incoming) { ShareGroupHandler(context: $0).describeGroups($1, $2) }
+            try local(incoming, ShareGroupHandler(context: context).describeGroups)
         case .describeShareGroupOffsets:
             try admin(incoming) { ShareOffsetHandler(context: $0).describeOffsets($1, $2) }
         case .alterShareGroupOffsets:
@@ -241,6 +263,18 @@ struct RequestDispatcher {
         }
         guard context.satisfiesPolicy(request, call) else { return }
         ProduceHandler(context: context).produce(request, call)
+    }
+
+    /// Runs a handler on the shard that coordinates the request's key, or here if it has none.
+    private func coordinated<Request: PolicedRequest>(
+        _ incoming: Incoming,
+        by key: (Request) -> ByteSlice?,
+        _ handler: @escaping @Sendable (HandlerContext) -> (Request, Call) -> Void
+    ) throws(Rejection) {
+        try local(incoming) { (request: Request, call) in
+            let owner = key(request).map { context.coordinators.owner(of: call.scope.storedID($0)) }
+            context.router.send(to: owner ?? client.shard) { handler($0.context)(request, call) }
+        }
     }
 
     private func home<Request: PolicedRequest>(
@@ -332,9 +366,9 @@ struct RequestDispatcher {
         )
         call.arrivedAt = arrivedAt
         if let cost = incoming.cost {
-            quotas.charge(identity, cost.priority, cost.transfer)
+            quotas.charge(identity, client: call.quotaClient, cost.priority, cost.transfer)
             call.throttleMilliseconds = quotas.throttleMilliseconds(
-                identity,
+                of: call,
                 cost.priority,
                 cost.transfer
             )

@@ -6,8 +6,8 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// Serves the consumer group protocol of KIP-848 on the home shard.
-struct ConsumerGroupHandler: RequestHandler {
+/// Serves the consumer group protocol of KIP-848 on the coordinators' shards.
+struct ConsumerGroupHandler: CoordinatorHandler {
     unowned let context: HandlerContext
 
     func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ call: Call) {
@@ -48,7 +48,19 @@ struct ConsumerGroupHandler: RequestHandler {
     }
 
     func describeGroups(_ request: ConsumerGroupDescribeRequest, _ call: Call) {
-        var groups = request.groupIDs.once.map { describeConsumers($0, call) }
+        scatter(request.groupIDs.once, by: \.self, call) { owner, names, completion in
+            completion(names.map { owner.describeConsumers($0, call) })
+        } completion: {
+            answer(request, with: $0, call)
+        }
+    }
+
+    private func answer(
+        _ request: ConsumerGroupDescribeRequest,
+        with found: [ConsumerGroupDescribeResponse.Group],
+        _ call: Call
+    ) {
+        var groups = found
         for index in groups.indices
         where request.includeAuthorizedOperations && groups[index].errorCode == .none {
             groups[index].authorizedOperations = call.scope.authorizedOperations(

@@ -7,12 +7,24 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
 
-/// Serves DescribeGroups, ListGroups and DeleteGroups on the home shard.
-struct GroupAdminHandler: RequestHandler {
+/// Serves DescribeGroups, ListGroups and DeleteGroups on the coordinators' shards.
+struct GroupAdminHandler: CoordinatorHandler {
     unowned let context: HandlerContext
 
     func describeGroups(_ request: DescribeGroupsRequest, _ call: Call) {
-        var groups = request.groups.once.map { describe($0, call) }
+        scatter(request.groups.once, by: \.self, call) { owner, names, completion in
+            completion(names.map { owner.describe($0, call) })
+        } completion: {
+            answer(request, with: $0, call)
+        }
+    }
+
+    private func answer(
+        _ request: DescribeGroupsRequest,
+        with found: [DescribeGroupsResponse.Group],
+        _ call: Call
+    ) {
+        var groups = found
         for index in groups.indices
         where request.includeAuthorizedOperations && groups[index].errorCode == .none {
             groups[index].authorizedOperations = call.scope.authorizedOperations(
@@ -59,6 +71,21 @@ struct GroupAdminHandler: RequestHandler {
 
     /// Lists the groups that this node coordinates; clients ask every broker.
     func listGroups(_ request: ListGroupsRequest, _ call: Call) {
+        ListingGuard(context: context).check(call) { code in
+            guard code == .none else { return reply(ListGroupsResponse(errorCode: code), to: call) }
+            onEachShard {
+                $0.listOnThisShard(request, call)
+            } completion: { (parts: [ListGroupsResponse]) in
+                let code = parts.map(\.errorCode).first { $0 != .none } ?? KafkaErrorCode.none
+                reply(
+                    ListGroupsResponse(errorCode: code, groups: parts.flatMap(\.groups)),
+                    to: call
+                )
+            }
+        }
+    }
+
+    private func listOnThisShard(_ request: ListGroupsRequest, _ call: Call) -> ListGroupsResponse {
         var response = ListGroupsResponse()
         let scope = call.scope
         let seesAll = scope.permissions.allows(.describe, .cluster)
@@ -80,17 +107,27 @@ struct GroupAdminHandler: RequestHandler {
             !(states.isEmpty || states.contains(group.groupState.lowercased()))
                 || !(types.isEmpty || types.contains(group.groupType.lowercased()))
         }
-        reply(response, to: call)
+        return response
     }
 
     func deleteGroups(_ request: DeleteGroupsRequest, _ call: Call) {
-        let collector = ResultCollector<KafkaErrorCode>(count: request.groups.count) { codes in
+        scatter(request.groups, by: \.self, call) {
+            $0.delete($1, call, completion: $2)
+        } completion: { codes in
             let groups = zip(request.groups, codes).map {
                 DeleteGroupsResponse.Group(groupID: $0, errorCode: $1)
             }
             reply(DeleteGroupsResponse(groups: groups), to: call)
         }
-        for (slot, name) in request.groups.enumerated() {
+    }
+
+    private func delete(
+        _ names: [ByteSlice],
+        _ call: Call,
+        completion: @escaping ([KafkaErrorCode]) -> Void
+    ) {
+        let collector = ResultCollector(count: names.count, completion: completion)
+        for (slot, name) in names.enumerated() {
             guard authorizer(call).authorize(.delete, .group(name)) else {
                 collector.set(.groupAuthorizationFailed, at: slot)
                 continue

@@ -6,7 +6,7 @@ internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// Serves the classic consumer group protocol on the home shard.
+/// Serves the classic consumer group protocol on the coordinators' shards.
 struct GroupHandler: RequestHandler {
     unowned let context: HandlerContext
 

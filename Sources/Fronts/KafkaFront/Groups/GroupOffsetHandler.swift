@@ -6,8 +6,8 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
 
-/// Serves OffsetCommit, OffsetFetch and OffsetDelete on the home shard.
-struct GroupOffsetHandler: RequestHandler {
+/// Serves OffsetCommit, OffsetFetch and OffsetDelete on the coordinators' shards.
+struct GroupOffsetHandler: CoordinatorHandler {
     unowned let context: HandlerContext
 
     func commitOffsets(_ request: OffsetCommitRequest, _ call: Call) {
@@ -54,16 +54,29 @@ struct GroupOffsetHandler: RequestHandler {
     }
 
     func fetchOffsets(_ request: OffsetFetchRequest, _ call: Call) {
-        let names = call.version >= 8 ? request.groups.map(\.groupID) : [request.groupID]
-        coordinators.confirmLeadership(for: names.map(call.scope.storedID)) { isConfirmed in
-            answerOffsets(request, isConfirmed: isConfirmed, call)
+        let single = OffsetFetchRequest.Group(groupID: request.groupID, topics: request.topics)
+        let groups = call.version >= 8 ? request.groups.once(\.groupID) : [single]
+        scatter(groups, by: \.groupID, call) { owner, groups, completion in
+            let ids = groups.map { call.scope.storedID($0.groupID) }
+            owner.coordinators.confirmLeadership(for: ids) { isConfirmed in
+                completion(
+                    groups.map {
+                        owner.offsets(of: $0, request.requireStable, isConfirmed: isConfirmed, call)
+                    }
+                )
+            }
+        } completion: {
+            answer(request, with: $0, call)
         }
     }
 
-    private func answerOffsets(_ request: OffsetFetchRequest, isConfirmed: Bool, _ call: Call) {
+    private func answer(
+        _ request: OffsetFetchRequest,
+        with groups: [OffsetFetchResponse.Group],
+        _ call: Call
+    ) {
         guard call.version >= 8 else {
-            let group = OffsetFetchRequest.Group(groupID: request.groupID, topics: request.topics)
-            let found = offsets(of: group, request.requireStable, isConfirmed: isConfirmed, call)
+            let found = groups[0]
             // Before version 2, errors can only be reported per partition.
             var topics = found.topics
             if call.version < 2, found.errorCode != .none {
@@ -83,9 +96,6 @@ struct GroupOffsetHandler: RequestHandler {
             }
             let response = OffsetFetchResponse(topics: topics, errorCode: found.errorCode)
             return reply(response, to: call)
-        }
-        let groups = request.groups.once(\.groupID).map {
-            offsets(of: $0, request.requireStable, isConfirmed: isConfirmed, call)
         }
         reply(OffsetFetchResponse(groups: groups), to: call)
     }

@@ -89,9 +89,7 @@ final class TransactionVerifier: RequestHandler {
             partitions: request.unverified.map(\.partition)
         )
         request.unverified = []
-        context.router.call(.home) { front, completion in
-            front.context.coordinators.peers.sendToCoordinator(verification, completion: completion)
-        } completion: { [self] (response: TransactionPeerResponse) in
+        context.coordinators.peers.sendToCoordinator(verification) { [self] response in
             for (key, code) in zip(keys, response.codes) { release(key, code) }
         }
     }

@@ -6,8 +6,8 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// Serves ShareGroupHeartbeat and ShareGroupDescribe on the home shard.
-struct ShareGroupHandler: RequestHandler {
+/// Serves ShareGroupHeartbeat and ShareGroupDescribe on the coordinators' shards.
+struct ShareGroupHandler: CoordinatorHandler {
     /// Kafka's name for the group type and for the protocol.
     private static let typeName = "share"
 
@@ -61,7 +61,19 @@ struct ShareGroupHandler: RequestHandler {
     }
 
     func describeGroups(_ request: ShareGroupDescribeRequest, _ call: Call) {
-        let groups = request.groupIDs.once.map { name -> ShareGroupDescribeResponse.Group in
+        scatter(request.groupIDs.once, by: \.self, call) {
+            $2($0.describe($1, for: request, call))
+        } completion: {
+            reply(ShareGroupDescribeResponse(groups: $0), to: call)
+        }
+    }
+
+    private func describe(
+        _ names: [ByteSlice],
+        for request: ShareGroupDescribeRequest,
+        _ call: Call
+    ) -> [ShareGroupDescribeResponse.Group] {
+        names.map { name -> ShareGroupDescribeResponse.Group in
             do throws(ShareError) {
                 var group = try describe(name, call)
                 if request.includeAuthorizedOperations {
@@ -72,10 +84,9 @@ struct ShareGroupHandler: RequestHandler {
                 return .init(errorCode: error.code, errorMessage: error.message, groupID: name)
             }
         }
-        reply(ShareGroupDescribeResponse(groups: groups), to: call)
     }
 
-    /// The share groups that this node coordinates, of those for which `name` returns the caller's name.
+    /// The share groups that this shard coordinates, of those for which `name` returns the caller's name.
     func list(_ name: (ByteSlice) -> ByteSlice?) -> [ListGroupsResponse.Group] {
         coordinators.shareCoordinators.flatMap { coordinator in
             coordinator.groupIDs.compactMap { id -> ListGroupsResponse.Group? in

@@ -8,11 +8,11 @@ internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
 
-/// Describes, resets and deletes the progress of share groups, on the home shard of their coordinator.
+/// Describes, resets and deletes the progress of share groups, on the shard of their coordinator.
 ///
 /// The progress is in the partitions, so each request is passed on to their leaders. A change freezes the
 /// empty group first, so that no member joins halfway through.
-struct ShareOffsetHandler: RequestHandler {
+struct ShareOffsetHandler: CoordinatorHandler {
     /// One partition of an admin request: its error, or the request for its leader.
     private enum Step {
         case failed(KafkaErrorCode)
@@ -25,10 +25,43 @@ struct ShareOffsetHandler: RequestHandler {
 
     func describeOffsets(_ request: DescribeShareGroupOffsetsRequest, _ call: Call) {
         let repeated = request.groups.map(\.groupID).repeated
-        let results = ResultCollector<DescribeShareGroupOffsetsResponse.Group>(
-            count: request.groups.count
-        ) { reply(DescribeShareGroupOffsetsResponse(groups: $0), to: call) }
-        for (slot, group) in request.groups.enumerated() {
+        scatter(request.groups, by: \.groupID, call) { owner, groups, completion in
+            owner.context.catchUpWithHome {
+                owner.describe(groups, repeated: repeated, call, completion: completion)
+            }
+        } completion: {
+            reply(DescribeShareGroupOffsetsResponse(groups: $0), to: call)
+        }
+    }
+
+    func alterOffsets(_ request: AlterShareGroupOffsetsRequest, _ call: Call) {
+        onCoordinator(of: request.groupID, call) { $0.alter(request, call) }
+    }
+
+    func deleteOffsets(_ request: DeleteShareGroupOffsetsRequest, _ call: Call) {
+        onCoordinator(of: request.groupID, call) { $0.delete(request, call) }
+    }
+
+    /// Continues on a group's shard, once that has the metadata with which the request was authorized.
+    private func onCoordinator(
+        of group: ByteSlice,
+        _ call: Call,
+        _ work: @escaping @Sendable (Self) -> Void
+    ) {
+        context.router.send(to: coordinators.owner(of: call.scope.storedID(group))) { front in
+            let owner = Self(context: front.context)
+            front.context.catchUpWithHome { work(owner) }
+        }
+    }
+
+    private func describe(
+        _ groups: [DescribeShareGroupOffsetsRequest.Group],
+        repeated: Set<ByteSlice>,
+        _ call: Call,
+        completion: @escaping ([DescribeShareGroupOffsetsResponse.Group]) -> Void
+    ) {
+        let results = ResultCollector(count: groups.count, completion: completion)
+        for (slot, group) in groups.enumerated() {
             do throws(ShareError) {
                 guard !repeated.contains(group.groupID) else {
                     throw ShareError(.invalidRequest, "the request names the group more than once")
@@ -49,7 +82,7 @@ struct ShareOffsetHandler: RequestHandler {
         }
     }
 
-    func alterOffsets(_ request: AlterShareGroupOffsetsRequest, _ call: Call) {
+    private func alter(_ request: AlterShareGroupOffsetsRequest, _ call: Call) {
         let found = request.topics.map { ($0, authorizer(call).topic($0.name, for: .read)) }
         let added = found.compactMap(\.1.entry).map {
             let count = Int32(clamping: $0.topic.partitions.count)
@@ -90,7 +123,7 @@ struct ShareOffsetHandler: RequestHandler {
         }
     }
 
-    func deleteOffsets(_ request: DeleteShareGroupOffsetsRequest, _ call: Call) {
+    private func delete(_ request: DeleteShareGroupOffsetsRequest, _ call: Call) {
         let wanted: [Wanted] = request.topics.map(\.name).once.map { name in
             let lookup = authorizer(call).topic(name, for: .read)
             // A topic that is missing or denied has one step, which carries its error.

@@ -19,24 +19,30 @@ struct SharePeers: RequestHandler {
         of group: ByteSlice,
         completion: @escaping (SharePeerResult) -> Void
     ) {
-        context.router.call(
-            .home,
-            { front, completion in
-                SharePeers(context: front.context).send([request], of: group, attempts: 1) {
-                    completion($0[0])
-                }
-            },
-            completion: completion
-        )
+        send([request], of: group, attempts: 1) { completion($0[0]) }
     }
 
-    /// Sends requests from the home shard, and repeats those that found no leader; results are in order.
+    /// Sends requests from any shard, and repeats those that found no leader; results are in order.
     func send(
         _ requests: [SharePeerRequest],
         of group: ByteSlice,
         attempts: Int = Limits.shareAdminAttemptsMax,
         completion: @escaping ([SharePeerResult]) -> Void
     ) {
+        guard context.isHome else {
+            return context.router.call(
+                .home,
+                {
+                    Self(context: $0.context).send(
+                        requests,
+                        of: group,
+                        attempts: attempts,
+                        completion: $1
+                    )
+                },
+                completion: completion
+            )
+        }
         let collector = ResultCollector<SharePeerResult>(count: requests.count) { results in
             let failed = results.indices.filter { results[$0].mayBeRetried }
             guard attempts > 1, !failed.isEmpty else { return completion(results) }
@@ -91,9 +97,12 @@ struct SharePeers: RequestHandler {
         of group: ByteSlice,
         completion: @escaping ([SharePeerResult]) -> Void
     ) {
-        // An item without a Raft group stays on this shard, where the coordinators run.
+        let coordinator = coordinators.coordinator(for: group)
         let items = requests.map {
-            RequestedPartition(fields: $0, group: $0.operation == .admit ? nil : $0.partition)
+            RequestedPartition(
+                fields: $0,
+                group: $0.operation == .admit ? coordinator : $0.partition
+            )
         }
         context.router.scatter(
             items,

@@ -10,8 +10,8 @@ internal import MartletStreams
 
 /// Serves the APIs that find and abort hanging transactions (KIP-664).
 ///
-/// Transactions are described on the home shard, and producers on the shards of their partitions.
-struct TransactionAdminHandler: RequestHandler {
+/// Transactions are described on the coordinators' shards, and producers on the shards of their partitions.
+struct TransactionAdminHandler: CoordinatorHandler {
     private typealias ProducerQuery = RequestedPartition<
         (index: Int32, topicError: KafkaErrorCode?)
     >
@@ -19,10 +19,14 @@ struct TransactionAdminHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func describeTransactions(_ request: DescribeTransactionsRequest, _ call: Call) {
-        let ids = request.transactionalIDs.once
-        coordinators.confirmLeadership(for: ids.map(call.scope.storedID)) { isConfirmed in
-            let transactions = ids.map { describe(transaction: $0, isConfirmed: isConfirmed, call) }
-            reply(DescribeTransactionsResponse(transactions: transactions), to: call)
+        scatter(request.transactionalIDs.once, by: \.self, call) { owner, ids, completion in
+            owner.coordinators.confirmLeadership(for: ids.map(call.scope.storedID)) { isConfirmed in
+                completion(
+                    ids.map { owner.describe(transaction: $0, isConfirmed: isConfirmed, call) }
+                )
+            }
+        } completion: {
+            reply(DescribeTransactionsResponse(transactions: $0), to: call)
         }
     }
 
@@ -53,6 +57,29 @@ struct TransactionAdminHandler: RequestHandler {
 
     /// Lists the transactions that this node coordinates; clients ask every broker.
     func listTransactions(_ request: ListTransactionsRequest, _ call: Call) {
+        ListingGuard(context: context).check(call) { code in
+            guard code == .none else {
+                return reply(ListTransactionsResponse(errorCode: code), to: call)
+            }
+            onEachShard {
+                $0.listOnThisShard(request, call)
+            } completion: { (parts: [ListTransactionsResponse]) in
+                var response = parts.first { $0.errorCode != .none } ?? parts[0]
+                response.transactions = parts.flatMap(\.transactions)
+                do throws(CoordinatorError) {
+                    try response.keepTransactions(matching: request.transactionalIDPattern ?? "")
+                } catch {
+                    response = ListTransactionsResponse(errorCode: error.code)
+                }
+                reply(response, to: call)
+            }
+        }
+    }
+
+    private func listOnThisShard(
+        _ request: ListTransactionsRequest,
+        _ call: Call
+    ) -> ListTransactionsResponse {
         let phases = request.stateFilters.map { name in
             TransactionPhase.allCases.first { $0.name == name }
         }
@@ -85,12 +112,7 @@ struct TransactionAdminHandler: RequestHandler {
                 }
             }
         }
-        do throws(CoordinatorError) {
-            try response.keepTransactions(matching: request.transactionalIDPattern ?? "")
-        } catch {
-            response = ListTransactionsResponse(errorCode: error.code)
-        }
-        reply(response, to: call)
+        return response
     }
 
     func describeProducers(_ request: DescribeProducersRequest, _ call: Call) {

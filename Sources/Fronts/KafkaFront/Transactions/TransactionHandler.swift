@@ -7,7 +7,7 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
 
-/// Serves the APIs of idempotent and transactional producers on the home shard.
+/// Serves the APIs of idempotent and transactional producers on the coordinators' shards.
 struct TransactionHandler: RequestHandler {
     unowned let context: HandlerContext
 

@@ -11,7 +11,7 @@ extension PeerTransport {
     static func make(
         for configuration: NodeConfiguration,
         tls: PeerTLS?,
-        on group: any EventLoopGroup,
+        on loops: [any EventLoop],
         runtime: NodeRuntime,
         home: ShardLoop,
         isolation: PeerIsolation?
@@ -34,10 +34,10 @@ extension PeerTransport {
         settings.roster = { home.loop.submit { home.runtime.roster } }
         return PeerTransport(
             settings,
-            on: group,
-            deliver: { node, frame in
+            on: loops,
+            deliver: { node, frame, lane in
                 guard isolation?.isActive != true else { return }
-                runtime.receive(frame, from: node, isVerified: true)
+                runtime.receive(frame, from: node, isVerified: true, on: ShardID(lane))
             },
             tell: { runtime.report($0) }
         )

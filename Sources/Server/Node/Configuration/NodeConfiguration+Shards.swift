@@ -4,7 +4,7 @@ internal import MartletTelemetry
 
 /// The resources that decide how many shards a new data directory gets by default.
 struct ShardCapacity {
-    /// Peer frames pass through the home shard, so more shards than this need `--shards`.
+    /// Each shard adds syncs and peer connections, so more than this need `--shards`.
     static let defaultShardsMax = 8
 
     /// What each shard should have for its journal files, buffers and descriptors.
@@ -20,8 +20,9 @@ struct ShardCapacity {
     var diskBytes: Int?
 
     var shardCount: Int {
+        // Storage threads and workers need the other cores; see docs/performance.md.
         let bounds = [
-            Self.defaultShardsMax, cpuCount, memoryBytes / Self.memoryBytesPerShard,
+            Self.defaultShardsMax, cpuCount * 3 / 4, memoryBytes / Self.memoryBytesPerShard,
             descriptorLimit / Self.descriptorsPerShard,
             (diskBytes ?? .max) / Self.diskBytesPerShard,
         ]

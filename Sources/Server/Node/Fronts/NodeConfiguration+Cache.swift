@@ -7,9 +7,10 @@ extension NodeConfiguration {
     /// The largest request and the largest reply fit while their buffers grow, unless the node is small.
     private static let cacheBufferBytesMin = 192 << 20
 
-    func cacheNode() -> CacheNode {
+    func cacheNode(shardCount: Int) -> CacheNode {
         var settings = CacheNode.Settings()
         settings.holdsPartitions = !listeners(of: .resp).isEmpty
+        settings.shardCount = shardCount
         settings.memoryBytes = cache.memoryBytes
         settings.nodeBytes = memory.limit.bytes
         settings.eviction = cache.eviction == .lfu ? .lfu : .lru

@@ -115,7 +115,7 @@ final class GroupCatalog: SimulationComponent {
     /// The initial state of the groups on a shard that were created during the run and still exist.
     func dynamicSeeds(on shard: ShardID, of map: ShardMap) -> [GroupSeed] {
         dynamicSeeds.filter {
-            (coordinators.contains($0.id) ? .home : map.shard(of: $0.id)) == shard
+            map.shard(of: $0.id) == shard
         }
     }
 

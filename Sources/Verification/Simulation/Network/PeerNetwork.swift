@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletCheckers
+internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletPeerWire
@@ -120,7 +121,19 @@ final class PeerNetwork: SimulationComponent {
         context.mix(bytes)
         let (frame, isGarbled) = links.carry(bytes)
         if isGarbled { mark(.frameGarbled) }
-        process.runtime.receive(frame, from: cluster.nodes[source].id, isVerified: !isGarbled)
+        let sender = cluster.nodes[source]
+        let laneCount = min(sender.volumes.count, process.runtime.shardCount)
+        let lane = laneCount == 1 ? 0 : Self.sendingShard(of: bytes) % laneCount
+        process.runtime.receive(frame, from: sender.id, isVerified: !isGarbled, on: ShardID(lane))
+    }
+
+    /// Each frame of a shard other than home begins with that shard's watermark, and has no greeting.
+    private static func sendingShard(of frame: ByteSlice) -> Int {
+        guard var reader = try? PeerFrameReader(frame, isSound: true),
+            case .note(let note)? = try? reader.next()
+        else { return 0 }
+        while let item = try? reader.next() { if item.isGreeting { return 0 } }
+        return (try? ShardWatermarks(decoding: note).batches.count) ?? 0
     }
 
     /// Closes the connections of a crashed node.
@@ -129,10 +142,24 @@ final class PeerNetwork: SimulationComponent {
     func closeConnections(to target: SimulatedNode, silently isSilent: Bool) {
         for source in cluster.nodes {
             connections[source.index, target.index] = .init()
+            if !isSilent { refuseConnections(from: source, to: target) }
             guard isSilent, isFaulty, options.has(.halfOpenConnections),
                 connections.random.happens(permille: 300)
             else { continue }
             leaveHalfOpen(from: source, to: target)
+        }
+    }
+
+    /// Refuses some of the source's next attempts to connect, whether or not the target runs by then.
+    func refuseConnections(from source: SimulatedNode, to target: SimulatedNode) {
+        guard source !== target else { return }
+        for _ in 0..<connections.random.below(4) {
+            let delay = min(connections.random.heavyTailed(10_000_000), 200_000_000)
+            schedule(after: delay, on: source) { [self] in
+                guard let process = source.process else { return }
+                mark(target.isRunning ? .livePortRefused : .deadPortRefused)
+                process.runtime.report(.portClosed(at: target.id))
+            }
         }
     }
 
@@ -192,6 +219,8 @@ extension PeerNetwork {
 
     func cut(from source: SimulatedNode, to target: SimulatedNode) {
         links.cut(from: source.index, to: target.index)
+        // Every other partition is a firewall that rejects packets instead of dropping them.
+        if partitionNumber % 2 == 1 { refuseConnections(from: source, to: target) }
     }
 
     func restore(from source: SimulatedNode, to target: SimulatedNode) {

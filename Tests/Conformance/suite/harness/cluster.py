@@ -80,7 +80,11 @@ class Node:
 
     def start(self, wait=True):
         assert not self.is_running, f"{self.name} is already running"
-        self.process = Process(self.command, self.folder / "log", self.env, cwd=self.folder)
+        env = self.env
+        # Small machines default to one shard, which would leave the hops between shards untested.
+        if self.binary == MARTLET and not self.wrapper and not os.path.exists(f"{self.data}/node.json"):
+            env = {"MARTLET_SHARDS": os.environ.get("MARTLET_SHARDS", "2")} | env
+        self.process = Process(self.command, self.folder / "log", env, cwd=self.folder)
         if wait:
             self.wait_ready()
 
