@@ -1,9 +1,11 @@
+internal import MartletBytes
+internal import MartletKeyspaceModel
 internal import MartletModel
 
 struct Watch: Sendable {
     /// The stream's slot in the hub.
     let stream: Int
-    var placeInStream: Int
+    var placeInStream = 0
 
     /// The client-visible ID, unique within the stream.
     let watchID: Int64
@@ -19,7 +21,33 @@ struct Watch: Sendable {
     /// Whether events were sent since the last progress interval.
     var hadEvents = false
 
-    var state: WatchState
+    var state = WatchState.future(start: .zero)
+
+    init(_ request: WatchCreateRequest, id: Int64, range: WatchRange, on stream: Int) {
+        self.stream = stream
+        watchID = id
+        audience = WatchAudience.Key(range: range, options: WatchOptions(request))
+        requestedStart = Revision(request.startRevision)
+        wantsProgress = request.progressNotify
+    }
+
+    /// A request that describes this watch.
+    var request: WatchCreateRequest {
+        var request = WatchCreateRequest(
+            key: audience.range.lower,
+            startRevision: requestedStart.number
+        )
+        switch audience.range.upper {
+        case .single: break
+        case .below(let end): request.rangeEnd = end
+        case .none: request.rangeEnd = ByteSlice([0])
+        }
+        if audience.options.contains(.noPut) { request.filters.append(.noPut) }
+        if audience.options.contains(.noDelete) { request.filters.append(.noDelete) }
+        request.prevKv = audience.options.contains(.previousValues)
+        (request.watchID, request.progressNotify) = (watchID, wantsProgress)
+        return request
+    }
 }
 
 enum WatchState: Sendable {

@@ -36,15 +36,7 @@ extension WatchHub {
             deliveries.append(compacted(watchID, on: stream, in: keyspace))
             return deliveries
         }
-        let watch = Watch(
-            stream: number,
-            placeInStream: 0,
-            watchID: watchID,
-            audience: WatchAudience.Key(range: range, options: WatchOptions(request)),
-            requestedStart: start,
-            wantsProgress: request.progressNotify,
-            state: .future(start: .zero)
-        )
+        let watch = Watch(request, id: watchID, range: range, on: number)
         insert(watch, from: start == .zero ? keyspace.revision.next : start)
         return deliveries
     }
@@ -73,6 +65,50 @@ extension WatchHub {
         streams.remove(number)
     }
 
+    /// The state of a stream after the deliveries that were collected so far.
+    public func state(of stream: WatchStreamID) -> WatchStreamState {
+        var state = WatchStreamState()
+        guard let entry = streamNumbers[stream].flatMap({ streams.elements[$0] }) else {
+            return state
+        }
+        (state.nextID, state.awaitsProgress) = (entry.nextID, entry.awaitsProgress)
+        for watch in entry.watches.compactMap({ watches.elements[$0] }) {
+            let next =
+                switch watch.state {
+                case .live: position.next
+                case .future(let next), .lagging(let next, _): next
+                }
+            state.watches.append((watch.request, next.number))
+        }
+        return state
+    }
+
+    /// Continues another hub's watches on a new stream, which must be closed if the result is false.
+    public mutating func restore(
+        _ state: WatchStreamState,
+        on stream: WatchStreamID,
+        in keyspace: Keyspace
+    ) -> Bool {
+        if watches.count == 0 { position = keyspace.revision }
+        let number = open(stream)
+        streams.elements[number]?.nextID = state.nextID
+        for (request, next) in state.watches {
+            let range = WatchRange(key: request.key, rangeEnd: request.rangeEnd)
+            guard next > 0, refusal(of: request, range, on: number) == nil,
+                streams.elements[number]?.byID[request.watchID] == nil
+            else { return false }
+            insert(
+                Watch(request, id: request.watchID, range: range, on: number),
+                from: Revision(next)
+            )
+        }
+        guard state.awaitsProgress else { return true }
+        streams.elements[number]?.awaitsProgress = true
+        progressWaiters.append(number)
+        expectProgress(of: number)
+        return true
+    }
+
     private mutating func open(_ stream: WatchStreamID) -> Int {
         if let number = streamNumbers[stream] { return number }
         let number = streams.insert(WatchStream(id: stream))
@@ -88,7 +124,9 @@ extension WatchHub {
     ) -> String? {
         if range.isEmpty { return "mvcc: watcher range is empty" }
         // Revisions begin at 1; etcd has refused negative ones since 3.6.6.
-        if request.startRevision < 0 { return "mvcc: required revision has been compacted" }
+        if request.startRevision < 0 {
+            return "etcdserver: mvcc: required revision has been compacted"
+        }
         if request.watchID != 0, streams.elements[stream]?.byID[request.watchID] != nil {
             return "mvcc: duplicate watch ID provided on the WatchStream"
         }

@@ -28,8 +28,14 @@ public final class ReplicationEngine {
     /// The number of consecutive ticks that came at least a whole tick late.
     public private(set) var lateTicks = 0
 
+    private let batcher: ProposalBatcher
     private let seed: UInt64
     private var nextTickAt: Instant?
+
+    /// Above every sequence number of a closed replica.
+    ///
+    /// If its group moves back here, the leader would take repeated numbers for duplicates.
+    private var unusedSequence: UInt64 = 0
 
     /// `seed` randomizes election timeouts.
     public init(
@@ -41,6 +47,7 @@ public final class ReplicationEngine {
     ) {
         self.seed = seed
         context = ReplicationContext(node: node, boots: boots, settings: settings, output: output)
+        batcher = ProposalBatcher(context)
         peers = PeerMessenger(context)
         journal = JournalWriter(context)
         repair = ReplicaRepair(context, journal: journal)
@@ -62,6 +69,9 @@ public final class ReplicationEngine {
 
     /// Whether `step` or `flush` would do anything.
     public var hasWork: Bool { replicas.hasTouched || journal.hasWork || peers.hasPendingItems }
+
+    /// When `step` must be called again, even if no input or tick comes first.
+    public var deadline: Instant? { batcher.deadline }
 
     /// Opens a replica whose machine holds the state at `stored.restored.snapshot`.
     @discardableResult
@@ -89,6 +99,9 @@ public final class ReplicationEngine {
             raft: raft,
             boots: context.boots
         )
+        if unusedSequence > replica.proposals.nextSequence {
+            replica.proposals = ProposalTracker(firstSequence: unusedSequence)
+        }
         replica.placement = placement
         replica.repair.isArriving = stored.isArriving
         replica.snapshots.lastBytes = stored.snapshotBytes
@@ -117,6 +130,7 @@ public final class ReplicationEngine {
         reads.failAll(in: replica, with: refusal)
         transfers.finish(replica, .refused(refusal))
         replica.machine.willClose(replica, failingWith: refusal)
+        unusedSequence = max(unusedSequence, replica.proposals.nextSequence)
         journal.forget(replica)
         replicas.remove(replica)
         context.cluster.didClose(replica)
@@ -128,6 +142,18 @@ public final class ReplicationEngine {
         where replica.isLeader && replica.raft.isQuiescent && matches(replica) {
             replica.raft.wake()
             replicas.touch(replica)
+        }
+    }
+
+    /// Starts elections in the groups that `node` leads, because its port refuses connections.
+    public func failOver(from node: NodeID) {
+        guard peers.isEnabled else { return }
+        for replica in replicas where !replica.isLeaving {
+            let hasStarted = replica.raft.failOver(
+                from: ReplicaID(node.number),
+                tieBreaker: replica.id.number
+            )
+            if hasStarted { replicas.touch(replica) }
         }
     }
 
@@ -271,12 +297,16 @@ extension ReplicationEngine {
 // Steps.
 extension ReplicationEngine {
     /// Steps every touched replica.
-    public func step() { replicas.drainTouched(step) }
+    public func step() {
+        batcher.touchDue()
+        replicas.drainTouched(step)
+    }
 
     private func step(_ replica: Replica) {
         reportLeadership(replica)
         proposals.releaseHeldBack(replica)
         replica.machine.willStep(replica)
+        batcher.update(replica)
         reads.openRound(replica)
         while replica.raft.hasReady {
             let ready = replica.raft.takeReady()
@@ -286,7 +316,7 @@ extension ReplicationEngine {
             replicas.touch(replica)
             break
         }
-        if replica.raft.commitIndex > replica.raft.durableIndex { journal.noteOvertaken() }
+        if replica.raft.commitIndex > replica.raft.durableIndex { journal.noteOvertaken(replica) }
         reportLeadership(replica)
         repair.finishIfComplete(replica)
         journal.noteCommit(of: replica)
@@ -360,6 +390,10 @@ extension ReplicationEngine {
         replica.reportedLeadership = current
         replica.forwarding.heldBackUntil = .zero
         replica.reportedConfiguration.index = nil
+        if previous.leader != nil, !previous.isLeader {
+            // The former leader may never answer.
+            replica.reads.retryRounds(askedBefore: context.tick.next)
+        }
         if previous.leads(unlike: current) {
             replica.time.stopLeading()
             replica.snapshots.outgoing = []
@@ -367,6 +401,7 @@ extension ReplicationEngine {
             context.report(.lostLeadership(replica.id, previous.term))
         }
         if current.leads(unlike: previous) {
+            replica.batching = BatchPolicy()
             replica.forwarding.beginLeading(in: current.term)
             context.report(.becameLeader(replica.id, current.term))
         } else if let leader = replica.leaderNode, current.leader != previous.leader {

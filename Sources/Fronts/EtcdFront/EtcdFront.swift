@@ -84,7 +84,9 @@ public final class EtcdFront: ProtocolFront {
         context.turnEnded()
         dispatcher.review.turnEnded()
         // This precedes the completions, whose refusals would say that the keyspace was dropped.
-        if !effects.droppedGroups.isEmpty { forwarding.endCalls(ofMoved: effects.droppedGroups) }
+        if !effects.droppedGroups.isEmpty {
+            forwarding.migrator.endCalls(ofMoved: effects.droppedGroups)
+        }
         if !effects.completions.isEmpty || !effects.watches.isEmpty {
             context.refreshLeadership()
             context.readClock()
@@ -114,7 +116,7 @@ public final class EtcdFront: ProtocolFront {
     public func beginShutdown() {
         guard !context.admission.isShuttingDown else { return }
         context.beginShutdown()
-        dispatcher.beginShutdown()
+        dispatcher.beginShutdown(except: forwarding.migrator.outlivesShutdown)
         forwarding.inbound.beginShutdown()
         for connection in connections.all { connection.beginShutdown() }
         flush()

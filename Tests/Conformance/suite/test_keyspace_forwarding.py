@@ -226,22 +226,26 @@ def test_watches_and_leases_continue_when_the_keyspace_moves(cluster, keyspace):
             return [event["kv"]["mod_revision"] for line in lines for event in json.loads(line)["Events"]]
 
         def write_until_moved():
-            put(writer, b"k", b"v")
-            return events.done() and renewals.done()
+            for each in (writer, client) * 5:
+                each.put(b"k", b"v")
+            return holder.name not in listed(cluster, name)["replicas"]
 
         put(writer, b"k", b"v")
         wait_until(seen, "etcdctl to watch")
         cluster.cli("cluster", "drain", holder.name, "--no-wait")
         cluster.cli("cluster", "rebalance", "--resume")
-        wait_until(write_until_moved, "the streams on the former holder to end", 120)
-        assert code_of(next, events) == code_of(next, renewals) == grpc.StatusCode.UNAVAILABLE
-        wait_until(lambda: holder.name not in listed(cluster, name)["replicas"], "the move to end")
-
-        # etcdctl has resumed by itself through the same node, which now forwards.
+        wait_until(write_until_moved, "the replica to move", 120)
+        cluster.cli("cluster", "rebalance", "--wait", "100")
         last = put(writer, b"k", b"v").header.revision
         wait_until(lambda: seen()[-1] >= last, "etcdctl to catch up")
         assert seen() == list(range(first, last + 1))
+
+    # The same streams go on through the former holder, which now forwards them.
+    revision = writer.put(b"idle", b"v").header.revision
+    assert next(events).events[0].kv.mod_revision == revision
+    requests.put(rpc.LeaseKeepAliveRequest(ID=lease))
     requests.put(None)
+    assert [response.TTL for response in renewals] == [600]
 
     before = holder.metric(FORWARDED)
     renew = [*etcdctl, "lease", "keep-alive", "--once", f"{lease:x}"]

@@ -207,27 +207,6 @@ import Testing
         #expect(try revisions(40, on: stream, of: slow, cluster) == Array(2...41))
     }
 
-    @Test(arguments: [1, 3]) func aMoveEndsWatchesWithARetryableStatus(shardCount: Int) throws {
-        let cluster = try TestCluster(shardCount: shardCount)
-        let remote = try TestClient(cluster.origin)
-        let forwarded = try watch(cluster, by: remote)
-        let holder = cluster.holder
-        let direct = try TestClient(holder)
-        let local = try watch(cluster, by: direct)
-        holder.shard.propose(.memberDrained(holder.shard.node, true))
-        for (stream, client) in [(forwarded, remote), (local, direct)] {
-            let reply = try cluster.finish(stream, of: client)
-            #expect(reply.status == .unavailable)
-            #expect(reply.message == ErrorMapping.keyspaceMoved.message)
-        }
-        let resumed = try watch(cluster, by: direct)
-        try cluster.wait { cluster.origin === holder }
-        cluster.pass(seconds: 2)
-        #expect(try put("k", cluster, by: remote) == 2)
-        #expect(try put("k", cluster, by: direct) == 3)
-        #expect(try revisions(2, on: resumed, of: direct, cluster) == [2, 3])
-    }
-
     @Test func droppingTheKeyspaceEndsForwardedWatches() throws {
         let cluster = try TestCluster()
         let client = try TestClient(cluster.origin)

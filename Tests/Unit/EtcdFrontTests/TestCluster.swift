@@ -170,7 +170,7 @@ final class TestCluster {
         }
     }
 
-    private func tick() {
+    func tick() {
         network.advance()
         for node in running { node.memory.tick() }
         settle()

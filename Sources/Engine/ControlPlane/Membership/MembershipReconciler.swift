@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletModel
+public import MartletModel
 internal import MartletRaftCore
 public import MartletReplication
 
@@ -23,7 +23,16 @@ public final class MembershipReconciler {
 
         /// When it last began to conclude a move.
         var concludedAt: Tick?
+
+        /// When the current move's departing holders were first seen without votes.
+        var demotedAt: Tick?
+
+        /// The departing holders that have finished their calls.
+        var released: [NodeID] = []
     }
+
+    /// Set by a front whose replicas of keyspaces report through `release` that they may be removed.
+    public var awaitsReleases = false
 
     private let engine: ReplicationEngine
     private let cluster: ClusterState
@@ -31,6 +40,10 @@ public final class MembershipReconciler {
     private let monitor: PeerMonitor
     private let census: MemberCensus
     private var progress = ReplicaStates<Progress>()
+
+    /// Without it, keyspaces are copied regardless of their sizes.
+    public var keyMemory: KeyMemory?
+    private var keyBudget: (tick: Tick, value: KeyBudget)?
 
     init(
         _ engine: ReplicationEngine,
@@ -52,8 +65,18 @@ public final class MembershipReconciler {
         replica.placement = placement
         guard former != placement.replicas else { return }
         progress[replica]?.concludedAt = nil
+        progress[replica]?.demotedAt = nil
+        progress[replica]?.released = []
         if replica.isLeader { replica.raft.wake() }
         recheck(replica)
+    }
+
+    /// On the leader, records that a holder which departs in `move` has no calls left.
+    public func release(_ node: NodeID, from replica: Replica, in move: UInt64) {
+        guard replica.placement.move == move, replica.placement.leaving.contains(node),
+            progress[replica]?.released.contains(node) == false
+        else { return }
+        progress[replica]?.released.append(node)
     }
 
     /// Has the leader compare the group with the wanted members again.
@@ -76,11 +99,16 @@ public final class MembershipReconciler {
         let progress = progress[replica] ?? Progress()
         self.progress[replica] = progress
         guard hasCurrentMetadata(progress), replica.raft.isSettled else { return }
-        let wanted = WantedMembers(
+        var wanted = WantedMembers(
             cluster.image,
             replicas: replica.placement.replicas,
             replica.raft,
-            departing: replica.id == .control ? census.departingMembers(of: replica) : []
+            departing: replica.id == .control
+                ? census.departingMembers(of: replica) : busyHolders(of: replica, progress)
+        )
+        let present = replica.raft.configuration.replicas
+        wanted.postpone(
+            wanted.learners.filter { !present.contains($0) && lacksMemory($0, for: replica) }
         )
         guard controlGroupHas(wanted, for: replica) else { return }
         guard wanted.differ(from: replica.raft.configuration) else {
@@ -91,6 +119,33 @@ public final class MembershipReconciler {
         }
         guard !isTransferring(replica, among: wanted.voters, progress) else { return }
         _ = replica.raft.changeMembers(voters: wanted.voters, learners: wanted.learners)
+    }
+
+    /// A keyspace's departing holders that stay as learners, for at most a request timeout.
+    ///
+    /// A node answers a write when it applies it, so a removed replica would leave outcomes unknown.
+    private func busyHolders(of replica: Replica, _ progress: Progress) -> [ReplicaID] {
+        guard awaitsReleases, !replica.placement.leaving.isEmpty, cluster.commonLevel >= .isolation,
+            cluster.image.keyspace(of: replica.id) != nil
+        else { return [] }
+        let configuration = replica.raft.configuration
+        let busy = replica.placement.leaving
+            .filter { cluster.image.member($0) != nil && !progress.released.contains($0) }
+            .filter { $0 == engine.context.node || !monitor.isSilent($0) }
+            .map { ReplicaID($0.number) }
+            .filter(configuration.replicas.contains)
+        if busy.contains(where: configuration.voters.contains) { return busy }
+        progress.demotedAt = progress.demotedAt ?? engine.context.tick
+        return hasTimedOut(progress.demotedAt) ? [] : busy
+    }
+
+    private func lacksMemory(_ newcomer: ReplicaID, for replica: Replica) -> Bool {
+        guard let keyMemory, cluster.image.keyspace(of: replica.id) != nil else { return false }
+        let (tick, node) = (engine.context.tick, NodeID(newcomer.number))
+        if keyBudget?.tick != tick { keyBudget = (tick, keyMemory.budget(in: cluster.image)) }
+        return replica.placement.replicas == nil
+            ? keyBudget?.value.isTooSmall(node) == true
+            : keyBudget?.value.blockedMoves[replica.id]?.contains(node) == true
     }
 
     /// Reads the control group once per term.

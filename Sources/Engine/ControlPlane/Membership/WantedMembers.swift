@@ -7,15 +7,15 @@ internal import MartletRaftCore
 /// Those vote who are to, and do already or have caught up; the others learn.
 struct WantedMembers: Equatable {
     let voters: [ReplicaID]
-    let learners: [ReplicaID]
+    private(set) var learners: [ReplicaID]
 
     /// Whether that is all: nobody who is to vote is still to catch up, nobody to leave stays or
     /// learns on.
-    let areComplete: Bool
+    private(set) var areComplete: Bool
 
     /// `replicas` are the members that are to hold the group; if nil, all do, and the control voters vote.
     ///
-    /// Former members that are `departing` learn.
+    /// Former members and holders that are `departing` learn.
     init(
         _ image: MetadataImage,
         replicas: [NodeID]?,
@@ -35,6 +35,12 @@ struct WantedMembers: Equatable {
         self.voters = voters
         learners = (wanted + learning + departing).filter { !voters.contains($0) }.sorted()
         areComplete = voters == wanted && departing.isEmpty
+    }
+
+    /// Leaves out nodes that have yet to join the group, so that they get no copy of it.
+    mutating func postpone(_ newcomers: [ReplicaID]) {
+        learners.removeAll(where: newcomers.contains)
+        if !newcomers.isEmpty { areComplete = false }
     }
 
     /// Each votes as soon as it can.

@@ -11,8 +11,9 @@ internal import MartletSessions
 
 /// An admitted call, as its handler sees it.
 ///
-/// The value stays safe to use after the call has ended.
-struct Call: Sendable {
+/// It stays safe to use after the call has ended. It is a class because a request passes it around a dozen
+/// times, and each copy of a struct would retain all of its strings.
+final class Call: Sendable {
     enum Role: Equatable, Sendable {
         /// The call of this node's client executes here.
         case local
@@ -43,6 +44,25 @@ struct Call: Sendable {
 
     /// Who pays for what the call holds of the node's budgets.
     let holder: BudgetHolder
+
+    init(
+        id: SlotID,
+        _ head: CallHead,
+        login: Login,
+        request: RequestContext,
+        role: Role,
+        holder: BudgetHolder
+    ) {
+        self.id = id
+        method = head.method
+        group = head.group
+        self.login = login
+        caller = head.caller
+        isProvisional = head.isProvisional
+        self.request = request
+        self.role = role
+        self.holder = holder
+    }
 
     /// The waiter whose completions reach the call's handler.
     var waiter: Waiter { Waiter(client: WaiterClient.calls, request: id.number) }
@@ -78,7 +98,7 @@ enum CallOrigin {
 /// Every method does nothing for a call that has ended, so late results need no special care.
 final class ActiveCalls {
     private struct Entry {
-        let call: Call
+        var call: Call
         let origin: CallOrigin
         let arrivedAt: Instant
 
@@ -138,11 +158,8 @@ final class ActiveCalls {
     {
         let call = Call(
             id: entries.nextID,
-            method: head.method,
-            group: head.group,
+            head,
             login: login,
-            caller: head.caller,
-            isProvisional: head.isProvisional,
             request: request,
             role: role,
             holder: head.holder ?? context.holder(of: head.group)
@@ -158,6 +175,31 @@ final class ActiveCalls {
         entries.insert(Entry(call: call, origin: origin, arrivedAt: head.arrivedAt))
         return call
     }
+
+    /// Gives a local call, which its handler has released, the role `forwarding`; nil if it has ended.
+    func convertToForwarding(_ call: Call) -> Call? {
+        guard let arrivedAt = entries[call.id]?.arrivedAt else { return nil }
+        let head = CallHead(
+            method: call.method,
+            group: call.group,
+            arrivedAt: arrivedAt,
+            caller: call.caller,
+            isProvisional: call.isProvisional
+        )
+        entries[call.id]?.call = Call(
+            id: call.id,
+            head,
+            login: .none,
+            request: call.request,
+            role: .forwarding,
+            holder: call.holder
+        )
+        return self[call.id]
+    }
+
+    func origin(of call: Call) -> CallOrigin? { entries[call.id]?.origin }
+
+    func hasJob(_ call: Call) -> Bool { jobs.contains(call.id) }
 
     /// Ends a call whose session half is gone.
     func cancel(_ id: SlotID) { _ = remove(id, .cancelled) }

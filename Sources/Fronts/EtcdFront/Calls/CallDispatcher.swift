@@ -23,7 +23,7 @@ final class CallDispatcher {
     private let authenticator: Authenticator
     private let locator: KeyspaceLocator
     private let timers: CallTimers
-    private let responses: ResponseWriter
+    let responses: ResponseWriter
     private let kv: KVHandler
     private let cluster: ClusterHandler
     private let tenants: TenantsHandler
@@ -76,7 +76,12 @@ final class CallDispatcher {
 
     /// Admits a call and returns its ID, or ends its session half with an error and returns nil.
     @discardableResult
-    func open(_ head: CallHead, _ metadata: some CallMetadata, from origin: CallOrigin) -> SlotID? {
+    func open(
+        _ head: CallHead,
+        _ metadata: some CallMetadata,
+        from origin: CallOrigin,
+        resuming resumption: Resumption? = nil
+    ) -> SlotID? {
         let role = origin.role
         if head.group != .defaultKeyspace, role == .local, head.method.needsReplica,
             locator.shouldForward(head.group)
@@ -85,7 +90,11 @@ final class CallDispatcher {
         }
         let call: Call
         do throws(GRPCStatus) {
-            let principal = try authenticator.authenticate(head, metadata)
+            let principal =
+                if let known = resumption?.principal(
+                    of: head,
+                    in: context.shard.keyspace(head.group)?.keyspace.access
+                ) { known } else { try authenticator.authenticate(head, metadata) }
             let request = try admit(head, principal.identity)
             call = calls.insert(head, principal.login, request, as: role, from: origin)
         } catch {
@@ -104,7 +113,9 @@ final class CallDispatcher {
         }
         if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
         guard head.method.right == .rootOfCluster || calls.authorize(call) else { return nil }
-        if !context.hasLeader(head.group), metadata.requiresLeader {
+        if !context.hasLeader(head.group), metadata.requiresLeader, resumption == nil,
+            !locator.expectsLeader(of: head.group)
+        {
             calls.end(call, ErrorMapping.noLeader)
             return nil
         }
@@ -124,7 +135,38 @@ final class CallDispatcher {
             // Some clients wait for the headers before they send a request.
             calls.sendHeaders(call)
         }
+        if let resumption { movableHandler(of: call)?.takeOver(call, state: resumption.state) }
         return call.id
+    }
+
+    /// Has another replica continue a call, unless it is in the middle of a step.
+    func handOver(_ call: Call) {
+        guard let handler = movableHandler(of: call), let handoff = handler.handOver(call),
+            let origin = calls.origin(of: call)
+        else { return }
+        guard handoff.state.count < ReliableStream.messageBytesMax / 2 else {
+            return calls.end(call, ErrorMapping.keyspaceMoved)
+        }
+        let resumption = Resumption(login: call.login, state: handoff.state)
+        if case .peer(let link, let number) = origin {
+            link.send(.handoff(resumption), of: number)
+            return calls.cancel(call.id)
+        }
+        let metadata = StoredCallMetadata(
+            authorization: handoff.token,
+            requiresLeader: timers.requiresLeader(call)
+        )
+        timers.release(call)
+        handler.release(call)
+        guard let call = calls.convertToForwarding(call) else { return }
+        forwarder.begin(call, metadata, on: nil, resuming: resumption)
+        for content in handoff.input {
+            if case .message(let message) = content {
+                forwarder.receive(call, message)
+            } else {
+                forwarder.halfClose(call)
+            }
+        }
     }
 
     /// Handles a request that lies in a local session's input; only the KV service avoids a copy.
@@ -245,9 +287,15 @@ final class CallDispatcher {
         recipes.drop(groups)
     }
 
-    /// Ends the calls that would never end by themselves.
-    func beginShutdown() {
-        for call in calls.all where calls.isActive(call) { handler(of: call).shutDown(call) }
+    /// Ends the calls that would never end by themselves, unless they move to another node.
+    func beginShutdown(except moves: (Call) -> Bool) {
+        for call in calls.all where calls.isActive(call) && !moves(call) {
+            handler(of: call).shutDown(call)
+        }
+    }
+
+    private func movableHandler(of call: Call) -> (any MovableCallHandler)? {
+        call.method.isMovable ? handler(of: call) as? any MovableCallHandler : nil
     }
 
     private func handler(of call: Call) -> any CallHandler {

@@ -26,6 +26,8 @@ final class CallTimers {
 
     func requireLeader(for call: Call) { leaderlessSince.insert(nil, for: call.id) }
 
+    func requiresLeader(_ call: Call) -> Bool { leaderlessSince.contains(call.id) }
+
     func release(_ call: Call) { leaderlessSince.remove(call.id) }
 
     func tick() {

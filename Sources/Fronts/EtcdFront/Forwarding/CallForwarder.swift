@@ -1,19 +1,25 @@
+internal import DequeModule
 internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
+internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 
 /// The handler of calls whose keyspace has no usable replica on this node: it relays them to a holder.
 ///
-/// A call is sent to another holder only if the first has declined it, or if it changes nothing and the
-/// client has seen no response. A write is therefore executed at most once.
+/// A call is sent to another holder only if the first has declined it or handed it over, or if repeating
+/// its unanswered requests is harmless. A write is therefore executed at most once.
 final class CallForwarder: CallHandler {
     private struct Forwarded {
-        let metadata: StoredCallMetadata
+        var metadata: StoredCallMetadata
         let trace: ForwardedTrace?
         let connection: TrackedConnection?
+        var resumption: Resumption?
+
+        /// Whether the holder is about to hand the call over, so that input only goes to `replay`.
+        var isMoving = false
 
         /// Nil while the call waits for a link, which it does until `giveUpAt`.
         var link: OutboundLinks.Link?
@@ -21,7 +27,9 @@ final class CallForwarder: CallHandler {
         var attemptCount = 0
 
         /// The client's input, kept for another attempt; nil once the holder has responded.
-        var replay: [ForwardedRequest.Content]? = []
+        ///
+        /// A keep-alive stream always has its unanswered renewals here.
+        var replay: Deque<ForwardedRequest.Content>? = []
         var replayBytes = 0
 
         /// The cost of the responses for which the holder has not been given credit.
@@ -41,6 +49,7 @@ final class CallForwarder: CallHandler {
     private let authenticator: Authenticator
     private let locator: KeyspaceLocator
     private var forwarded = SlotMap<Forwarded>()
+    private var keepAlives = SlotMap<RenewalTimer>()
     private var held: HeldMessages
     private var bytesHeldSincePause = 0
 
@@ -63,7 +72,12 @@ final class CallForwarder: CallHandler {
     }
 
     /// Starts to forward a call that was admitted without authorization.
-    func begin(_ call: Call, _ metadata: StoredCallMetadata, on connection: TrackedConnection?) {
+    func begin(
+        _ call: Call,
+        _ metadata: StoredCallMetadata,
+        on connection: TrackedConnection?,
+        resuming resumption: Resumption? = nil
+    ) {
         context.counters.forwardedCalls &+= 1
         var metadata = metadata
         // The holder trusts this node's verification of a cluster identity's token.
@@ -71,11 +85,21 @@ final class CallForwarder: CallHandler {
         metadata.isTokenInUse = renewToken(of: metadata, in: call.group)
         let trace = calls.tracer.willForward(call)
         forwarded.insert(
-            Forwarded(metadata: metadata, trace: trace, connection: connection),
+            Forwarded(
+                metadata: metadata,
+                trace: trace,
+                connection: connection,
+                resumption: resumption
+            ),
             for: call.id
         )
         let cost = Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
-        if retain(cost, for: call) { startAttempt(call) }
+        guard retain(cost, for: call) else { return }
+        if call.method == .leaseKeepAlive {
+            keepAlives.insert(RenewalTimer(), for: call.id)
+            chargeReplay(-cost, to: call)
+        }
+        startAttempt(call)
     }
 
     func receive(_ call: Call, _ message: ByteSlice) {
@@ -107,11 +131,16 @@ final class CallForwarder: CallHandler {
         detach(call)?.send(.cancel, of: call)
         discardReplay(of: call)
         held.release(call)
+        keepAlives.remove(call.id)
         forwarded.remove(call.id)
     }
 
     func tick() {
         links.tick()
+        for call in held.overdueCalls(at: context.now) where calls.hasBacklog(call) {
+            calls.end(call, ErrorMapping.clientTooSlow)
+        }
+        for id in keepAlives.ids { superviseKeepAlive(id) }
         if !waiting.isEmpty { retryWaiting { _ in true } }
     }
 
@@ -129,11 +158,15 @@ final class CallForwarder: CallHandler {
             calls.fail(call, ErrorMapping.tooManyRequests)
             return false
         }
-        guard state.replay != nil else { return true }
-        forwarded[call.id]?.replayBytes += cost
-        replayBytesOfGroup[call.group] = retained + cost
-        context.budgets.requests.add(cost, for: call.holder)
+        if state.replay != nil { chargeReplay(cost, to: call) }
         return true
+    }
+
+    private func chargeReplay(_ cost: Int, to call: Call) {
+        forwarded[call.id]?.replayBytes += cost
+        let total = replayBytesOfGroup[call.group, default: 0] + cost
+        replayBytesOfGroup[call.group] = total == 0 ? nil : total
+        context.budgets.requests.add(cost, for: call.holder)
     }
 
     private func discardReplay(of call: Call) {
@@ -141,14 +174,14 @@ final class CallForwarder: CallHandler {
             return
         }
         forwarded[call.id]?.replay = nil
-        let rest = replayBytesOfGroup[call.group, default: 0] - cost
-        replayBytesOfGroup[call.group] = rest == 0 ? nil : rest
-        context.budgets.requests.add(-cost, for: call.holder)
+        chargeReplay(-cost, to: call)
     }
 
     private func send(_ content: ForwardedRequest.Content, of call: Call) {
         forwarded[call.id]?.replay?.append(content)
-        forwarded[call.id]?.link?.send(content, of: call)
+        if forwarded[call.id]?.isMoving == false {
+            forwarded[call.id]?.link?.send(content, of: call)
+        }
     }
 
     private func startAttempt(_ call: Call) {
@@ -172,7 +205,8 @@ final class CallForwarder: CallHandler {
             timeoutNanoseconds: call.request.deadline.map { max($0, now).number - now.number },
             metadata: state.metadata,
             caller: call.caller,
-            trace: state.trace
+            trace: state.trace,
+            resumption: state.resumption
         )
         link.send(.open(open), of: call)
         for content in state.replay ?? [] { link.send(content, of: call) }
@@ -222,8 +256,19 @@ final class CallForwarder: CallHandler {
                 return calls.end(call, ErrorMapping.replicaLost)
             }
             startAttempt(call)
+        case .moving:
+            keepFurtherInput(of: call)
+            link.send(.handOver, of: call)
+        case .handoff(let resumption):
+            detach(call)
+            links.retire(link)
+            continueElsewhere(call, resumption)
         case .output(let output):
-            discardReplay(of: call)
+            if call.method == .leaseKeepAlive {
+                forgetRenewal(answeredBy: output, of: call)
+            } else if forwarded[call.id]?.isMoving == false {
+                discardReplay(of: call)
+            }
             if output.isLast { detach(call) }
             if hold(output, of: call) { return }
             while let earlier = held.popFirst(of: call) { relay(earlier, of: call) }
@@ -241,7 +286,8 @@ final class CallForwarder: CallHandler {
         guard held.contains(call) || mayWait && !calls.isWritable(call) else { return false }
         bytesHeldSincePause += output.cost
         if bytesHeldSincePause >= Self.pauseStepBytes { pauseBlockedWatches() }
-        return held.append(message, for: call)
+        held.append(message, for: call, from: forwarded[call.id]?.link?.throttle, at: context.now)
+        return true
     }
 
     /// Credit bounds one call, but the windows of many watches together exceed any budget.
@@ -280,11 +326,75 @@ final class CallForwarder: CallHandler {
         for id in forwarded.ids where forwarded[id]?.link === link {
             guard let call = calls[id] else { continue }
             detach(call)
-            if call.method.isSafeToRepeat, forwarded[id]?.replay != nil {
+            if call.method == .leaseKeepAlive {
+                failOverKeepAlive(call)
+            } else if call.method.isSafeToRepeat, forwarded[id]?.replay != nil,
+                forwarded[id]?.isMoving == false
+            {
                 startAttempt(call)
             } else {
                 calls.end(call, ErrorMapping.replicaLost)
             }
         }
+    }
+}
+
+// Calls that change their holder.
+extension CallForwarder {
+    private func keepFurtherInput(of call: Call) {
+        guard call.method != .leaseKeepAlive, forwarded[call.id]?.isMoving == false else { return }
+        discardReplay(of: call)
+        forwarded[call.id]?.replay = []
+        forwarded[call.id]?.isMoving = true
+    }
+
+    private func continueElsewhere(_ call: Call, _ resumption: Resumption) {
+        keepFurtherInput(of: call)
+        forwarded[call.id]?.isMoving = false
+        forwarded[call.id]?.resumption = resumption
+        forwarded[call.id]?.attemptCount = 0
+        startAttempt(call)
+    }
+
+    private func forgetRenewal(answeredBy output: CallOutput, of call: Call) {
+        forwarded[call.id]?.attemptCount = 0
+        guard case .message(let response, _) = output,
+            let lease = try? LeaseKeepAliveResponse(decoding: response).id
+        else { return }
+        keepAlives[call.id] = RenewalTimer()
+        let index = forwarded[call.id]?.replay?.firstIndex {
+            guard case .message(let request) = $0 else { return false }
+            return (try? LeaseKeepAliveRequest(decoding: request).id) == lease
+        }
+        if let index, case .message(let request) = forwarded[call.id]?.replay?.remove(at: index) {
+            chargeReplay(-CallInput.message(request).cost, to: call)
+        }
+    }
+
+    /// A lease would expire before its link times out, so renewals leave a failing holder much sooner.
+    private func superviseKeepAlive(_ id: SlotID) {
+        guard let call = calls[id], let link = forwarded[id]?.link else { return }
+        let isLate = keepAlives[id]?.hasExpired(
+            isWaiting: forwarded[id]?.replayBytes != 0,
+            at: context.now,
+            timeoutNanoseconds: context.settings.connectTimeoutNanoseconds
+        )
+        guard isLate == true || links.hasLostHolder(link) else { return }
+        detach(call)?.send(.cancel, of: call)
+        links.retire(link)
+        failOverKeepAlive(call)
+    }
+
+    /// The next holder may be in an election, which ends new calls that require a leader, but not this one.
+    private func failOverKeepAlive(_ call: Call) {
+        guard let state = forwarded[call.id] else { return }
+        let isTokenInUse = renewToken(of: state.metadata, in: call.group)
+        forwarded[call.id]?.metadata.isTokenInUse = isTokenInUse
+        if locator.supportsHandoffs {
+            forwarded[call.id]?.resumption = state.resumption ?? Resumption()
+        } else {
+            forwarded[call.id]?.metadata.requiresLeader = false
+        }
+        startAttempt(call)
     }
 }

@@ -17,6 +17,9 @@ extension EtcdMethod {
         }
     }
 
+    /// Whether the call may never end by itself, so that it must follow its keyspace to another replica.
+    var isMovable: Bool { needsReplica && (waitsIndefinitely || self == .leaseKeepAlive) }
+
     /// The method with this gRPC path; nil if there is none or a holder does not serve it for an origin.
     init?(forwardedPath path: String) {
         guard let method = Self.methodsByPath[path], method.needsReplica else { return nil }

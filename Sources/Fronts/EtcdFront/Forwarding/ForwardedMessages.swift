@@ -23,6 +23,9 @@ struct ForwardedRequest: Equatable, Sendable {
 
         /// Sent only for a sampled call.
         var trace: ForwardedTrace?
+
+        /// Like all messages about handoffs, it is sent from feature level `isolation`.
+        var resumption: Resumption?
     }
 
     enum Content: Equatable, Sendable {
@@ -33,6 +36,9 @@ struct ForwardedRequest: Equatable, Sendable {
         /// The client has taken responses of this `CallOutput.cost`.
         case credit(Int)
         case cancel
+
+        /// Answers `moving`: no more input follows, so the holder can send the call's state.
+        case handOver
 
         /// Stops or restarts a watch's events, whatever its credit; from feature level `isolation`.
         case pause(Bool)
@@ -62,6 +68,12 @@ struct ForwardedResponse: Equatable, Sendable {
         /// The call was not started, so the origin may send it to another holder.
         case declined
 
+        /// The holder asks the origin to keep a watch's further input for the next holder.
+        case moving
+
+        /// The call has ended on this holder, and continues on another.
+        case handoff(Resumption)
+
         /// The caller is this one of the keyspace's own users; from feature level `isolation`.
         case user(String)
     }
@@ -76,14 +88,16 @@ extension ForwardedRequest {
 
     private enum Kind: UInt8 {
         case open = 1
-        case message, halfClose, credit, cancel, pause
+        case message, halfClose, credit, cancel, pause, reopen, handOver
     }
 
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         call = try reader.varint()
-        switch try reader.enumeration(Kind.self) {
-        case .open:
+        let kind = try reader.enumeration(Kind.self)
+        switch kind {
+        case .open, .reopen:
+            let resumption = kind == .reopen ? try Resumption(from: &reader) : nil
             let path = try reader.lengthPrefixed().text
             let timeout: UInt64? = try reader.flag() ? reader.varint() : nil
             var metadata = StoredCallMetadata()
@@ -92,6 +106,7 @@ extension ForwardedRequest {
             metadata.requiresLeader = try reader.flag()
             metadata.isTokenInUse = try reader.flag()
             var open = Open(path: path, timeoutNanoseconds: timeout, metadata: metadata)
+            open.resumption = resumption
             if !reader.isAtEnd, !reader.isAtTrace { open.caller = try reader.caller() }
             if reader.isAtTrace { open.trace = try reader.trace() }
             if open.caller.isChecked, !reader.isAtEnd, try reader.byte() == Self.proofMarker {
@@ -101,6 +116,7 @@ extension ForwardedRequest {
         case .message: content = .message(try reader.slice(reader.remaining))
         case .halfClose: content = .halfClose
         case .credit: content = .credit(Int(clamping: try reader.varint()))
+        case .handOver: content = .handOver
         case .cancel: content = .cancel
         case .pause: content = .pause(try reader.flag())
         }
@@ -111,7 +127,8 @@ extension ForwardedRequest {
         writer.varint(call)
         switch content {
         case .open(let open):
-            writer.byte(Kind.open.rawValue)
+            writer.byte((open.resumption == nil ? Kind.open : .reopen).rawValue)
+            open.resumption?.write(to: &writer)
             writer.lengthPrefixed(ByteSlice(open.path))
             writer.flag(open.timeoutNanoseconds != nil)
             if let timeout = open.timeoutNanoseconds { writer.varint(timeout) }
@@ -136,6 +153,7 @@ extension ForwardedRequest {
         case .credit(let count):
             writer.byte(Kind.credit.rawValue)
             writer.varint(UInt64(count))
+        case .handOver: writer.byte(Kind.handOver.rawValue)
         case .cancel: writer.byte(Kind.cancel.rawValue)
         case .pause(let isPaused):
             writer.byte(Kind.pause.rawValue)
@@ -148,7 +166,7 @@ extension ForwardedRequest {
 extension ForwardedResponse {
     private enum Kind: UInt8 {
         case headers = 1
-        case message, body, reply, end, tokenAccepted, declined, user
+        case message, body, reply, end, tokenAccepted, declined, user, moving, handoff
     }
 
     /// Decodes a response; a stream's message arrives with its tail appended.
@@ -167,6 +185,8 @@ extension ForwardedResponse {
             let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
             content = .output(.end(GRPCStatus(code, try reader.lengthPrefixed().text)))
         case .tokenAccepted: content = .tokenAccepted
+        case .moving: content = .moving
+        case .handoff: content = .handoff(try Resumption(from: &reader))
         case .declined: content = .declined
         case .user: content = .user(try reader.lengthPrefixed().text)
         }
@@ -193,6 +213,10 @@ extension ForwardedResponse {
             writer.byte(UInt8(clamping: status.code.rawValue))
             writer.lengthPrefixed(ByteSlice(status.message))
         case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
+        case .moving: writer.byte(Kind.moving.rawValue)
+        case .handoff(let resumption):
+            writer.byte(Kind.handoff.rawValue)
+            resumption.write(to: &writer)
         case .declined: writer.byte(Kind.declined.rawValue)
         case .user(let name):
             writer.byte(Kind.user.rawValue)

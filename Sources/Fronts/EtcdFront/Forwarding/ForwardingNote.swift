@@ -33,6 +33,9 @@ struct ForwardingNote: PeerMessage, Equatable, Sendable {
 
         /// The answer to a query; nil if the holder has no usable replica.
         case report(KeyspaceReport?)
+
+        /// A departing holder tells the leader that it has no calls left; the ID is the move's number.
+        case released
     }
 
     /// Both nodes handle the note on the shard that owns this group.
@@ -57,7 +60,7 @@ enum HolderState: UInt8, Sendable {
 extension ForwardingNote {
     private enum Kind: UInt8 {
         case connect = 1
-        case accept, refuse, request, response, close, reset, query, report
+        case accept, refuse, request, response, close, reset, query, report, released
     }
 
     /// Decodes a note; the payload of a segment shares the note's storage.
@@ -72,6 +75,7 @@ extension ForwardingNote {
         case .connect: body = .connect
         case .accept: body = .accept(token: try reader.varint())
         case .refuse: body = .refuse
+        case .released: body = .released
         case .request:
             body = try .request(token: reader.varint(), ReliableStream.Segment(from: &reader))
         case .response:
@@ -94,6 +98,7 @@ extension ForwardingNote {
         case .accept(let token):
             writer.byte(Kind.accept.rawValue)
             writer.varint(token)
+        case .released: writer.byte(Kind.released.rawValue)
         case .refuse: writer.byte(Kind.refuse.rawValue)
         case .request(let token, let segment):
             writer.byte(Kind.request.rawValue)

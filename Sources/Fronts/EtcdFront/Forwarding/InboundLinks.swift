@@ -13,6 +13,7 @@ final class InboundLink {
 
         /// Whether a unary call has its request, or a stream its last one.
         var isRequestComplete = false
+        var isMoving = false
     }
 
     fileprivate let transport: ForwardingLink
@@ -27,6 +28,12 @@ final class InboundLink {
 
     func send(_ content: ForwardedResponse.Content, of number: UInt64) {
         transport.send(ForwardedResponse(call: number, content: content).encoded)
+    }
+
+    func announceMove(of number: UInt64) {
+        guard openCalls[number]?.isMoving == false else { return }
+        openCalls[number]?.isMoving = true
+        send(.moving, of: number)
     }
 
     /// The call has ended on this node.
@@ -83,7 +90,7 @@ final class InboundLinks {
             }
             receive(segment, on: link)
         case .close(let token): if let link, link.transport.token == token { close(link) }
-        case .accept, .refuse, .response, .reset, .query, .report: return
+        case .accept, .refuse, .response, .reset, .query, .report, .released: return
         }
     }
 
@@ -162,6 +169,7 @@ final class InboundLinks {
             dispatcher.halfClose(call.id)
         case .credit(let count):
             if calls.credit(call, byteCount: count) { dispatcher.resume(call.id) }
+        case .handOver: dispatcher.handOver(call)
         case .cancel: calls.cancel(call.id)
         case .pause(let isPaused):
             calls.setPaused(call, isPaused)
@@ -191,16 +199,27 @@ final class InboundLinks {
             isProvisional: !context.sync.isConfirmed,
             span: open.trace.flatMap(beginSpan)
         )
-        guard let id = dispatcher.open(head, open.metadata, from: .peer(link, number)),
+        guard
+            let id = dispatcher.open(
+                head,
+                open.metadata,
+                from: .peer(link, number),
+                resuming: open.resumption
+            ),
             let call = calls[id]
         else { return }
-        link.openCalls[number] = InboundLink.OpenCall(id: id)
+        link.openCalls[number] = InboundLink.OpenCall(
+            id: id,
+            isRequestComplete: open.resumption != nil && !method.streamsRequests
+        )
         if call.isOfKeyspaceUser, let name = call.request.identity.user,
             (context.shard.metadata?.level ?? .first) >= .isolation
         {
             link.send(.user(KeyspaceLogin(name, in: group).user.text), of: number)
         }
-        if open.metadata.token != nil, !open.metadata.isTokenInUse, call.login > .ended {
+        if open.metadata.token != nil, !open.metadata.isTokenInUse, call.login > .ended,
+            open.resumption?.login == nil
+        {
             link.send(.tokenAccepted, of: number)
         }
     }

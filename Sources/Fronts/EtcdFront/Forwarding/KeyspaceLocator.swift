@@ -12,7 +12,7 @@ struct KeyspaceLocator {
         /// It refuses calls until it has caught up.
         case arriving
 
-        /// It will end its calls when the move removes it.
+        /// It will hand over its calls when the move removes it.
         case departing
         case unreachable
     }
@@ -21,6 +21,9 @@ struct KeyspaceLocator {
     private var shard: Shard { context.shard }
 
     init(_ context: ShardContext) { self.context = context }
+
+    /// Whether all nodes can continue each other's calls.
+    var supportsHandoffs: Bool { shard.controlPlane.cluster.commonLevel >= .isolation }
 
     /// Whether the keyspace exists and is on a subset of the members.
     func isPlaced(_ group: GroupID) -> Bool { placement(of: group) != nil }
@@ -37,7 +40,7 @@ struct KeyspaceLocator {
 
     /// Whether a new call goes to another node.
     ///
-    /// A departing replica takes no new calls if another can, so that its removal interrupts few writes.
+    /// A departing replica takes no new calls if another can, so that few have to be handed over.
     func shouldForward(_ group: GroupID) -> Bool {
         guard let replica = shard.engine.replicas[group] else { return isPlaced(group) }
         guard isUsable(replica) else { return true }
@@ -45,6 +48,14 @@ struct KeyspaceLocator {
         return placement(of: group).map { placement in
             placement.replicas.contains { rank(of: $0, in: placement) == .established }
         } ?? false
+    }
+
+    /// Whether a placed keyspace without a leader is merely changing it, because all its holders are up.
+    func expectsLeader(of group: GroupID) -> Bool {
+        guard let placement = placement(of: group), !shard.isHalted(group) else { return false }
+        return placement.holders.allSatisfy {
+            $0 == shard.node || rank(of: $0, in: placement) != .unreachable
+        }
     }
 
     /// The keyspaces whose replica on this shard is to be removed by a move.

@@ -48,6 +48,7 @@ final class OutboundLinks {
         }
 
         var bufferedBytes: Int { transport?.bufferedBytes ?? 0 }
+        var throttle: LinkThrottle? { transport?.throttle }
 
         func send(_ content: ForwardedRequest.Content, of call: Call) {
             transport?.send(ForwardedRequest(call: call.id.number, content: content).encoded)
@@ -107,7 +108,7 @@ final class OutboundLinks {
             // A heartbeat may overtake the `accept` of a link that is still connecting.
             guard link == nil || link?.transport != nil else { return }
             sender.reply(.close(token: token), to: note, of: node)
-        case .connect, .request, .close, .query, .report: return
+        case .connect, .request, .close, .query, .report, .released: return
         }
     }
 
@@ -116,6 +117,11 @@ final class OutboundLinks {
         guard current[link.group] === link else { return }
         current[link.group] = nil
         connect(to: link.group, avoiding: link.failedHolders + [link.holder], usedAt: link.usedAt)
+    }
+
+    /// Whether the link's holder has fallen silent or disconnected since it was chosen.
+    func hasLostHolder(_ link: Link) -> Bool {
+        link.rank != .unreachable && locator.rank(of: link.holder, for: link.group) == .unreachable
     }
 
     func tick() {
@@ -127,7 +133,9 @@ final class OutboundLinks {
 
     private func connect(to group: GroupID, avoiding failed: [NodeID], usedAt: Instant) {
         guard !exhausted.contains(group) else { return }
-        let candidates = locator.holders(of: group)
+        let all = locator.holders(of: group)
+        let reachable = all.filter { locator.rank(of: $0, for: group) != .unreachable }
+        let candidates = reachable.isEmpty ? all : reachable
         // Waiting for a holder that is down would delay the next attempt with those that are up.
         let holder = candidates.first { !failed.contains($0) && !context.shard.isDown($0) }
         guard let holder else {

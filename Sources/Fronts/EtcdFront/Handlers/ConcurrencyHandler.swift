@@ -9,7 +9,7 @@ internal import MartletModel
 /// The Lock and Election services.
 ///
 /// Calls with several steps run as a `Recipe`.
-final class ConcurrencyHandler: CallHandler {
+final class ConcurrencyHandler: MovableCallHandler {
     private let calls: ActiveCalls
     private let proposer: CommandProposer
     private let runner: RecipeRunner
@@ -108,6 +108,19 @@ final class ConcurrencyHandler: CallHandler {
         if call.method == .unlock || call.method == .resign {
             calls.context.shard.abandonProposal(to: call.group, for: call.waiter)
         }
+    }
+
+    func handOver(_ call: Call) -> CallHandoff? {
+        runner.handOver(call).map { CallHandoff(state: $0) }
+    }
+
+    /// A waiter repeats its request, which finds its key and so keeps its place in the queue.
+    func takeOver(_ call: Call, state: ByteSlice) {
+        guard call.method == .observe else { return receive(call, state) }
+        guard let recipe = try? ObserveRecipe(resuming: state) else {
+            return calls.end(call, ErrorMapping.keyspaceMoved)
+        }
+        runner.start(.observe(recipe), for: call)
     }
 
     /// Deletes the key only as it exists now.

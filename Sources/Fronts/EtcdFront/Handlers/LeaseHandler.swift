@@ -8,7 +8,7 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The Lease service.
-final class LeaseHandler: CallHandler {
+final class LeaseHandler: MovableCallHandler {
     /// A keep-alive stream.
     ///
     /// A client renews all its leases on one, thousands at once after a pause.
@@ -19,8 +19,8 @@ final class LeaseHandler: CallHandler {
         /// A lease that the local state denies the caller, to be checked again after a linearizable read.
         var deniedLease: Int64?
 
-        /// The number of renewals whose outcome is not known yet.
-        var inFlight = 0
+        /// The leases whose renewals have no outcome yet, oldest first.
+        var inFlight = Deque<Int64>()
 
         /// Leases to renew once fewer renewals are in flight, in the client's order.
         var queued = Deque<Int64>()
@@ -28,14 +28,14 @@ final class LeaseHandler: CallHandler {
         /// The client sends no more requests, so the call ends with the last outcome.
         var isHalfClosed = false
 
-        var isFinished: Bool { isHalfClosed && inFlight == 0 && queued.isEmpty }
+        var isFinished: Bool { isHalfClosed && inFlight.isEmpty && queued.isEmpty }
 
         /// Takes the next lease and counts it as in flight; nil if none may be renewed now.
         mutating func startRenewal() -> Int64? {
-            guard inFlight < Limits.keepAlivesInFlightMax, deniedLease == nil,
+            guard inFlight.count < Limits.keepAlivesInFlightMax, deniedLease == nil,
                 let lease = queued.popFirst()
             else { return nil }
-            inFlight += 1
+            inFlight.append(lease)
             return lease
         }
     }
@@ -94,7 +94,9 @@ final class LeaseHandler: CallHandler {
             calls.completeHeader(&response.header, call)
             calls.reply(call, response)
         case .applied(.success(.leaseKeepAlive(var response))):
-            streams[call.id]?.inFlight -= 1
+            if let index = streams[call.id]?.inFlight.firstIndex(of: response.id) {
+                streams[call.id]?.inFlight.remove(at: index)
+            }
             calls.completeHeader(&response.header, call)
             calls.send(call, response)
             startRenewals(call)
@@ -115,6 +117,19 @@ final class LeaseHandler: CallHandler {
         streams.remove(call.id)
         pendingTimeToLive.remove(call.id)
     }
+
+    func handOver(_ call: Call) -> CallHandoff? {
+        guard let stream = streams[call.id] else { return nil }
+        var handoff = CallHandoff(token: stream.token)
+        for lease in Array(stream.inFlight) + Array(stream.queued) {
+            handoff.input.append(.message(LeaseKeepAliveRequest(id: lease).encoded))
+        }
+        if stream.isHalfClosed { handoff.input.append(.halfClose) }
+        return handoff
+    }
+
+    /// The origin repeats the unanswered renewals, and a stream has no other state.
+    func takeOver(_ call: Call, state: ByteSlice) {}
 
     private func timeToLive(_ call: Call, _ request: LeaseTimeToLiveRequest) {
         guard let keyspace = calls.requireMachine(call)?.keyspace else { return }

@@ -22,6 +22,8 @@ final class WatchHandler: CallHandler {
         let lease: BudgetLease?
     }
 
+    private typealias Permit = (QuotaPermit, BudgetLease?)
+
     private struct Stream {
         /// The responses that the hub produced before it knew that the stream must pause, oldest first.
         var held: Deque<Held> = []
@@ -33,7 +35,7 @@ final class WatchHandler: CallHandler {
         var progressAt: Instant?
 
         /// Each watch's share of the caller's quota and of the node's memory, by watch ID.
-        var permits: [Int64: (QuotaPermit, BudgetLease?)] = [:]
+        var permits: [Int64: Permit] = [:]
     }
 
     private let calls: ActiveCalls
@@ -121,27 +123,47 @@ final class WatchHandler: CallHandler {
             calls.auditor.deny(call)
             return rejectWatch(call, status)
         }
-        let (quotas, identity) = (context.quotas, call.request.identity)
-        guard quotas.check(identity, .interactive, .read) == .admitted,
-            let permit = quotas.acquire(.watch, for: identity)
+        guard context.quotas.check(call.request.identity, .interactive, .read) == .admitted
         else { return rejectWatch(call, ErrorMapping.throttled) }
-        var lease: BudgetLease?
-        if call.holder != .soleTenant {
-            lease = context.budgets.calls.lease(
-                Limits.watchBytes + request.encodedLength,
-                for: call.holder
-            )
-            guard lease != nil else { return rejectWatch(call, ErrorMapping.tooManyRequests) }
+        let permit: Permit
+        do throws(GRPCStatus) {
+            permit = try acquirePermit(for: request, call)
+        } catch {
+            return rejectWatch(call, error)
         }
         let deliveries = machine.watches.create(request, on: call.watchStream, in: machine.keyspace)
         if let response = deliveries.first?.response, !response.canceled {
-            streams[call.id]?.permits[response.watchID] = (permit, lease)
-            if request.fragment { streams[call.id]?.fragmenting.insert(response.watchID) }
-            if request.progressNotify, streams[call.id]?.progressAt == nil {
-                scheduleProgress(of: call, at: nextProgressTime())
-            }
+            register(request, as: response.watchID, permit, call)
         }
         deliver(deliveries)
+    }
+
+    private func acquirePermit(
+        for request: WatchCreateRequest,
+        _ call: Call
+    ) throws(GRPCStatus) -> Permit {
+        guard let permit = context.quotas.acquire(.watch, for: call.request.identity) else {
+            throw ErrorMapping.throttled
+        }
+        guard call.holder != .soleTenant else { return (permit, nil) }
+        let byteCount = Limits.watchBytes + request.encodedLength
+        guard let lease = context.budgets.calls.lease(byteCount, for: call.holder) else {
+            throw ErrorMapping.tooManyRequests
+        }
+        return (permit, lease)
+    }
+
+    private func register(
+        _ request: WatchCreateRequest,
+        as id: Int64,
+        _ permit: Permit,
+        _ call: Call
+    ) {
+        streams[call.id]?.permits[id] = permit
+        if request.fragment { streams[call.id]?.fragmenting.insert(id) }
+        if request.progressNotify, streams[call.id]?.progressAt == nil {
+            scheduleProgress(of: call, at: nextProgressTime())
+        }
     }
 
     /// Rejects one watch and keeps the stream; clients log in again based on the reason.
@@ -191,8 +213,10 @@ final class WatchHandler: CallHandler {
             streams[call.id]?.permits[response.watchID] = nil
             streams[call.id]?.fragmenting.remove(response.watchID)
         }
-        if streams[call.id]?.held.isEmpty == true, response.events.isEmpty || calls.isWritable(call)
-        {
+        var skipsPacing = response.events.isEmpty
+        // A link's backlog says nothing about this client, and must not end its call.
+        if skipsPacing, case .serving = call.role { skipsPacing = !calls.hasBacklog(call) }
+        if streams[call.id]?.held.isEmpty == true, skipsPacing || calls.isWritable(call) {
             transmit(response, isFragmenting: isFragmenting, to: call)
             if calls.isWritable(call) { return }
         } else {
@@ -262,6 +286,46 @@ final class WatchHandler: CallHandler {
         guard let machine = calls.machine(call) else { return }
         machine.watches.setWritable(call.watchStream, isWritable)
         if isWritable { context.wakeWatches(machine, of: call.group) }
+    }
+}
+
+extension WatchHandler: MovableCallHandler {
+    /// Events that wait for a slow client are dropped, and the next replica produces them again.
+    func handOver(_ call: Call) -> CallHandoff? {
+        guard let stream = streams[call.id], let machine = calls.machine(call) else { return nil }
+        var state = machine.watches.state(of: call.watchStream)
+        var firstUnsent: [Int64: Int64] = [:]
+        for response in stream.held.map(\.response) {
+            let id = response.watchID
+            if response.created || response.canceled {
+                // A later watch may have the ID of a cancelled one.
+                firstUnsent[id] = nil
+                transmit(response, isFragmenting: false, to: call)
+            } else if let revision = response.events.first?.kv?.modRevision {
+                firstUnsent[id] = firstUnsent[id] ?? revision
+            } else if id == -1 {
+                state.awaitsProgress = true
+            }
+        }
+        for index in state.watches.indices {
+            let id = state.watches[index].request.watchID
+            state.watches[index].request.fragment = stream.fragmenting.contains(id)
+            if let revision = firstUnsent[id] { state.watches[index].next = revision }
+        }
+        return CallHandoff(state: state.encoded)
+    }
+
+    func takeOver(_ call: Call, state: ByteSlice) {
+        guard let machine = calls.machine(call), let state = try? WatchStreamState(decoding: state),
+            machine.watches.restore(state, on: call.watchStream, in: machine.keyspace)
+        else { return calls.end(call, ErrorMapping.keyspaceMoved) }
+        for (request, _) in state.watches {
+            guard let permit = try? acquirePermit(for: request, call) else {
+                return calls.end(call, ErrorMapping.keyspaceMoved)
+            }
+            register(request, as: request.watchID, permit, call)
+        }
+        context.wakeWatches(machine, of: call.group)
     }
 }
 

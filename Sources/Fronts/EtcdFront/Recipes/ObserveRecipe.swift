@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
 /// One call of Observe: who leads, whatever it proclaims, and who leads after it.
@@ -24,9 +25,24 @@ struct ObserveRecipe {
 
     init(_ request: LeaderRequest) { prefix = RecipeKeys.prefix(of: request.name) }
 
+    init(resuming handoff: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(handoff)
+        prefix = try reader.lengthPrefixed()
+        if !reader.isAtEnd { told = try KeyValue(decoding: try reader.lengthPrefixed()) }
+    }
+
+    /// The state from which another replica continues.
+    var handoff: ByteSlice {
+        var writer = ByteWriter()
+        writer.lengthPrefixed(prefix)
+        if let told { writer.lengthPrefixed(told.encoded) }
+        return writer.slice
+    }
+
     var isDone: Bool { state == .done }
 
     mutating func start() -> [RecipeEffect] {
+        if let told { return follow(told.key, from: told.modRevision &+ 1) }
         state = .confirming
         return [.confirm]
     }

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
 /// One call of Lock or Campaign: from entering a queue of keys to being its first.
@@ -91,6 +92,15 @@ struct QueueRecipe {
     }
 
     var isDone: Bool { state == .done }
+
+    /// The request with which another replica adopts the key; nil unless the call waits for its turn.
+    var handoff: (request: ByteSlice, key: ByteSlice, claim: Int64)? {
+        guard case .waiting(let place) = state, let claim else { return nil }
+        let campaign = value.map {
+            CampaignRequest(name: name, lease: place.lease, value: $0).encoded
+        }
+        return (campaign ?? LockRequest(name: name, lease: place.lease).encoded, place.key, claim)
+    }
 
     mutating func start() -> [RecipeEffect] {
         guard case .idle(let lease) = state else { return [] }

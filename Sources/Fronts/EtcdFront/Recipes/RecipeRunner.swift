@@ -32,6 +32,11 @@ final class RecipeRunner {
     private var backingOff: [SlotID] = []
     private var retryAt = Instant.zero
 
+    /// Waiters whose calls have moved to another replica; they take no input until they are cancelled.
+    ///
+    /// The cancellation deletes a key only if nobody has adopted it, because its client left on the way.
+    private var handedOver = SlotMap<(key: ByteSlice, claim: Int64, deadline: Instant)>()
+
     init(_ calls: ActiveCalls) {
         self.calls = calls
         context = calls.context
@@ -55,6 +60,25 @@ final class RecipeRunner {
     /// Tells the call's recipe, if it has one, that nobody waits for its result.
     func cancel(_ call: Call) {
         if let id = recipeOfCall.remove(call.id) { step(id, .cancelled) }
+    }
+
+    func isRunning(in group: GroupID) -> Bool { running.firstID { $0.call.group == group } != nil }
+
+    /// Returns the state from which another replica continues the call; nil in the middle of a step.
+    func handOver(_ call: Call) -> ByteSlice? {
+        guard let id = recipeOfCall[call.id] else { return nil }
+        switch running[id]?.recipe {
+        case .observe(let recipe): return recipe.handoff
+        case .queue(let recipe):
+            guard let (request, key, claim) = recipe.handoff else { return nil }
+            recipeOfCall.remove(call.id)
+            handedOver.insert(
+                (key, claim, context.now + context.settings.leaderlessNanoseconds),
+                for: id
+            )
+            return request
+        case .proclaim, nil: return nil
+        }
     }
 
     /// Applies backpressure to an observer's watch.
@@ -91,6 +115,7 @@ final class RecipeRunner {
 
     /// Retries the recipes whose backoff has elapsed.
     func tick() {
+        for id in handedOver.ids { cancelIfAdoptedOrLate(id) }
         guard !backingOff.isEmpty, context.now >= retryAt else { return }
         let due = backingOff
         backingOff = []
@@ -107,8 +132,18 @@ final class RecipeRunner {
         for group in groups { claims[group] = nil }
     }
 
+    private func cancelIfAdoptedOrLate(_ id: SlotID) {
+        guard let (key, claim, deadline) = handedOver[id], let call = running[id]?.call else {
+            return
+        }
+        let current = try? calls.machine(call)?.keyspace.range(RangeRequest(key: key)).kvs.first
+        guard current?.modRevision != claim || context.now >= deadline else { return }
+        handedOver.remove(id)
+        step(id, .cancelled)
+    }
+
     private func step(_ id: SlotID, _ input: RecipeInput) {
-        guard let group = running[id]?.call.group else { return }
+        guard !handedOver.contains(id), let group = running[id]?.call.group else { return }
         let effects = running[id]?.recipe.step(input, &claims[group, default: QueueClaims()])
         execute(effects ?? [], of: id)
     }
@@ -125,6 +160,7 @@ final class RecipeRunner {
 
     private func finish(_ id: SlotID, _ state: Running) {
         running.remove(id)
+        handedOver.remove(id)
         context.budgets.recipes.add(-1, for: state.call.holder)
         if state.isWatching { calls.machine(state.call)?.watches.close(Self.watchStream(of: id)) }
     }

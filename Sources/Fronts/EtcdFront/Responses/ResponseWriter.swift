@@ -102,6 +102,9 @@ final class ResponseWriter {
         refill(call, response, as: .fresh)
     }
 
+    /// Whether the call's response is under way, which needs only a copy of the keyspace.
+    func isResponding(to call: Call) -> Bool { paused.contains(call.id) || calls.hasJob(call) }
+
     /// Continues the call's response, if one was waiting for the client.
     func resume(_ call: Call) {
         switch paused.remove(call.id) {
