@@ -99,7 +99,7 @@ def _words(checks):
         "nothing given": (["start"], "--name, --data-dir, --cluster are missing", 64, "--dev"),
         "a contradiction": ([*start, "--name", "n1"], "--name contradicts --dev", 64, None),
         "an unsupported security flag":
-            (["start", "--auto-tls"], "unsupported etcd setting --auto-tls", 64, "certificates"),
+            (["start", "--host-whitelist=a"], "unsupported etcd setting --host-whitelist", 64, "certificates"),
         "no address": ([*start, "--etcd", "2379"], "'2379' is not an address", 64, None),
         "a port of 0": ([*start, "--http", "127.0.0.1:0"], "is not an address", 64, None),
         "one port twice":
@@ -188,9 +188,9 @@ def _directories(checks, folder, directory, members):
             f"{directory} belongs to node 'n1'", 1,
             cause="--name or --data-dir is wrong",
             fix=f"martlet start --name n1 …, {another}")
-    identity.write_text(re.sub(r'"format" ?: \d', '"format": 4', text))
+    identity.write_text(re.sub(r'"format" ?: \d', '"format": 5', text))
     refused(checks, "a newer version's directory", start("n1", members),
-            f"{directory} has format 4; this version reads up to 3", 1,
+            f"{directory} has format 5; this version reads up to 4", 1,
             cause="written by a newer version", fix="start that version again")
     identity.write_text(text[:20])
     refused(checks, "a directory without an identity", start("n1", members),

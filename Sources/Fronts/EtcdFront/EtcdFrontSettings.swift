@@ -16,6 +16,7 @@ public struct EtcdFrontSettings: Sendable {
     public var leaseSecondsMin: Int64 = 1
 
     public var limits = RequestLimits()
+    public var tokenLifetime = TokenLifetime()
 
     /// The node-wide limit on the bytes of requests that are incomplete or on their way to a shard.
     public var requestBudgetBytes = 1 << 30

@@ -74,7 +74,7 @@ public enum Limits {
     /// The same for the whole node, with those whose callers have gone and that leave their queues.
     public static let recipesMax = 50_000
 
-    /// How long a login's token is good that nobody uses: etcd's `--auth-token-ttl`.
+    /// The default of `--auth-token-ttl`, and the interval at which expired tokens are forgotten.
     static let tokenNanoseconds: UInt64 = 300_000_000_000
 
     /// Tokens that a node remembers: some dozen megabytes.
@@ -172,6 +172,15 @@ public enum Limits {
 
     /// The bytes of pipelined HTTP/1 requests at which a connection stops reading.
     static let http1PipelinedBytesMax = 64 * 1024
+
+    /// Monitoring requests that one HTTP/2 connection may have in progress; more get status 429.
+    static let probesPerConnectionMax = 256
+
+    /// Unread response bytes above which an HTTP/2 connection gets status 429 instead of a large page.
+    static let probeBacklogBytesMax = 4 << 20
+
+    /// What the gzip requests in one read from a socket may expand to, in messages of the largest size.
+    static let messagesInflatedPerReadMax = 16
 
     /// Peer URLs of one member: each is dialled in turn.
     static let peerURLsMax = 16

@@ -11,18 +11,38 @@ enum EtcdSettings {
     static let initialToken = Setting("initial-cluster-token")
     static let clientCertificateAuth = Setting("client-cert-auth", arity: .boolean)
     static let peerCertificateAuth = Setting("peer-client-cert-auth", arity: .boolean)
+    static let clientCRL = Setting("client-crl-file")
+    static let clientCommonNames = Setting("client-cert-allowed-cn", arity: .list)
+    static let clientHostnames = Setting("client-cert-allowed-hostname", arity: .list)
+    static let peerCRL = Setting("peer-crl-file")
+    static let peerCommonNames = Setting("peer-cert-allowed-cn", arity: .list)
+    static let peerHostnames = Setting("peer-cert-allowed-hostname", arity: .list)
+    static let peerDiallingCertificate = Setting("peer-client-cert-file")
+    static let peerDiallingKey = Setting("peer-client-key-file")
+    static let peerSkipHostCheck = Setting("peer-skip-client-san-verification", arity: .boolean)
+    static let autoTLS = Setting("auto-tls", arity: .boolean)
+    static let peerAutoTLS = Setting("peer-auto-tls", arity: .boolean)
+    static let selfSignedYears = Setting("self-signed-cert-validity")
+    static let token = Setting("auth-token")
+    static let tokenSeconds = Setting("auth-token-ttl")
+    static let discoveryDomain = Setting("discovery-srv")
+    static let discoverySuffix = Setting("discovery-srv-name")
 
     /// Settings that are honoured with etcd's meaning.
     static let translated = [
         listenClients, listenHTTPClients, advertiseClients, listenMetrics, listenPeers,
         advertisePeers, initialCluster, initialState, initialToken, clientCertificateAuth,
-        peerCertificateAuth,
+        peerCertificateAuth, clientCRL, clientCommonNames, clientHostnames, peerCRL,
+        peerCommonNames, peerHostnames, peerDiallingCertificate, peerDiallingKey, peerSkipHostCheck,
+        autoTLS, peerAutoTLS, selfSignedYears, token, tokenSeconds, discoveryDomain,
+        discoverySuffix,
     ]
 
     /// Other names for Martlet's own settings.
     static let aliases: [String: Setting] = [
         "config-file": .config, "trusted-ca-file": .clientCA, "peer-trusted-ca-file": .peerCA,
         "experimental-watch-progress-notify-interval": .progressInterval,
+        "experimental-peer-skip-client-san-verification": peerSkipHostCheck,
     ]
 
     /// Pairs that configure the same thing, so a higher-priority source overrides both.
@@ -39,9 +59,9 @@ enum EtcdSettings {
         "backend-bbolt-freelist-type", "backend-batch-interval", "backend-batch-limit",
         "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",
         "grpc-keepalive-timeout", "raft-read-timeout", "raft-write-timeout", "v2-deprecation",
-        "discovery-fallback", "discovery-proxy", "discovery-srv-name", "discovery-dial-timeout",
+        "discovery-fallback", "discovery-proxy", "discovery-dial-timeout",
         "discovery-request-timeout", "discovery-keepalive-time", "discovery-keepalive-timeout",
-        "self-signed-cert-validity", "metrics", "logger", "log-outputs", "log-output",
+        "metrics", "logger", "log-outputs", "log-output",
         "log-package-levels", "log-rotation-config-json", "feature-gates", "max-learners",
         "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout",
         "proxy-read-timeout", "corrupt-check-time", "compact-hash-check-time", "enable-v2v3",
@@ -49,7 +69,10 @@ enum EtcdSettings {
         "warning-apply-duration", "warning-unary-request-duration",
         "bootstrap-defrag-threshold-megabytes", "distributed-tracing-address",
         "distributed-tracing-service-name", "distributed-tracing-instance-id",
-        "distributed-tracing-sampling-rate",
+        "distributed-tracing-sampling-rate", "snapshot-catch-up-entries", "client-cert-file",
+        "client-key-file", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval",
+        "max-result-buffer", "max-retry-attempts", "peer-election-timeout",
+        "peer-heartbeat-interval", "retry-interval",
     ]
 
     static let ignoredBooleans: Set<String> = [
@@ -58,7 +81,8 @@ enum EtcdSettings {
         "enable-log-rotation", "debug", "unsafe-no-fsync", "initial-corrupt-check",
         "compact-hash-check-enabled", "enable-lease-checkpoint", "enable-lease-checkpoint-persist",
         "memory-mlock", "txn-mode-write-with-shared-buffer", "stop-grpc-service-on-defrag",
-        "enable-distributed-tracing", "set-member-localaddr",
+        "enable-distributed-tracing", "set-member-localaddr", "discovery-insecure-transport",
+        "discovery-insecure-skip-tls-verify",
     ]
 
     /// A setting that cannot be ignored, because security or membership would differ from the intent.
@@ -66,58 +90,36 @@ enum EtcdSettings {
         /// The value that asks for what Martlet does anyway, if there is one.
         var harmless: String?
         var cause: String
-        var fix = "remove the setting"
+        var fix: String
 
-        var isBoolean: Bool { harmless == "false" }
-
-        func accepts(_ text: String) -> Bool {
-            text.isEmpty || text == harmless || isBoolean && SettingValue.boolean(text) == false
-        }
+        func accepts(_ text: String) -> Bool { text.isEmpty || text == harmless }
     }
 
     static let unsupported: [String: Unsupported] = {
-        let generated = Unsupported(
-            harmless: "false",
-            cause: "Martlet does not generate self-signed certificates",
-            fix: "create certificates as docs/operations/certificates.md describes"
-        )
-        let revocation = Unsupported(
-            cause: "Martlet does not check certificate revocation lists",
-            fix: "use short-lived certificates, or rotate the CA; then remove the setting"
-        )
-        let names = Unsupported(
-            cause: "Martlet does not restrict certificates by a list of names",
-            fix: "use a CA that signs only the allowed certificates; then remove the setting"
-        )
-        let outgoing = Unsupported(
-            cause: "a node uses --peer-cert-file for both accepted and outgoing connections",
-            fix: "give that certificate both serverAuth and clientAuth; then remove the setting"
-        )
         let discovery = Unsupported(
-            cause: "Martlet does not discover its founding members",
-            fix: "list them in --initial-cluster"
+            cause: "Martlet does not register with a discovery service",
+            fix: "list the founding members in --initial-cluster, or in DNS for --discovery-srv"
         )
-        let hosts = Unsupported(harmless: "*", cause: "Martlet does not filter by origin or host")
+        let hosts = Unsupported(
+            harmless: "*",
+            cause: "the etcd port does not filter by origin or host, and sends no CORS headers",
+            fix: "require client certificates with --client-cert-auth, or use a reverse proxy"
+        )
         return [
-            "auto-tls": generated, "peer-auto-tls": generated,
-            "client-crl-file": revocation, "peer-crl-file": revocation,
-            "client-cert-allowed-hostname": names, "peer-cert-allowed-cn": names,
-            "peer-cert-allowed-hostname": names, "client-cert-file": outgoing,
-            "client-key-file": outgoing, "peer-client-cert-file": outgoing,
-            "peer-client-key-file": outgoing, "discovery": discovery, "discovery-srv": discovery,
-            "discovery-endpoints": discovery, "discovery-token": discovery,
-            "cors": hosts, "host-whitelist": hosts,
-            "peer-skip-client-san-verification": Unsupported(
-                harmless: "false",
-                cause: "a peer's certificate must name its address"
-            ),
-            "auth-token": Unsupported(harmless: "simple", cause: "Martlet does not issue JWTs"),
-            "auth-token-ttl": Unsupported(harmless: "300", cause: "idle tokens expire after 300 s"),
+            "discovery": discovery, "discovery-endpoints": discovery, "discovery-token": discovery,
+            "discovery-cacert": discovery, "discovery-cert": discovery, "discovery-key": discovery,
+            "discovery-user": discovery, "discovery-password": discovery,
+            "discovery-config": discovery, "cors": hosts, "host-whitelist": hosts,
             "bcrypt-cost": Unsupported(
                 harmless: "10",
-                cause: "the cost of password hashes is fixed"
+                cause: "new passwords are hashed with PBKDF2 at a fixed cost",
+                fix: "remove the setting; to do without passwords, use --client-cert-auth"
             ),
-            "proxy": Unsupported(harmless: "off", cause: "Martlet has no v2 proxy mode"),
+            "proxy": Unsupported(
+                harmless: "off",
+                cause: "Martlet has no v2 proxy mode",
+                fix: "connect clients to any node, directly or through a TCP load balancer"
+            ),
         ]
     }()
 }
@@ -164,7 +166,7 @@ enum SettingName {
         switch self {
         case .own(let setting), .etcd(let setting): setting.arity == .boolean
         case .ignored(_, let isBoolean): isBoolean
-        case .unsupported(let rule): rule.isBoolean
+        case .unsupported: false
         }
     }
 }

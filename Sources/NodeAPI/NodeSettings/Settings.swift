@@ -63,6 +63,11 @@ public struct Settings {
     /// The value that a source gave, without defaults.
     subscript(setting: Setting) -> SettingValue? { layer.values[setting]?.first }
 
+    /// The value of one of etcd's settings, for which empty means unset.
+    func nonEmpty(_ setting: Setting) -> SettingValue? {
+        values(setting).first { !$0.text.isEmpty }
+    }
+
     /// All values of a repeatable setting, each as it was given.
     func values(_ setting: Setting) -> [SettingValue] { layer.values[setting] ?? [] }
 

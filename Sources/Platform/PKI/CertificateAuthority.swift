@@ -86,8 +86,10 @@ public struct CertificateAuthority: Sendable {
     /// Creates a self-signed CA that cannot sign other CAs.
     ///
     /// Its name gets a random suffix, so that an old and a new CA can share a file during a rotation.
+    /// With `hosts`, it can also serve as their certificate.
     public static func create(
         name: String,
+        hosts: [String] = [],
         days: Int,
         now: Date = Date()
     ) throws -> IssuedCertificate {
@@ -105,7 +107,12 @@ public struct CertificateAuthority: Sendable {
             subject: subject,
             extensions: try Certificate.Extensions {
                 Critical(BasicConstraints.isCertificateAuthority(maxPathLength: 0))
-                Critical(KeyUsage(keyCertSign: true, cRLSign: true))
+                Critical(
+                    KeyUsage(digitalSignature: !hosts.isEmpty, keyCertSign: true, cRLSign: true)
+                )
+                if !hosts.isEmpty {
+                    SubjectAlternativeNames(Purpose.server(hosts: hosts).alternativeNames)
+                }
                 SubjectKeyIdentifier(hash: publicKey)
             },
             issuerPrivateKey: Certificate.PrivateKey(key)

@@ -43,9 +43,7 @@ public enum MemberQuery {
                 channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if let tls {
-                        try pipeline.addHandler(
-                            NIOSSLClientHandler(context: tls.client, serverHostname: hostname)
-                        )
+                        try pipeline.addHandler(tls.diallingHandler(hostname: hostname))
                     }
                     try pipeline.addHandler(MemberQueryHandler(answer))
                 }

@@ -12,24 +12,38 @@ public final class PeerTLS: Sendable {
     /// Whether a peer's certificate must contain the URI of the member that the peer claims to be.
     public let verifiesMemberID: Bool
 
+    /// Whether the certificate of a peer that connects must name its host.
+    let verifiesHost: Bool
+    public let filter: CertificateFilter?
+
     private struct Contexts: Sendable {
         let client: NIOSSLContext
         let server: NIOSSLContext
 
-        init(_ dialling: TLSConfiguration) throws {
-            client = try NIOSSLContext(configuration: dialling)
+        init(_ configuration: TLSConfiguration, dialling: TLSConfiguration?) throws {
+            client = try NIOSSLContext(configuration: dialling ?? configuration)
             // With full verification NIOSSL would require the source IP address in the certificate.
             // Instead, `PeerReceiver` checks the names once the hello says which node is connecting.
-            var accepting = dialling
-            accepting.certificateVerification = .noHostnameVerification
+            var accepting = configuration
+            if case .fullVerification = accepting.certificateVerification {
+                accepting.certificateVerification = .noHostnameVerification
+            }
             server = try NIOSSLContext(configuration: accepting)
         }
     }
 
-    /// Takes the result of `configuration(chain:key:authorities:)`.
-    public init(_ configuration: TLSConfiguration, verifiesMemberID: Bool = false) throws {
+    /// Takes results of `configuration(chain:key:authorities:)`; `dialling` is for outgoing connections.
+    public init(
+        _ configuration: TLSConfiguration,
+        dialling: TLSConfiguration? = nil,
+        verifiesMemberID: Bool = false,
+        verifiesHost: Bool = true,
+        filter: CertificateFilter? = nil
+    ) throws {
+        self.verifiesHost = verifiesHost
+        self.filter = filter
         self.verifiesMemberID = verifiesMemberID
-        contexts = Mutex(try Contexts(configuration))
+        contexts = Mutex(try Contexts(configuration, dialling: dialling))
     }
 
     /// Why an update was rejected: peers that verify member IDs would no longer accept the node.
@@ -58,7 +72,7 @@ public final class PeerTLS: Sendable {
 
     /// Whether this node's own certificate would pass a peer's check of the member ID.
     public func isIssued(for member: NodeID) -> Bool {
-        Self.members(of: client.configuration).contains(member)
+        [client, server].allSatisfy { Self.members(of: $0.configuration).contains(member) }
     }
 
     /// Returns why the holder of `certificate` may not act as `member`, or nil if it may.
@@ -68,34 +82,46 @@ public final class PeerTLS: Sendable {
         return "the certificate of node \(member.hex) does not name '\(Self.uri(of: member))'"
     }
 
-    public func update(_ configuration: TLSConfiguration) throws {
+    public func update(_ configuration: TLSConfiguration, dialling: TLSConfiguration? = nil) throws
+    {
         if verifiesMemberID, let member = Self.members(of: client.configuration).first,
-            !Self.members(of: configuration).contains(where: isIssued)
+            ![configuration, dialling ?? configuration].allSatisfy({
+                Self.members(of: $0).contains(where: isIssued)
+            })
         {
             throw OtherMember(member: member)
         }
-        let fresh = try Contexts(configuration)
+        let fresh = try Contexts(configuration, dialling: dialling)
         contexts.withLock { $0 = fresh }
     }
 
     /// The context for dialling a peer, whose certificate must name the host that was dialled.
     public var client: NIOSSLContext { contexts.withLock { $0.client } }
 
-    var server: NIOSSLContext { contexts.withLock { $0.server } }
+    private var server: NIOSSLContext { contexts.withLock { $0.server } }
 
-    /// The configuration for dialling a peer.
+    func acceptingHandler() -> NIOSSLServerHandler {
+        filter?.acceptingHandler(server) ?? NIOSSLServerHandler(context: server)
+    }
+
+    func diallingHandler(hostname: String?) throws -> NIOSSLClientHandler {
+        try filter?.diallingHandler(client, hostname: hostname)
+            ?? NIOSSLClientHandler(context: client, serverHostname: hostname)
+    }
+
+    /// The configuration for dialling a peer; without `authorities`, no certificate is verified.
     public static func configuration(
         chain: [NIOSSLCertificate],
         key: NIOSSLPrivateKey,
-        authorities: [NIOSSLCertificate]
+        authorities: [NIOSSLCertificate]?
     ) throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.minimumTLSVersion = .tlsv13
         configuration.certificateChain = chain.map { .certificate($0) }
         configuration.privateKey = .privateKey(key)
-        configuration.trustRoots = try TLSPolicy.trustRoots(authorities)
+        configuration.trustRoots = try TLSPolicy.trustRoots(authorities ?? [])
         TLSPolicy.enableKeyTypes(in: &configuration)
-        configuration.certificateVerification = .fullVerification
+        configuration.certificateVerification = authorities == nil ? .none : .fullVerification
         return configuration
     }
 }

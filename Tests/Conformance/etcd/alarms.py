@@ -50,7 +50,7 @@ def etcdctl(node, *words):
     done = subprocess.run(
         [etcd_binary("etcdctl"), "--endpoints", node.etcd, *words],
         capture_output=True, text=True, timeout=30,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
+        env={"PATH": "/usr/bin:/bin"},
     )
     return done.returncode, done.stdout
 

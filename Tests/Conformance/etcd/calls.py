@@ -97,6 +97,8 @@ class Node:
                 stream.cancel()
         except grpc.RpcError as error:
             return error.code().name, error.details()
+        if name == "RoleGet" and request.role == "root":
+            del answer.perm[:]  # 3.5.1 differs from 3.6, with which test_etcd_answers.py compares it.
         return without_ids(answer)
 
     def log_in(self, name, password):

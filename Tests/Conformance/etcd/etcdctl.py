@@ -17,8 +17,8 @@ from cluster import Cluster, etcd_binary
 from raw import without_ids
 
 SCRIPT = Path(__file__).with_name("etcdctl.script")
-VERSIONS = {"3.4.23": "/usr/bin/etcdctl", "3.5.1": etcd_binary("etcdctl")}
-ENVIRONMENT = {"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin", "GODEBUG": "madvdontneed=1"}
+VERSIONS = {"3.4.23": "/usr/bin/etcdctl", "3.5 or later": etcd_binary("etcdctl")}
+ENVIRONMENT = {"PATH": "/usr/bin:/bin", "GODEBUG": "madvdontneed=1"}
 
 # Long arguments have names in the script.
 LONG = {
@@ -273,7 +273,7 @@ def of_the_cluster(words, result):
         # Versions, sizes and counters of Raft: that they are there, not what they are.
         text = re.sub(r"\b3\.\d+\.\d+\b", "VERSION", text)
         text = re.sub(r"[\d.]+ [kM]?B\b", "SIZE", text)
-        text = re.sub(r"(?<=[ ,:])\d+(?=[ ,\n])", "N", text)
+        text = re.sub(r"(?<=[ ,:])\d+(?=[ ,%\n])", "N", text)
     if "table" in words:
         text = re.sub(r"[\d.]+[mµ]?s\b", "TIME", text)
         text = re.sub(r"[-+]{3,}", "----", re.sub(r" +", " ", text))

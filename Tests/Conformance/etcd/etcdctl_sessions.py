@@ -65,7 +65,7 @@ def last_line(text):
 
 
 def masked(text):
-    return re.sub(r"took = \S+", "took = T", re.sub(r"127\.0\.0\.1:\d+", "ENDPOINT", text))
+    return re.sub(r"took (= )?\S+", "took = T", re.sub(r"127\.0\.0\.1:\d+", "ENDPOINT", text))
 
 
 def without_session(text):

@@ -17,7 +17,7 @@ CTLS = {"3.4": "etcdctl", "3.5": etcd_binary("etcdctl")}
 def etcdctl(binary, endpoint, *words):
     return subprocess.run(
         [binary, "--endpoints", endpoint, *words], capture_output=True, text=True, timeout=60,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
+        env={"PATH": "/usr/bin:/bin"},
     )
 
 
@@ -120,7 +120,9 @@ def foreign(checks, files):
     for name, tool in tools.items():
         done = subprocess.run(
             [tool, "snapshot", "status", str(files["own"])], capture_output=True, text=True,
-            timeout=60, env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
+            timeout=60, env={"PATH": "/usr/bin:/bin"})
+        if "API VERSION:" in done.stdout:
+            continue  # etcdctl 3.6 leaves this command to etcdutl, and prints its help.
         checks.check(f"{name} does not take the file for a bbolt file",
                      done.returncode == 1 and "Error: invalid database" in done.stderr, done)
 

@@ -22,7 +22,7 @@ def etcdctl(node, *words, binary=None, seconds=30):
     """Exit code, standard output and what the server said of an error."""
     done = subprocess.run(
         [binary or etcd_binary("etcdctl"), "--endpoints", node.etcd, *words],
-        capture_output=True, text=True, timeout=seconds, env={"ETCDCTL_API": "3", "PATH": "/usr/bin"},
+        capture_output=True, text=True, timeout=seconds, env={"PATH": "/usr/bin"},
     )
     said = re.findall(r"(?:Error: |\"error\":\")([^\"\n]*)", done.stderr)
     return done.returncode, done.stdout, said[-1] if said else ""

@@ -66,7 +66,7 @@ def converse(checks, folder, etcd):
 def run(command):
     return subprocess.run(
         [str(part) for part in command], capture_output=True, text=True, timeout=30,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
+        env={"PATH": "/usr/bin:/bin"})
 
 
 def make_certificate(folder):

@@ -61,7 +61,9 @@ import Testing
         var bench = WatchBench()
         for start in [-1, Int64.min] {
             let response = bench.watch(WatchCreateRequest(key: "a", startRevision: start)).first
-            #expect(response?.cancelReason == "mvcc: required revision has been compacted")
+            #expect(
+                response?.cancelReason == "etcdserver: mvcc: required revision has been compacted"
+            )
         }
     }
 

@@ -86,19 +86,33 @@ import Testing
     }
 
     @Test(arguments: [
-        "--auto-tls", "--peer-auto-tls=true", "--client-crl-file f", "--peer-cert-allowed-cn a",
-        "--auth-token jwt,pub-key=k", "--auth-token-ttl 60", "--host-whitelist a",
-        "--discovery-srv a",
-        "--experimental-peer-skip-client-san-verification",
+        "--auth-token jwt,pub-key=k", "--host-whitelist a", "--cors a", "--bcrypt-cost 12",
+        "--discovery-token a", "--discovery-password a", "--proxy on",
     ])
     func unsupportedSecurityAndMembershipSettingsAreErrors(flags: String) {
         expectError("unsupported etcd setting \(flags.prefix { $0 != " " && $0 != "=" })", flags)
     }
 
     @Test func unsupportedSettingsAreErrorsFromEverySource() {
-        expectError("ETCD_AUTO_TLS", "", environment: ["ETCD_AUTO_TLS": "true"])
-        let file = "peer-transport-security:\n  allowed-cn: [a]"
-        expectError("peer-cert-allowed-cn (f:2)", "--config-file f", file: file)
+        expectError("ETCD_CORS", "", environment: ["ETCD_CORS": "a"])
+        let file = "socket-options: {reuse-port: true}\ndiscovery-config: {token: a}"
+        expectError(
+            "unsupported etcd setting discovery-config (f:2)",
+            "--config-file f",
+            file: file
+        )
+    }
+
+    @Test func clientsAndPeersHaveTheirOwnAllowedNames() throws {
+        let file = """
+            auth-token-ttl: 60
+            client-transport-security: {auto-tls: true, trusted-ca-file: a, allowed-cn: [c, d]}
+            peer-transport-security: {auto-tls: true, trusted-ca-file: a, allowed-cn: p}
+            """
+        let node = try node("--config-file f", file: file)
+        #expect(node.clientCertificateRules.commonNames == ["c", "d"])
+        #expect(node.peerTLS?.rules.commonNames == ["p"])
+        #expect(node.tokens.lifetimeNanoseconds == 60_000_000_000)
     }
 
     @Test(arguments: [
@@ -108,6 +122,15 @@ import Testing
         ("--listen-peer-urls https://h:1", "requires peer certificates"),
         ("--client-cert-auth", "requires --trusted-ca-file"),
         ("--peer-client-cert-auth", "missing --peer-cert-file"),
+        ("--auto-tls --client-crl-file f", "requires --trusted-ca-file"),
+        ("--peer-auto-tls --peer-cert-allowed-cn a", "requires --peer-trusted-ca-file"),
+        ("--peer-auto-tls --peer-client-cert-auth", "missing --peer-ca-file"),
+        ("--peer-auto-tls --peer-client-cert-file c", "--peer-client-key-file"),
+        ("--peer-auto-tls --listen-peer-urls http://h:1", "contradicts --peer-auto-tls"),
+        ("--peer-ca-file a --peer-cert-allowed-cn a --peer-cert-allowed-hostname b", "contradicts"),
+        ("--auth-token jwt,tll=1m", "invalid token type"),
+        ("--discovery-srv a", "requires --initial-advertise-peer-urls"),
+        ("--discovery-srv a --initial-cluster default=http://h:1", "contradicts --initial-cluster"),
         ("--initial-cluster-state old", "one of new, existing"),
         ("--name b --initial-cluster a=http://h:1", "node 'b' is not in --initial-cluster"),
         (

@@ -39,7 +39,8 @@ struct Banner: CustomStringConvertible {
             let advertised = node.peerAdvertised.flatMap {
                 $0 == peer ? nil : "advertised as \($0)"
             }
-            let security = node.peerTLS == nil ? "plain text" : "mutual TLS"
+            let tls = node.peerTLS?.authority == nil ? "TLS, unverified" : "mutual TLS"
+            let security = node.peerTLS == nil ? "plain text" : tls
             rows.append(["Peers", "\(peer)", security, advertised ?? ""])
         }
         let widths = (0..<4).map { column in rows.map { $0[column].count }.max() ?? 0 }

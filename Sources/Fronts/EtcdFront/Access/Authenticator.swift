@@ -24,7 +24,7 @@ final class Authenticator {
 
     init(_ context: ShardContext) {
         self.context = context
-        tokens = TokenTable(limit: context.budgets.tokens)
+        tokens = TokenTable(limit: context.budgets.tokens, lifetime: context.settings.tokenLifetime)
     }
 
     /// Returns one of the keyspace's users, a cluster identity, or an anonymous caller where that is allowed.
@@ -103,7 +103,7 @@ final class Authenticator {
 
     /// The login that a token stands for, or `.ended` if it is invalid or has expired.
     ///
-    /// A token does not expire while it `isInUse` on the node that forwards the call.
+    /// A renewable token does not expire while it `isInUse` on the node that forwards the call.
     func login(
         by token: ByteSlice,
         in group: GroupID,
@@ -112,19 +112,22 @@ final class Authenticator {
     ) -> Login {
         let (key, now) = (access.tokenKey, context.now)
         if let login = tokens.login(by: token, in: group, signedBy: key, at: now) { return login }
-        let lifetimeMilliseconds = Int64(Limits.tokenNanoseconds / 1_000_000)
         guard case .keyspace(_, let offset) = TokenKind(token),
             let verified = LoginToken(token[offset..<token.count], signedBy: key),
-            verified.login != .server,
-            isInUse || renew(token, in: group)
-                || context.shard.groupTime(group) + -lifetimeMilliseconds <= verified.issuedAt
+            verified.login != .server
+        else { return .ended }
+        let lifetime = context.settings.tokenLifetime
+        let age = context.shard.groupTime(group).number - verified.issuedAt.number
+        guard
+            lifetime.isRenewedByUse && (isInUse || renew(token, in: group))
+                || age <= lifetime.milliseconds
         else { return .ended }
         tokens.insert(
             verified.login,
             by: token,
             in: group,
             signedBy: key,
-            at: now,
+            until: lifetime.expiry(at: now, ageMilliseconds: age),
             for: context.holder(of: group)
         )
         return verified.login
@@ -142,7 +145,7 @@ final class Authenticator {
             by: token,
             in: group,
             signedBy: .empty,
-            at: context.now,
+            until: context.now + context.settings.tokenLifetime.nanoseconds,
             for: context.holder(of: group)
         )
     }

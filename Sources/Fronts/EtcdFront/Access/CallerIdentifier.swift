@@ -12,11 +12,12 @@ final class CallerIdentifier {
     private struct KnownToken {
         let identity: Identity
         let credential: Caller.Credential
-        var usedAt: Instant
+        var expiry: Instant
         let lease: BudgetLease
     }
 
     private let context: ShardContext
+    private let lifetime: TokenLifetime
 
     /// The verified tokens that were used on this shard within the token lifetime.
     private var tokens: [ByteSlice: KnownToken] = [:]
@@ -27,7 +28,10 @@ final class CallerIdentifier {
     private var certificates: [ExactName: Identity] = [:]
     private var generation: UInt64 = 0
 
-    init(_ context: ShardContext) { self.context = context }
+    init(_ context: ShardContext) {
+        self.context = context
+        lifetime = context.settings.tokenLifetime
+    }
 
     /// Returns the caller, or nil if `identify` must verify its token; it throws for anonymous callers.
     ///
@@ -50,8 +54,8 @@ final class CallerIdentifier {
             return Caller(identity: identity, credential: .keyspaceToken, host: host)
         }
         if let index = tokens.index(forKey: token), isFresh(tokens.values[index]) {
-            tokens.values[index].usedAt = context.now
             let known = tokens.values[index]
+            tokens.values[index].expiry = lifetime.renewed(known.expiry, at: context.now)
             return Caller(identity: known.identity, credential: known.credential, host: host)
         }
         return kind == .bearer ? nil : try verify(clusterToken: token, host: host)
@@ -79,7 +83,7 @@ final class CallerIdentifier {
         }
     }
 
-    /// Forgets idle and revoked tokens, at most once per token lifetime.
+    /// Forgets idle and revoked tokens every few minutes.
     func tick() {
         guard context.now >= sweepAt else { return }
         sweepAt = context.now + Limits.tokenNanoseconds
@@ -89,7 +93,7 @@ final class CallerIdentifier {
     }
 
     private func isFresh(_ token: KnownToken) -> Bool {
-        context.now.number - token.usedAt.number <= Limits.tokenNanoseconds
+        context.now <= token.expiry
     }
 
     private func identity(of certificateName: String) -> Identity {
@@ -105,14 +109,15 @@ final class CallerIdentifier {
     }
 
     private func verify(clusterToken text: ByteSlice, host: String) throws(GRPCStatus) -> Caller {
-        let oldest = context.wallClock.milliseconds - Int64(Limits.tokenNanoseconds / 1_000_000)
+        let now = context.wallClock.milliseconds
         guard let image = context.shard.metadata,
             let token = ClusterToken(.etcd, text: text, of: image.users),
-            token.issuedAt >= oldest, let user = image.users[token.name],
+            token.issuedAt >= now - lifetime.milliseconds, let user = image.users[token.name],
             let identity = image.claimant(of: .clusterToken(token))
         else { throw ErrorMapping.invalidToken }
         let credential = Caller.Credential.password(fingerprint: user.fingerprint)
-        return remember(Caller(identity: identity, credential: credential, host: host), by: text)
+        let caller = Caller(identity: identity, credential: credential, host: host)
+        return remember(caller, by: text, ageMilliseconds: now - token.issuedAt)
     }
 
     private func accept(
@@ -130,13 +135,17 @@ final class CallerIdentifier {
     }
 
     /// A token for which there is no room is verified again at its next use.
-    private func remember(_ caller: Caller, by token: ByteSlice) -> Caller {
+    private func remember(
+        _ caller: Caller,
+        by token: ByteSlice,
+        ageMilliseconds: Int64 = 0
+    ) -> Caller {
         let holder = context.access.tenancy.holder(for: caller.identity)
         if let lease = tokens[token]?.lease ?? context.budgets.tokens.lease(for: holder) {
             tokens[token.compacted] = KnownToken(
                 identity: caller.identity,
                 credential: caller.credential,
-                usedAt: context.now,
+                expiry: lifetime.expiry(at: context.now, ageMilliseconds: ageMilliseconds),
                 lease: lease
             )
         }

@@ -20,7 +20,7 @@ struct TokenTable {
         /// With which it was signed; another one ends it.
         var key: ByteSlice
 
-        var at: Instant
+        var expiry: Instant
         let lease: BudgetLease
     }
 
@@ -29,10 +29,14 @@ struct TokenTable {
 
     /// Counts the tokens that all shards remember.
     private let limit: SharedBudget
+    private let lifetime: TokenLifetime
 
-    init(limit: SharedBudget) { self.limit = limit }
+    init(limit: SharedBudget, lifetime: TokenLifetime) {
+        self.limit = limit
+        self.lifetime = lifetime
+    }
 
-    /// Forgets expired tokens, at most once per token lifetime.
+    /// Forgets expired tokens every few minutes.
     mutating func sweep(at now: Instant) {
         guard now >= sweepAt else { return }
         sweepAt = now + Limits.tokenNanoseconds
@@ -48,7 +52,7 @@ struct TokenTable {
     ) -> Login? {
         let name = Name(group: group, text: text)
         guard let use = uses[name], use.key == key, isGood(use, at: now) else { return nil }
-        uses[name]?.at = now
+        uses[name]?.expiry = lifetime.renewed(use.expiry, at: now)
         return use.login
     }
 
@@ -56,7 +60,7 @@ struct TokenTable {
     mutating func renew(_ text: ByteSlice, in group: GroupID, at now: Instant) -> Bool {
         let name = Name(group: group, text: text)
         guard let use = uses[name], isGood(use, at: now) else { return false }
-        uses[name]?.at = now
+        uses[name]?.expiry = lifetime.renewed(use.expiry, at: now)
         return true
     }
 
@@ -66,15 +70,15 @@ struct TokenTable {
         by text: ByteSlice,
         in group: GroupID,
         signedBy key: ByteSlice,
-        at now: Instant,
+        until expiry: Instant,
         for holder: BudgetHolder
     ) {
         let name = Name(group: group, text: text.compacted)
         guard let lease = uses[name]?.lease ?? limit.lease(for: holder) else { return }
-        uses[name] = Use(login: login, key: key, at: now, lease: lease)
+        uses[name] = Use(login: login, key: key, expiry: expiry, lease: lease)
     }
 
     private func isGood(_ use: Use, at now: Instant) -> Bool {
-        now.number - use.at.number <= Limits.tokenNanoseconds
+        now <= use.expiry
     }
 }

@@ -36,10 +36,24 @@ extension GRPCStatus {
         "grpc: a unary call takes exactly one message"
     )
 
-    static let compressed = GRPCStatus(
-        .unimplemented,
-        "grpc: Decompressor is not installed for the message's grpc-encoding"
+    static func unknownEncoding(_ name: String) -> GRPCStatus {
+        GRPCStatus(
+            .unimplemented,
+            "grpc: Decompressor is not installed for grpc-encoding \"\(name)\""
+        )
+    }
+
+    static let notGzip = GRPCStatus(
+        .internalError,
+        "grpc: failed to decompress the message: invalid gzip data"
     )
+
+    static func inflated(beyond limit: Int) -> GRPCStatus {
+        GRPCStatus(
+            .resourceExhausted,
+            "grpc: received message after decompression larger than max \(limit)"
+        )
+    }
 
     static let malformedTimeout = GRPCStatus(.internalError, "malformed grpc-timeout")
 

@@ -1,6 +1,8 @@
 internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
 
 /// A JSON request, converted into what a gRPC client would have sent.
 struct GatewayCall {
@@ -8,6 +10,8 @@ struct GatewayCall {
     let messages: [ByteSlice]
     let timeoutNanoseconds: UInt64?
     let metadata: StoredCallMetadata
+    private let method: EtcdMethod
+    private let headers: RequestMetadata
 
     init(
         _ method: EtcdMethod,
@@ -15,6 +19,8 @@ struct GatewayCall {
         body: [UInt8],
         certificateName: String?
     ) throws(GRPCStatus) {
+        self.method = method
+        self.headers = headers
         do throws(DecodeError) {
             let limit = method.streamsRequests ? Limits.gatewayMessagesMax : 1
             let decoded = try ProtoJSON.requests(of: method, in: body, max: limit)
@@ -36,5 +42,32 @@ struct GatewayCall {
             requiresLeader: headers.hasLeader == "true",
             keyspaceAuthority: headers.keyspace == nil ? headers.host : nil
         )
+    }
+
+    /// Starts the call, and returns nil if it was rejected at once.
+    func begin(
+        on stream: StreamID,
+        of connection: ClientConnection,
+        _ context: ShardContext
+    ) -> SlotID? {
+        connection.begin(
+            method,
+            on: stream,
+            keyspace: headers.selectedKeyspace,
+            timeoutNanoseconds: timeoutNanoseconds,
+            trace: headers.beginTrace(with: context.tracer, at: context.moment),
+            metadata
+        )
+    }
+
+    /// Delivers the requests, and fails the call at the first that has more than `limit` bytes.
+    func deliver(to call: SlotID, of connection: ClientConnection, limit: Int) {
+        for message in messages {
+            guard message.count <= limit else {
+                let error = GRPCFramingError.tooLarge(length: message.count, limit: limit)
+                return connection.fail(call, GRPCStatus(error.status, error.message))
+            }
+            message.withUnsafeBytes { connection.receive(message: $0, for: call) }
+        }
     }
 }

@@ -2,12 +2,12 @@ internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
-/// Writes one call's protobuf responses as JSON over HTTP/1, in the format of etcd's gateway.
+/// Writes one call's protobuf responses as JSON, in the format of etcd's gateway.
 final class GatewayResponse {
     let method: EtcdMethod
     private(set) var isFinished = false
 
-    private let channel: any HTTP1Channel
+    private let channel: any HTTPResponseSink
     private let request: HTTP1Request
     private let messageBytesMax: Int
     private var reader: GRPCMessageReader
@@ -19,7 +19,7 @@ final class GatewayResponse {
     init(
         to request: HTTP1Request,
         _ method: EtcdMethod,
-        on channel: any HTTP1Channel,
+        on channel: any HTTPResponseSink,
         limits: RequestLimits
     ) {
         self.request = request

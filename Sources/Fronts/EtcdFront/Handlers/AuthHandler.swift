@@ -204,7 +204,10 @@ final class AuthHandler: CallHandler {
             guard let permissions = access.permissions(of: name) else {
                 return calls.fail(call, KeyspaceError.access(.roleNotFound))
             }
-            responses.reply(call, AuthRoleGetResponse(header: header, perm: permissions))
+            // The root role has every key, whatever was granted to it.
+            let everything = Permission(permType: .readWrite, rangeEnd: ByteSlice([0]))
+            let shown = name == "root" ? [everything] : permissions
+            responses.reply(call, AuthRoleGetResponse(header: header, perm: shown))
         case .change(let change):
             if let refusal = change.change.flatMap(access.lookalikeRefusal) {
                 return calls.fail(call, KeyspaceError.access(refusal))

@@ -67,7 +67,8 @@ final class MaintenanceHandler: CallHandler {
     private func status(_ call: Call) {
         guard let machine = calls.machine(call), let status = context.shard.status(call.group)
         else { return calls.fail(call, ErrorMapping.keyspaceGone) }
-        let size = Int64(machine.keyspace.byteCount)
+        // etcdctl divides by the size.
+        let size = Int64(max(1, machine.keyspace.byteCount))
         var errors = status.leader == nil ? [ErrorMapping.noLeader.message] : []
         errors += machine.keyspace.alarms.members.map(\.text)
         let response = StatusResponse(

@@ -54,6 +54,10 @@ final class ProbeHandler {
         } catch {
             return reply(error.response)
         }
+        if client != nil, ["/v3/", "/v3beta/"].contains(where: request.target.hasPrefix) {
+            let body = #"{"code":5,"message":"Not Found","details":[]}"#
+            return reply(ProbeResponse(status: 404, contentType: .json, body: body))
+        }
         guard let client, route.policy == .monitoring else {
             return serve(route, metadata, for: .anonymous, reply: reply)
         }

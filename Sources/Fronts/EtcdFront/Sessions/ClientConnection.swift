@@ -50,12 +50,14 @@ final class ClientConnection: FlushableSession {
     private var transport: (any CallTransport)?
     private var entries = SlotTable<Entry>()
     private var recipeCount = 0
-    private var permits = ConnectionPermits()
+    var permits = ConnectionPermits()
+    var affinity = ShardAffinity()
     private var tracer: ConnectionTracer
 
     /// The client's IP address.
     private(set) var host = ""
     var recorder = LoginRecorder()
+    var inflater = RequestInflater()
 
     /// Until this time, calls are denied without first bringing the metadata up to date.
     private var nextRefresh = Instant.zero
@@ -108,6 +110,11 @@ final class ClientConnection: FlushableSession {
         charges.close()
         self.id = nil
         registry.remove(id)
+    }
+
+    /// Whether every open call will end soon without further input.
+    var hasOnlyShortCalls: Bool {
+        entries.firstID { !$0.isRequestComplete || $0.method.waitsIndefinitely } == nil
     }
 
     func scheduleFlush() { if !isFlushScheduled { registry.scheduleFlush(self) } }
@@ -201,6 +208,14 @@ extension ClientConnection {
 
     /// Searches for the call on a stream that the transport has already forgotten.
     func call(on stream: StreamID) -> SlotID? { entries.firstID { $0.stream == stream } }
+
+    /// Lets a call that has just begun compress its messages with gzip.
+    func allowCompression(for call: SlotID) {
+        readers.insert(
+            GRPCMessageReader(limit: messageBytesMax, allowsCompression: true),
+            for: call
+        )
+    }
 
     /// Takes a part of a request body, and delivers the gRPC messages that it completes.
     func receive(body bytes: UnsafeRawBufferPointer, isLast: Bool, for call: SlotID) {
@@ -345,6 +360,7 @@ extension ClientConnection {
             connection: caller.isClusterIdentity ? nil : recorder.tracked
         )
         let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
+        affinity.noteCall(on: target == context.router.shard ? nil : target)
         guard target == context.router.shard else {
             entries[call]?.route = .remote(target)
             return post(
@@ -422,7 +438,14 @@ extension ClientConnection {
         var reader = readers.remove(call) ?? GRPCMessageReader(limit: messageBytesMax)
         bufferedBytes -= reader.bufferedBytes
         do throws(GRPCFramingError) {
-            try reader.receive(bytes) { receive(message: $0, for: call) }
+            try reader.receiveFlagged(bytes) { message, isCompressed in
+                guard isCompressed else { return receive(message: message, for: call) }
+                guard entries[call]?.isRequestComplete == false else { return }
+                switch inflater.inflate(message, limit: messageBytesMax) {
+                case .success(let plain): plain.withUnsafeBytes { receive(message: $0, for: call) }
+                case .failure(let status): fail(call, status)
+                }
+            }
         } catch {
             return fail(call, GRPCStatus(error.status, error.message))
         }

@@ -2,7 +2,7 @@ internal import MartletBytes
 public import MartletController
 internal import MartletEtcdWire
 public import MartletHTTP2Wire
-internal import MartletModel
+public import MartletModel
 public import MartletSessions
 internal import MartletTraceWire
 
@@ -21,11 +21,20 @@ public final class EtcdSession: ProtocolSession {
         case closing
     }
 
+    /// What an idle session takes to another shard; the session that it came from no longer uses any of it.
+    public struct Detached: @unchecked Sendable {
+        fileprivate let http: HTTP2Connection
+        fileprivate let slot: ConnectionSlot?
+        fileprivate let permits: ConnectionPermits
+        fileprivate let affinity: ShardAffinity
+    }
+
     private static let paths = PathTable(EtcdMethod.allCases.map(\.path))
 
     /// The length of the client's connection preface (RFC 9113, section 3.4).
     private static let prefaceBytes = 24
 
+    private let front: EtcdFront
     private let context: ShardContext
     private let registry: ConnectionRegistry
     private let connection: ClientConnection
@@ -33,6 +42,9 @@ public final class EtcdSession: ProtocolSession {
     private var channel: (any SessionChannel)?
     private var phase = Phase.serving
     private var missingPrefaceBytes = EtcdSession.prefaceBytes
+
+    /// Nil until a request arrives that is not gRPC.
+    private var gateway: HTTP2Gateway?
 
     /// The client has shut down its sending side; the connection closes after the last response.
     private var isInputClosed = false
@@ -46,28 +58,66 @@ public final class EtcdSession: ProtocolSession {
     private let assertedIdentity: Identity?
     private let isInProcess: Bool
 
+    /// Asks for a later ``detach()`` and a move to a shard; nil if the channel cannot move.
+    public var requestMove: ((ShardID) -> Void)?
+    private var isPausedForMove = false
+    private var formerSlot: ConnectionSlot?
+
     /// `identity` is for an in-process client whose caller is anonymous or already authenticated.
-    public init(_ front: EtcdFront, authenticatedAs identity: Identity? = nil) {
+    public init(
+        _ front: EtcdFront,
+        authenticatedAs identity: Identity? = nil,
+        resuming former: Detached? = nil
+    ) {
         assertedIdentity = identity?.isAnonymous == false ? identity : nil
         isInProcess = identity != nil
+        self.front = front
         context = front.context
         registry = front.connections
         connection = ClientConnection(front, isBackup: identity?.isBackup == true)
-        http = HTTP2Connection(
-            role: .server,
-            settings: context.settings.http2,
-            paths: Self.paths
+        http =
+            former?.http
+            ?? HTTP2Connection(
+                role: .server,
+                settings: context.settings.http2,
+                paths: Self.paths
+            )
+        guard let former else { return }
+        (missingPrefaceBytes, formerSlot) = (0, former.slot)
+        (connection.permits, connection.affinity) = (former.permits, former.affinity)
+    }
+
+    /// Whether the session has no call and no output, so that it can continue on another shard.
+    public var isDetachable: Bool {
+        channel != nil && phase == .serving && !isInputClosed && http.streamCount == 0
+            && !http.hasOutput && !context.admission.isShuttingDown
+    }
+
+    /// Ends this session without a word to the client.
+    public func detach() -> Detached {
+        precondition(isDetachable, "the session is in use")
+        (channel, requestMove) = (nil, nil)
+        gateway.take()?.forgetAll()
+        defer { connection.close() }
+        return Detached(
+            http: http,
+            slot: connection.charges.slot,
+            permits: connection.permits,
+            affinity: connection.affinity
         )
     }
 
     public var allowsHalfClosure: Bool { true }
 
-    public var acceptsInput: Bool { phase != .serving || channel?.isWritable == true }
+    public var acceptsInput: Bool {
+        phase != .serving || channel?.isWritable == true && !isPausedForMove
+    }
 
     public func channelOpened(_ channel: any SessionChannel) {
         connection.recorder.tracked = channel.peer?.tracked
         guard connection.open(self, host: channel.peer?.host) else { return channel.close() }
         self.channel = channel
+        if let slot = formerSlot.take() { return connection.charges.open(keeping: slot) }
         restartCloseTimeout()
     }
 
@@ -79,6 +129,7 @@ public final class EtcdSession: ProtocolSession {
             missingPrefaceBytes -= bytes.count
             if missingPrefaceBytes <= 0 { closeAt = nil }
         }
+        connection.inflater.beginRead()
         http.receive(bytes, atMilliseconds: context.now.number / 1_000_000, into: self)
     }
 
@@ -109,12 +160,24 @@ public final class EtcdSession: ProtocolSession {
         guard channel != nil else { return }
         channel = nil
         http.goAway(.noError, "connection closed")
+        gateway.take()?.forgetAll()
         connection.close()
     }
 
     private func flushNow() {
         connection.scheduleFlush()
         registry.flush()
+    }
+
+    /// Moves to the shard of the calls if the session is idle, or else pauses input so that it will be.
+    private func approach(_ target: ShardID) {
+        if isDetachable {
+            connection.affinity.restart(afterAttempt: true)
+            requestMove?(target)
+        } else if connection.affinity.wantsPause {
+            isPausedForMove = http.queuedBytes == 0 && connection.hasOnlyShortCalls
+            if !isPausedForMove { connection.affinity.restart(afterAttempt: false) }
+        }
     }
 
     private func restartCloseTimeout() { closeAt = context.now + Limits.silenceNanosecondsMax }
@@ -132,21 +195,30 @@ public final class EtcdSession: ProtocolSession {
 }
 
 extension EtcdSession: CallTransport {
-    func sendHeaders(on stream: StreamID) { http.respondHeaders(stream) }
+    func sendHeaders(on stream: StreamID) {
+        if gateway?.serves(stream) != true { http.respondHeaders(stream) }
+    }
 
     func sendReply(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) {
+        if let gateway, gateway.serves(stream) {
+            _ = gateway.sendMessage(on: stream, encode)
+            return gateway.end(stream, .ok)
+        }
         http.respondUnary(stream, encode)
     }
 
     func sendMessage(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) -> Bool {
-        http.sendMessage(stream, encode)
+        if let gateway, gateway.serves(stream) { return gateway.sendMessage(on: stream, encode) }
+        return http.sendMessage(stream, encode)
     }
 
     func sendBody(on stream: StreamID, _ bytes: ByteSlice) -> Bool {
-        http.sendBody(stream, bytes, endStream: false)
+        if let gateway, gateway.serves(stream) { return gateway.sendBody(on: stream, bytes) }
+        return http.sendBody(stream, bytes, endStream: false)
     }
 
     func end(_ stream: StreamID, _ status: GRPCStatus) {
+        if let gateway, gateway.serves(stream) { return gateway.end(stream, status) }
         http.sendTrailers(stream, status.code, status.message)
     }
 
@@ -171,10 +243,17 @@ extension EtcdSession: CallTransport {
         if http.isClosed || http.isDrained || isInputClosed && http.streamCount == 0 {
             closeAfterOutput(channel)
         }
+        isPausedForMove = false
+        if let target = connection.affinity.target, requestMove != nil { approach(target) }
         channel.resumeReading()
     }
 
     func tick() {
+        // A slow call must not hold up those behind it.
+        if exchange(&isPausedForMove, with: false) {
+            connection.affinity.restart(afterAttempt: true)
+            channel?.resumeReading()
+        }
         if let closeAt, context.now >= closeAt { channel?.close() }
     }
 
@@ -195,6 +274,12 @@ extension EtcdSession: CallTransport {
 
 extension EtcdSession: HTTP2EventSink {
     public func requestStarted(_ stream: StreamID, _ head: RequestHead) {
+        if head.path == nil, head.contentType != .grpc {
+            gateway =
+                gateway ?? HTTP2Gateway(front, connection, http, certificateName: certificateName)
+            gateway?.begin(stream, hasBody: !head.endStream)
+            return
+        }
         guard let method = method(of: stream, head) else { return connection.scheduleFlush() }
         if let error = headerError(head) { return connection.reject(method, on: stream, error) }
         let metadata = Metadata(session: self, hasKeyspaceHeader: head.keyspaceHeaderCount > 0)
@@ -210,20 +295,24 @@ extension EtcdSession: HTTP2EventSink {
         )
         guard let call else { return }
         http.setTag(call.number, of: stream)
+        if head.isCompressed { connection.allowCompression(for: call) }
         if head.endStream { connection.halfClose(call) }
     }
 
     public func bodyReceived(_ stream: StreamID, _ bytes: UnsafeRawBufferPointer, endStream: Bool) {
+        if gateway?.receive(bytes, isLast: endStream, on: stream) == true { return }
         connection.receive(body: bytes, isLast: endStream, for: taggedCall(stream))
     }
 
     public func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) {
+        gateway?.forget(stream)
         if let call = connection.call(on: stream) { connection.cancel(call) }
     }
 
     public func streamWritable(_ stream: StreamID) { connection.becameWritable(taggedCall(stream)) }
 
     public func connectionFailed(_ failure: HTTP2Failure) {
+        gateway?.forgetAll()
         connection.cancelAll()
         connection.scheduleFlush()
     }
@@ -256,7 +345,10 @@ extension EtcdSession: HTTP2EventSink {
     }
 
     private func headerError(_ head: RequestHead) -> GRPCStatus? {
-        if head.isCompressed { return .compressed }
+        if head.isCompressed, let encoding = http.currentHeader("grpc-encoding"), encoding != "gzip"
+        {
+            return .unknownEncoding(encoding.screenedText)
+        }
         if head.timeout == .malformed { return .malformedTimeout }
         guard head.keyspaceHeaderCount > 1 else { return nil }
         let names = http.currentHeaders.filter { $0.name == "martlet-keyspace" }.map(\.value)

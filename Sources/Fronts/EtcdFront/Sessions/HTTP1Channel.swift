@@ -1,19 +1,22 @@
 public import MartletSessions
 
+/// Where an HTTP response is written: an HTTP/1 connection or an HTTP/2 stream.
+public protocol HTTPResponseSink: AnyObject {
+    /// Queues a status line and exactly these headers, which determine how the body is framed.
+    func writeHead(status: Int, headers: [(name: String, value: String)])
+    func writeBody(_ bytes: [UInt8])
+    func writeEnd()
+}
+
 /// The HTTP/1 codec and socket beneath an `HTTP1Session`.
 ///
 /// The members that `SessionChannel` also has follow its contracts.
-public protocol HTTP1Channel: AnyObject {
+public protocol HTTP1Channel: HTTPResponseSink {
     /// The client's IP address, or nil if it has none.
     var peerHost: String? { get }
     var tracked: TrackedConnection? { get }
     var certificateName: String? { get }
     var isWritable: Bool { get }
-
-    /// Queues a status line and exactly these headers, which determine how the body is framed.
-    func writeHead(status: Int, headers: [(name: String, value: String)])
-    func writeBody(_ bytes: [UInt8])
-    func writeEnd()
 
     func flush()
     func resumeReading()

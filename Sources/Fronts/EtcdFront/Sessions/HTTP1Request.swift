@@ -1,4 +1,4 @@
-/// A validated HTTP/1 request head.
+/// A validated HTTP/1 request head, or an HTTP/2 one converted to it.
 struct HTTP1Request {
     let head: ProbeRequest
     let metadata: RequestMetadata
@@ -39,7 +39,7 @@ struct HTTP1Request {
     }
 }
 
-extension HTTP1Channel {
+extension HTTPResponseSink {
     /// Queues a complete response.
     func write(_ response: ProbeResponse, keepsAlive: Bool) {
         writeHead(of: response, keepsAlive: keepsAlive)

@@ -241,26 +241,9 @@ public final class HTTP1Session {
         } catch {
             return response.finish(error)
         }
-        let call = connection.begin(
-            method,
-            on: stream,
-            keyspace: request.metadata.selectedKeyspace,
-            timeoutNanoseconds: converted.timeoutNanoseconds,
-            trace: request.metadata.beginTrace(with: context.tracer, at: context.moment),
-            converted.metadata
-        )
-        guard let call else { return }
+        guard let call = converted.begin(on: stream, of: connection, context) else { return }
         state = .calling(response, call)
-        for message in converted.messages {
-            guard message.count <= limits.messageBytes else {
-                let error = GRPCFramingError.tooLarge(
-                    length: message.count,
-                    limit: limits.messageBytes
-                )
-                return connection.fail(call, GRPCStatus(error.status, error.message))
-            }
-            message.withUnsafeBytes { connection.receive(message: $0, for: call) }
-        }
+        converted.deliver(to: call, of: connection, limit: limits.messageBytes)
         if isInputClosed { connection.inputClosed() } else { connection.halfClose(call) }
     }
 

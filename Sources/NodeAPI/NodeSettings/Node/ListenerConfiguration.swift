@@ -61,14 +61,7 @@ public struct ServerTLSFiles: Sendable, Hashable {
 
     /// If set, clients must present a certificate signed by one of these CAs.
     public var clientAuthority: String?
-}
 
-/// The PEM files for mutual TLS between nodes.
-public struct PeerTLSFiles: Sendable, Hashable {
-    public var certificate: String
-    public var key: String
-    public var authority: String
-
-    /// Whether each peer's certificate must contain its member ID.
-    public var verifiesMemberID = false
+    /// Set if the node creates `certificate` and `key`.
+    public var selfSigned: SelfSignedFiles?
 }

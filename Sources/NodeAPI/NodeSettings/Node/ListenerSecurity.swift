@@ -20,6 +20,9 @@ struct ListenerSecurity {
         let authority = settings[.clientCA]
         isAuthenticationExplicit = settings[.kafkaAuth] != nil
         files = try Self.files(settings[.certificate], settings[.key], settings)
+        if let own = try SelfSignedFiles(settings, forPeers: false) {
+            files = ServerTLSFiles(certificate: own.certificate, key: own.key, selfSigned: own)
+        }
         if let authority {
             guard files != nil else {
                 throw CLIError(

@@ -41,7 +41,13 @@ enum YAMLSettings {
                 entries += try self.entries(of: section, path: path) { securityKey($0, "") }
             case ("peer-transport-security", .mapping(let section)):
                 entries += try self.entries(of: section, path: path) { securityKey($0, "peer-") }
-            case ("client-transport-security", .null), ("peer-transport-security", .null):
+            case ("socket-options", .mapping(let section)):
+                entries += try self.entries(of: section, path: path) { "socket-" + $0 }
+            case ("discovery-config", .mapping):
+                let value = SettingValue(text: "set", spelling: entry.key, origin: origin)
+                entries.append(FileSource.Entry(key: entry.key, origin: origin, value: value))
+            case ("client-transport-security", .null), ("peer-transport-security", .null),
+                ("socket-options", .null):
                 continue
             case (_, .null):
                 entries.append(FileSource.Entry(key: key(entry.key), origin: origin))
@@ -70,8 +76,7 @@ enum YAMLSettings {
     /// Maps a key in one of etcd's two TLS sections to its flag.
     private static func securityKey(_ key: String, _ prefix: String) -> String {
         switch key {
-        case "allowed-cn": "peer-cert-allowed-cn"
-        case "allowed-hostname": (prefix.isEmpty ? "client-" : prefix) + "cert-allowed-hostname"
+        case "allowed-cn", "allowed-hostname": (prefix.isEmpty ? "client-" : prefix) + "cert-" + key
         case "skip-client-san-verification": "peer-" + key
         default: prefix + key
         }

@@ -73,7 +73,7 @@ struct ClusterJoin {
 
     private func attempt() async throws(CLIError) -> JoinedMembership {
         guard node.join.isEmpty else { return try await join() }
-        let others = node.members.filter { $0.name != node.name }.compactMap(\.peer)
+        let others = node.members.filter { $0.id != node.id }.compactMap(\.peer)
         guard !others.isEmpty else {
             throw CLIError(
                 failure: "--initial-cluster-state existing requires other members to join",

@@ -21,9 +21,9 @@ extension NodeConfiguration {
                 fix: "correct --data-dir, or remove --force-new-cluster to start a new node"
             )
         }
-        guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return self }
-        var configuration = self
-        let cluster = ClusterJoin(node: self, tls: tls)
+        var configuration = try await discovered()
+        guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return configuration }
+        let cluster = ClusterJoin(node: configuration, tls: tls)
         let admission = try await cluster.admission()
         configuration.admission = admission
         guard let modes = try await cluster.kafkaAuthModes(of: admission) else {
@@ -54,7 +54,9 @@ extension NodeConfiguration {
 
     /// Applies what a used data directory records; `DataDirectory.open` rejects any mismatch that remains.
     func resuming(_ recorded: RecordedMembership) throws(CLIError) -> NodeConfiguration {
-        var configuration = completed(origin: recorded.origin, joiners: recorded.others)
+        var configuration = self
+        configuration.resumeDiscovered(recorded.node, members: recorded.members)
+        configuration = configuration.completed(origin: recorded.origin, joiners: recorded.others)
         configuration.formerClusters = recorded.formerClusters
         if let text = recorded.kafkaAuth {
             guard let modes = KafkaAuthModes(text) else {

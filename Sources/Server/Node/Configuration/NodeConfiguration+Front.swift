@@ -13,6 +13,10 @@ extension NodeConfiguration {
             requestBytes: requestBytesMax,
             txn: TxnLimits(perList: txnOperationsMax)
         )
+        if let lifetime = tokens.lifetimeNanoseconds {
+            settings.tokenLifetime.nanoseconds = lifetime
+        }
+        settings.tokenLifetime.isRenewedByUse = tokens.isRenewedByUse
         settings.hasPeerListener = peer != nil
         settings.allow(electionMilliseconds: raftTiming.electionMilliseconds)
         return settings

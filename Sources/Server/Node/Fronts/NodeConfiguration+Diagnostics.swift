@@ -67,7 +67,7 @@ extension NodeConfiguration {
                 address: "\(peer)",
                 loopback: peer.isLoopback,
                 tls: peerTLS != nil,
-                authenticates: peerTLS != nil
+                authenticates: peerTLS?.authority != nil
             )
         )
         return reports

@@ -24,13 +24,17 @@ struct ExposureWarning {
     /// Returns nil if there is nothing to warn about, as for a single node on loopback.
     func record(isAuthenticationRequired: Bool) -> LogRecord? {
         if node.peer == nil, node.listeners.allSatisfy(\.address.isLoopback) { return nil }
-        let openPeerPort = node.peerTLS == nil ? node.peer : nil
+        let openPeerPort = node.peerTLS?.authority == nil ? node.peer : nil
         guard !isAuthenticationRequired else {
             guard let openPeerPort, !openPeerPort.isLoopback else { return nil }
+            let (lack, fix) =
+                node.peerTLS == nil
+                ? ("TLS", "enable peer TLS")
+                : ("CA", "replace --peer-auto-tls with peer certificates")
             return LogRecord(
                 .warn,
-                "the peer port has no TLS, so anyone who can reach it bypasses authentication",
-                [.text("open", "peer \(openPeerPort)"), .text("fix", "enable peer TLS")]
+                "the peer port has no \(lack), so anyone who can reach it bypasses authentication",
+                [.text("open", "peer \(openPeerPort)"), .text("fix", fix)]
             )
         }
         var open = node.listeners.compactMap(Self.exposure)

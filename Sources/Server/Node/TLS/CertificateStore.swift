@@ -2,6 +2,7 @@ internal import MartletNodeSettings
 internal import MartletDiagnosticReports
 internal import Dispatch
 internal import Glibc
+internal import MartletPKI
 internal import MartletSockets
 internal import NIOSSL
 internal import Synchronization
@@ -34,13 +35,12 @@ final class CertificateStore: Sendable {
 
     /// Reads every file, and watches them for as long as the store exists.
     init(_ configuration: NodeConfiguration, log: Log) throws(CLIError) {
+        try configuration.createSelfSignedFiles(log: log)
         var files = TLSFiles(configuration)
         let listeners: [Listener]
         do {
             listeners = try files.listeners(configuration.listeners)
-            peer = try configuration.peerTLS.map {
-                try PeerTLS(files.configuration(for: $0), verifiesMemberID: $0.verifiesMemberID)
-            }
+            peer = try configuration.peerTLS.map { try files.peer($0) }
         } catch {
             throw Self.explained(error)
         }
@@ -108,11 +108,16 @@ final class CertificateStore: Sendable {
     }
 
     private func update(from files: inout TLSFiles) throws {
-        for listener in listeners {
-            guard let paths = listener.configuration.tls else { continue }
-            try listener.tls?.update(files.configuration(for: paths))
+        // Revocations come first, so that a rejected certificate does not hold them back.
+        try files.updateFilters()
+        for (listener, tls) in listeners {
+            guard let paths = listener.tls else { continue }
+            try tls?.update(files.configuration(for: paths, of: listener.service))
         }
-        if let paths = configuration.peerTLS { try peer?.update(files.configuration(for: paths)) }
+        if let paths = configuration.peerTLS {
+            let (own, dialling) = try files.configurations(for: paths)
+            try peer?.update(own, dialling: dialling)
+        }
         publishExpiries(of: files)
     }
 
@@ -132,11 +137,17 @@ final class CertificateStore: Sendable {
 private struct TLSFiles: Sendable {
     private var identities: [WatchedPEM<TLSIdentity>] = []
     private var bundles: [WatchedPEM<TrustBundle>] = []
+    private var revocations: [WatchedPEM<Revocations>] = []
+
+    /// The filters that have a CRL, with the indexes of their files in `revocations` and `bundles`.
+    private var filters: [(filter: CertificateFilter, list: Int, bundle: Int)] = []
+    private let clientRules: CertificateRules
     private let restrictions: TLSRestrictions
     private let usesEtcdFlags: Bool
 
     init(_ configuration: NodeConfiguration) {
         restrictions = configuration.tlsRestrictions
+        clientRules = configuration.clientCertificateRules
         usesEtcdFlags = configuration.etcdBootstrap != nil
     }
 
@@ -148,11 +159,17 @@ private struct TLSFiles: Sendable {
         _ configurations: [ListenerConfiguration]
     ) throws -> [CertificateStore.Listener] {
         try configurations.map { listener in
-            (listener, try listener.tls.map { try ServerTLS(configuration(for: $0)) })
+            guard let paths = listener.tls else { return (listener, nil) }
+            let own = try configuration(for: paths, of: listener.service)
+            let filter = try makeFilter(clientRules, paths.clientAuthority, "--client-crl-file")
+            return (listener, try ServerTLS(own, filter: filter))
         }
     }
 
-    mutating func configuration(for paths: ServerTLSFiles) throws -> TLSConfiguration {
+    mutating func configuration(
+        for paths: ServerTLSFiles,
+        of service: ListenerConfiguration.Service
+    ) throws -> TLSConfiguration {
         let own = try identity(paths.certificate, paths.key, ("--cert-file", "--key-file"))
         let option = usesEtcdFlags ? "--trusted-ca-file" : "--client-ca-file"
         let authorities = try paths.clientAuthority.map { try bundle($0, option) }
@@ -160,21 +177,89 @@ private struct TLSFiles: Sendable {
             chain: own.chain,
             key: own.key,
             clientAuthorities: authorities,
-            restrictions: restrictions
+            restrictions: restrictions,
+            service: service
         )
     }
 
-    mutating func configuration(for paths: PeerTLSFiles) throws -> TLSConfiguration {
-        let options = ("--peer-cert-file", "--peer-key-file")
-        let own = try identity(paths.certificate, paths.key, options)
+    mutating func peer(_ paths: PeerTLSFiles) throws -> PeerTLS {
+        let (own, dialling) = try configurations(for: paths)
+        return try PeerTLS(
+            own,
+            dialling: dialling,
+            verifiesMemberID: paths.verifiesMemberID,
+            verifiesHost: paths.verifiesHost,
+            filter: makeFilter(paths.rules, paths.authority, "--peer-crl-file")
+        )
+    }
+
+    mutating func configurations(
+        for paths: PeerTLSFiles
+    ) throws -> (own: TLSConfiguration, dialling: TLSConfiguration?) {
+        let own = try identity(
+            paths.certificate,
+            paths.key,
+            ("--peer-cert-file", "--peer-key-file")
+        )
+        var dialling: TLSIdentity?
+        if let certificate = paths.diallingCertificate, let key = paths.diallingKey {
+            dialling = try identity(
+                certificate,
+                key,
+                ("--peer-client-cert-file", "--peer-client-key-file")
+            )
+        }
         let option = usesEtcdFlags ? "--peer-trusted-ca-file" : "--peer-ca-file"
-        let authorities = try bundle(paths.authority, option)
-        return try PeerTLS.configuration(chain: own.chain, key: own.key, authorities: authorities)
+        let authorities = try paths.authority.map { try bundle($0, option) }
+        func presenting(_ identity: TLSIdentity) throws -> TLSConfiguration {
+            try PeerTLS.configuration(
+                chain: identity.chain,
+                key: identity.key,
+                authorities: authorities
+            )
+        }
+        return try (presenting(own), dialling.map(presenting))
+    }
+
+    func updateFilters() throws {
+        for (filter, list, bundle) in filters {
+            let authorities = try bundles[bundle].contents.certificates.map { try $0.toDERBytes() }
+            let policy = RevocationPolicy(
+                revocations[list].contents.lists,
+                authorities: authorities
+            )
+            filter.update { policy.problem(with: (try? $0.toDERBytes()) ?? []) }
+        }
+    }
+
+    /// Returns nil if there is nothing to filter; the CA file must have been read.
+    private mutating func makeFilter(
+        _ rules: CertificateRules,
+        _ authority: String?,
+        _ option: String
+    ) throws -> CertificateFilter? {
+        guard !rules.isEmpty, let authority else { return nil }
+        let filter = CertificateFilter(commonNames: rules.commonNames, hostnames: rules.hostnames)
+        guard let path = rules.revocationList else { return filter }
+        guard let bundle = bundles.firstIndex(where: { $0.paths == [authority] }) else {
+            preconditionFailure("the CA file has not been read")
+        }
+        let list = revocations.firstIndex { $0.paths == [path] } ?? revocations.count
+        if list == revocations.count {
+            let watched = try WatchedPEM([path]) { () throws(CLIError) -> Revocations in
+                Revocations(lists: try PEMFile.revocationLists(at: path, option: option))
+            }
+            revocations.append(watched)
+        }
+        filters.append((filter, list, bundle))
+        try updateFilters()
+        return filter
     }
 
     /// Returns a record for each file that was reloaded (`info`) or rejected (`error`).
     mutating func poll(isForced: Bool, now: time_t) -> [LogRecord] {
         Self.poll(&identities, isForced, now) + Self.poll(&bundles, isForced, now)
+            + Self.poll(&revocations, isForced, now)
     }
 
     /// An expired certificate does not stop a node from starting: its other listeners may still be useful.
@@ -199,7 +284,7 @@ private struct TLSFiles: Sendable {
         let uses: [(name: String, isCA: Bool, paths: [String?])] = [
             ("server", false, servers.map { $0.certificate }),
             ("client_ca", true, servers.map { $0.clientAuthority }),
-            ("peer", false, [peer?.certificate]),
+            ("peer", false, [peer?.certificate, peer?.diallingCertificate]),
             ("peer_ca", true, [peer?.authority]),
         ]
         return uses.compactMap { use in
@@ -225,10 +310,10 @@ private struct TLSFiles: Sendable {
         for index in watched.indices {
             switch watched[index].poll(isForced: isForced, now: now) {
             case .reloaded(let contents):
-                let fields: [LogRecord.Field] = [
-                    .text("file", watched[index].paths.first ?? ""),
-                    .text("expires", Contents.timestamp(contents.expiry)),
-                ]
+                var fields: [LogRecord.Field] = [.text("file", watched[index].paths.first ?? "")]
+                if !contents.deciding.isEmpty {
+                    fields.append(.text("expires", Contents.timestamp(contents.expiry)))
+                }
                 records.append(LogRecord(.info, "reloaded TLS file", fields))
             case .rejected(let error): records.append(rejection(error))
             case nil: continue

@@ -1,5 +1,6 @@
 public import MartletNodeSettings
 internal import Glibc
+internal import MartletPKI
 public import NIOSSL
 
 /// Reads certificates and private keys.
@@ -66,6 +67,26 @@ public struct PEMFile {
         _ = try file.privateKey()
         let block = file.blocks.first(where: \.isPrivateKey)
         return String(decoding: block?.canonical ?? [], as: UTF8.self)
+    }
+
+    /// Returns the lists in a PEM file, or the one in a DER file.
+    static func revocationLists(
+        at path: String,
+        option: String
+    ) throws(CLIError) -> [RevocationList] {
+        let file = try PEMFile(path, option: option)
+        let texts = file.blocks.filter { $0.label == "X509 CRL" }.map {
+            String(decoding: $0.canonical, as: UTF8.self)
+        }
+        do {
+            return try texts.isEmpty
+                ? [RevocationList(der: file.bytes)] : texts.map(RevocationList.init(pem:))
+        } catch {
+            throw file.unusable(
+                "the file is not a complete certificate revocation list in PEM or DER",
+                fix: "check it: openssl crl -noout -text -in \(path)"
+            )
+        }
     }
 
     private init(_ path: String, option: String, bytes: [UInt8]? = nil) throws(CLIError) {

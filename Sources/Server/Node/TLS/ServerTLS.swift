@@ -9,8 +9,10 @@ internal import MartletTransport
 /// An update applies to the connections accepted after it.
 final class ServerTLS: Sendable {
     private let current: Mutex<NIOSSLContext>
+    let filter: CertificateFilter?
 
-    init(_ configuration: TLSConfiguration) throws {
+    init(_ configuration: TLSConfiguration, filter: CertificateFilter?) throws {
+        self.filter = filter
         current = Mutex(try NIOSSLContext(configuration: configuration))
     }
 
@@ -26,7 +28,8 @@ final class ServerTLS: Sendable {
         chain: [NIOSSLCertificate],
         key: NIOSSLPrivateKey,
         clientAuthorities: [NIOSSLCertificate]?,
-        restrictions: TLSRestrictions
+        restrictions: TLSRestrictions,
+        service: ListenerConfiguration.Service
     ) throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeServerConfiguration(
             certificateChain: chain.map { .certificate($0) },
@@ -38,9 +41,9 @@ final class ServerTLS: Sendable {
             configuration.cipherSuiteValues = suites.map { NIOTLSCipher(rawValue: $0) }
         }
         TLSPolicy.enableKeyTypes(in: &configuration)
-        // gRPC clients offer only HTTP/2. A client that offers both, such as curl, wants the HTTP/1.1
-        // endpoints.
-        configuration.applicationProtocols = ["http/1.1", "h2"]
+        // Proxies offer both protocols, and carry gRPC only over HTTP/2.
+        let servesGRPC = service == .etcd || service == .xds
+        configuration.applicationProtocols = servesGRPC ? ["h2", "http/1.1"] : ["http/1.1", "h2"]
         configuration.trustRoots = try TLSPolicy.trustRoots(clientAuthorities ?? [])
         if clientAuthorities != nil {
             configuration.certificateVerification = .noHostnameVerification

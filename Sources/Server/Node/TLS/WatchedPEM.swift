@@ -2,9 +2,10 @@ internal import MartletNodeSettings
 internal import MartletDiagnosticReports
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletPKI
 internal import NIOSSL
 
-/// A certificate with its key, or a CA file: the contents in use, replaced when the files change.
+/// A certificate with its key, a CA file or a CRL: the contents in use, replaced when the files change.
 struct WatchedPEM<Contents: PEMContents>: Sendable {
     enum Outcome: Sendable {
         case reloaded(Contents)
@@ -83,7 +84,7 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
 
 /// What was read from PEM files.
 protocol PEMContents: Sendable, Equatable {
-    /// The contents are usable while at least one of these is valid.
+    /// The contents are usable while at least one of these is valid, and always if there are none.
     var deciding: [NIOSSLCertificate] { get }
 }
 
@@ -92,6 +93,7 @@ extension PEMContents {
 
     /// Nil if the contents are valid at that time.
     func validityProblem(at now: time_t) -> String? {
+        guard !deciding.isEmpty else { return nil }
         guard let start = deciding.filter({ $0.notValidAfter >= now }).map(\.notValidBefore).min()
         else { return "the certificate expired at \(Self.timestamp(expiry))" }
         return start <= now ? nil : "the certificate is not valid before \(Self.timestamp(start))"
@@ -115,6 +117,13 @@ struct TrustBundle: PEMContents {
     let certificates: [NIOSSLCertificate]
 
     var deciding: [NIOSSLCertificate] { certificates }
+}
+
+/// The lists of a CRL file, which stay in force after their next update is due.
+struct Revocations: PEMContents {
+    let lists: [RevocationList]
+
+    var deciding: [NIOSSLCertificate] { [] }
 }
 
 /// Changes when a file is written, renamed over or made readable, or a symlink on its path is swapped.

@@ -82,20 +82,29 @@ extension HTTP2Connection {
         _ fields: [HeaderField],
         _ body: ByteSlice
     ) -> Bool {
+        let length = HeaderField("content-length", ByteSlice("\(body.count)"))
+        guard respondHeaders(stream, status: status, fields + [length], endStream: body.isEmpty)
+        else { return false }
+        return body.isEmpty || sendBody(stream, body, endStream: true) || giveUp(stream)
+    }
+
+    /// The head of a reply without gRPC, whose body follows by `sendBody`.
+    @discardableResult
+    public func respondHeaders(
+        _ stream: StreamID,
+        status: Int,
+        _ fields: [HeaderField],
+        endStream: Bool = false
+    ) -> Bool {
         guard let slot = openSlot(stream), !streams[slot].areHeadersSent else { return false }
         streams[slot].areHeadersSent = true
         var block: [UInt8] = []
         encoder.begin(into: &block)
         encoder.encode(HeaderField(":status", ByteSlice("\(status)")), .none, into: &block)
         for field in fields { encoder.encode(field, .none, into: &block) }
-        let length = HeaderField("content-length", ByteSlice("\(body.count)"))
-        encoder.encode(length, .none, into: &block)
-        writeBlock(block, stream: stream.rawValue, endStream: body.isEmpty)
-        guard !body.isEmpty else {
-            endLocal(slot)
-            return true
-        }
-        return sendBody(slot, body, endStream: true) || giveUp(stream)
+        writeBlock(block, stream: stream.rawValue, endStream: endStream)
+        if endStream { endLocal(slot) }
+        return true
     }
 
     func writeTrailers(_ slot: Int, _ status: GRPCStatusCode, _ message: String) {

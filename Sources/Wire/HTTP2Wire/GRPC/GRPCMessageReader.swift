@@ -16,10 +16,16 @@ public struct GRPCMessageReader: Sendable {
     public static let prefixBytes = 5
 
     private let limit: Int
+    private let allowsCompression: Bool
+
     /// A message that has begun, with its prefix.
     private var partial: [UInt8] = []
 
-    public init(limit: Int) { self.limit = limit }
+    /// With `allowsCompression`, the body must be passed to `receiveFlagged`.
+    public init(limit: Int, allowsCompression: Bool = false) {
+        self.limit = limit
+        self.allowsCompression = allowsCompression
+    }
 
     /// Bytes held of a message that is not complete.
     public var bufferedBytes: Int { partial.count }
@@ -37,7 +43,7 @@ public struct GRPCMessageReader: Sendable {
     public static func whole(_ bytes: UnsafeRawBufferPointer, limit: Int) -> Whole {
         guard bytes.count >= prefixBytes else { return .severalParts }
         do throws(GRPCFramingError) {
-            let length = try messageLength(bytes, limit)
+            let length = try messageLength(bytes, limit, false)
             guard bytes.count == prefixBytes + length else { return .severalParts }
             return .message(UnsafeRawBufferPointer(rebasing: bytes[prefixBytes...]))
         } catch {
@@ -50,12 +56,20 @@ public struct GRPCMessageReader: Sendable {
         _ bytes: UnsafeRawBufferPointer,
         _ deliver: (UnsafeRawBufferPointer) -> Void
     ) throws(GRPCFramingError) {
+        try receiveFlagged(bytes) { message, _ in deliver(message) }
+    }
+
+    /// The same, with each message's compressed flag.
+    public mutating func receiveFlagged(
+        _ bytes: UnsafeRawBufferPointer,
+        _ deliver: (UnsafeRawBufferPointer, _ isCompressed: Bool) -> Void
+    ) throws(GRPCFramingError) {
         var rest = bytes
         if !partial.isEmpty { try complete(from: &rest, deliver) }
         while rest.count >= Self.prefixBytes {
-            let end = try Self.prefixBytes + Self.messageLength(rest, limit)
+            let end = try Self.prefixBytes + Self.messageLength(rest, limit, allowsCompression)
             guard end <= rest.count else { break }
-            deliver(UnsafeRawBufferPointer(rebasing: rest[Self.prefixBytes..<end]))
+            deliver(UnsafeRawBufferPointer(rebasing: rest[Self.prefixBytes..<end]), rest[0] == 1)
             rest = UnsafeRawBufferPointer(rebasing: rest[end...])
         }
         partial.append(contentsOf: rest)
@@ -63,19 +77,19 @@ public struct GRPCMessageReader: Sendable {
 
     private mutating func complete(
         from rest: inout UnsafeRawBufferPointer,
-        _ deliver: (UnsafeRawBufferPointer) -> Void
+        _ deliver: (UnsafeRawBufferPointer, Bool) -> Void
     ) throws(GRPCFramingError) {
         take(Self.prefixBytes - partial.count, from: &rest)
         guard partial.count >= Self.prefixBytes else { return }
         let length = try partial.withUnsafeBufferPointer { bytes throws(GRPCFramingError) in
-            try Self.messageLength(UnsafeRawBufferPointer(bytes), limit)
+            try Self.messageLength(UnsafeRawBufferPointer(bytes), limit, allowsCompression)
         }
         take(Self.prefixBytes + length - partial.count, from: &rest)
         guard partial.count == Self.prefixBytes + length else { return }
         var message: [UInt8] = []
         swap(&message, &partial)
         message.withUnsafeBytes {
-            deliver(UnsafeRawBufferPointer(rebasing: $0[Self.prefixBytes...]))
+            deliver(UnsafeRawBufferPointer(rebasing: $0[Self.prefixBytes...]), $0[0] == 1)
         }
     }
 
@@ -93,9 +107,10 @@ public struct GRPCMessageReader: Sendable {
     /// `bytes` hold a prefix at least.
     private static func messageLength(
         _ bytes: UnsafeRawBufferPointer,
-        _ limit: Int
+        _ limit: Int,
+        _ allowsCompression: Bool
     ) throws(GRPCFramingError) -> Int {
-        guard bytes[0] == 0 else {
+        guard bytes[0] == 0 || bytes[0] == 1 && allowsCompression else {
             throw bytes[0] == 1 ? .compressed : .unknownFlag(bytes[0])
         }
         let length = Int(bytes.integer(at: 1))

@@ -15,9 +15,10 @@ class Identity(NamedTuple):
 
 
 class Authority:
-    def __init__(self, folder, name="ca"):
+    def __init__(self, folder, name="ca", parent=None):
         self.folder = Path(folder)
-        self.cert, self.key = self._create(name, f"/CN={name}", P256)
+        issuer = ("-CA", parent.cert, "-CAkey", parent.key) if parent else ()
+        self.cert, self.key = self._create(name, f"/CN={name}", P256, *issuer)
 
     def issue(self, name, sans="DNS:localhost", subject=None, key_type=P256):
         return self._create(

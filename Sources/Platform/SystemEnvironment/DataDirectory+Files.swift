@@ -1,0 +1,22 @@
+internal import Glibc
+
+extension DataDirectory {
+    /// Durably writes files that belong together into a folder of a directory that is not open yet.
+    ///
+    /// A crash may leave some of them missing, but never old and new ones side by side.
+    public static func replace(
+        _ files: [(path: String, text: String)],
+        in folder: String,
+        of path: String
+    ) throws(DataDirectoryError) {
+        if let found = ForeignData.find(in: path), try !isUsed(path) { throw .foreign(path, found) }
+        try make(folder)
+        let lock = try take("\(path)/lock", in: path)
+        defer { close(lock) }
+        for file in files { unlink(file.path) }
+        for file in files {
+            try write(file.text, to: file.path, in: folder)
+            unlink("\(file.path).next")
+        }
+    }
+}

@@ -1,0 +1,62 @@
+internal import FoundationEssentials
+internal import Glibc
+internal import MartletNodeSettings
+internal import MartletPKI
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+internal import NIOSSL
+
+extension NodeConfiguration {
+    /// Creates the certificates of `--auto-tls` and `--peer-auto-tls`, unless they exist and have not expired.
+    func createSelfSignedFiles(log: Log) throws(CLIError) {
+        if let files = listeners.compactMap({ $0.tls?.selfSigned }).first {
+            let advertised = clientURLs.compactMap { Address(Address.authority($0[...])) }
+            let own = listeners.filter { $0.tls?.selfSigned != nil }.flatMap {
+                [$0.address, $0.advertisedAddress]
+            }
+            try create(files, for: own + advertised, log: log)
+        }
+        if let files = peerTLS?.selfSigned {
+            try create(files, for: [peer, peerAdvertised].compactMap { $0 }, log: log)
+        }
+    }
+
+    private func create(
+        _ files: SelfSignedFiles,
+        for addresses: [Address],
+        log: Log
+    ) throws(CLIError) {
+        if access(files.certificate, F_OK) == 0, access(files.key, F_OK) == 0 {
+            let chain = try PEMFile.certificates(
+                at: files.certificate,
+                option: "the self-signed certificate"
+            )
+            if chain[0].notValidAfter > time(nil) { return }
+        }
+        let named = Set(addresses.map(\.host) + ["localhost", "127.0.0.1", "::1"])
+        let hosts = named.filter(CertificateAuthority.isValidHost).sorted()
+        do {
+            let issued = try CertificateAuthority.create(
+                name: "Martlet",
+                hosts: hosts,
+                days: files.days
+            )
+            let contents = [(files.key, issued.key), (files.certificate, issued.certificate)]
+            try DataDirectory.replace(contents, in: files.folder, of: dataDirectory)
+        } catch {
+            throw (error as? DataDirectoryError)?.complaint
+                ?? CLIError(
+                    failure: "cannot create \(files.certificate)",
+                    cause: "\(error)",
+                    fix: "create certificates as docs/operations/certificates.md describes"
+                )
+        }
+        log.tell(
+            LogRecord(
+                .info,
+                "created a self-signed certificate",
+                [.text("file", files.certificate)]
+            )
+        )
+    }
+}
