@@ -9,6 +9,9 @@ public struct ClusterConfigChange: Sendable, Equatable {
     /// Its first value is never changed or removed. Cluster IDs cannot serve, as they are not unique.
     public static let remoteNamespaceSetting = "remote.storage.namespace"
 
+    /// While this is set, a certificate's user may be a distinguished name.
+    public static let principalRulesSetting = "ssl.principal.mapping.rules"
+
     /// Settings to store, applied after `removed`.
     public var settings: [TopicSetting]
 

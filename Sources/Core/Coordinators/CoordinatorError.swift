@@ -1,6 +1,6 @@
 /// A coordinator error; the raw values are Kafka's error codes.
 public enum CoordinatorError: Int16, Error, Sendable {
-    /// The offset's metadata is longer than `Limits.offsetMetadataBytesMax`.
+    /// The offset's metadata is longer than `GroupSettings.offsetMetadataBytesMax`.
     case offsetMetadataTooLarge = 12
 
     /// The new leader has not yet applied all entries of earlier terms.

@@ -15,8 +15,11 @@ public enum Limits {
     /// Protocols that a member offers; real clients offer a handful.
     public static let protocolsMax = 32
 
-    /// The maximum metadata size of a committed offset: Kafka's `offset.metadata.max.bytes`.
+    /// The default of Kafka's `offset.metadata.max.bytes`.
     public static let offsetMetadataBytesMax = 4_096
+
+    /// The highest `offset.metadata.max.bytes`, set by Kafka's 16-bit string length.
+    public static let storedMetadataBytesMax = Int(Int16.max)
 
     /// The maximum size of any name or ID, set by Kafka's 16-bit string length.
     public static let nameBytesMax = Int(Int16.max)

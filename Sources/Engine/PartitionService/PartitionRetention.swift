@@ -99,6 +99,20 @@ struct PartitionRetention {
         where extents[number].hasUndatedBatches && extents[number].end > arrivedEnd {
             extents[number].maxTimestamp = max(extents[number].maxTimestamp, now)
         }
-        return rules.end(of: partition, extents, now: now)
+        // The active segment is never compacted. Segments are counted from the last compaction's end.
+        let done = partition.compaction.end
+        let rolledEnd = arrivals.end(arrivedBefore: now - rollPolicy.milliseconds)
+        var dirty = extents.filter { $0.end > done }
+        var start = max(done, partition.logStartOffset)
+        for number in dirty.indices {
+            if dirty[number].firstTimestamp < 0, start >= rolledEnd {
+                dirty[number].firstTimestamp = now
+            }
+            start = dirty[number].end
+        }
+        // `max.compaction.lag.ms` is a deadline, even if nothing more is written.
+        let overdue = dirty.last { $0.firstTimestamp < now - rules.lagMillisecondsMax }
+        let closed = max(rollPolicy.closedEnd(of: dirty, now: now) ?? done, overdue?.end ?? done)
+        return rules.end(of: partition, extents.filter { $0.end <= closed }, now: now)
     }
 }

@@ -18,12 +18,12 @@ public final class KafkaNodeState: Sendable {
     let validationBudget: SharedBudget
     let verificationBudget: SharedBudget
     let tenantConnections: SharedBudget
+    let addresses = AddressCounts()
 
     /// Requests that are being served, such as fetches that wait for records.
     let pendingBudget: SharedBudget
 
-    /// The number of shards that need producers to pause.
-    let congestedShards = Atomic(0)
+    let congestedJournals = CongestedJournals()
 
     /// The home shard's metadata version, which the other shards reach a moment later.
     let metadataVersion = Atomic<UInt64>(0)

@@ -1,8 +1,5 @@
-/// The fixed limits of the Kafka front; the adjustable ones are in ``KafkaFrontSettings``.
+/// The fixed limits of the Kafka front; the adjustable ones are in ``KafkaFrontSettings`` and `BrokerLimit`.
 public enum Limits {
-    /// Bytes of a request, Kafka's `socket.request.max.bytes`.
-    public static let requestBytesMax = 104_857_600
-
     /// Bytes reserved for a request before they arrive, unless its client has sent a longer one.
     static let reservedRequestBytesMax = 64 * 1024
 
@@ -22,9 +19,6 @@ public enum Limits {
     /// Replicas of one partition.
     public static let replicasMax = 1_000
 
-    /// Bytes of records in a Fetch response, Kafka's `fetch.max.bytes`; a single batch may be larger.
-    public static let fetchBytesMax = 57_671_680
-
     /// Batches that one timestamp lookup decompresses in vain.
     ///
     /// The first one matches unless its header is wrong or the log starts inside it.
@@ -35,9 +29,6 @@ public enum Limits {
 
     /// How often a fetch that waits for a linearizable read checks that the partition still has a leader.
     static let confirmationCheckNanoseconds: UInt64 = 100_000_000
-
-    /// Fetch sessions of a node, Kafka's `max.incremental.fetch.session.cache.slots`.
-    public static let fetchSessionsMax = 1_000
 
     /// Partitions in all fetch sessions of a node; each takes about 250 bytes.
     public static let fetchSessionPartitionsMax = 400_000
@@ -56,17 +47,11 @@ public enum Limits {
     /// Array elements in one request; a fetch from the most single-partition topics has 400,000.
     static let elementsOfRequestMax = 1 << 19
 
-    /// Partitions in one page of DescribeTopicPartitions, Kafka's `max.request.partition.size.limit`.
-    static let partitionsOfPageMax = 2_000
-
     /// The retention check interval per partition, thousands of times what checking one takes.
     static let retentionCheckNanosecondsPerPartition: UInt64 = 2_500_000
 
-    /// The longest retention check interval, Kafka's `log.retention.check.interval.ms`.
+    /// The longest time between two retention checks, however many partitions there are.
     static let retentionCheckNanosecondsMax: UInt64 = 300_000_000_000
-
-    /// How long an idle connection stays open, Kafka's `connections.max.idle.ms`.
-    public static let idleNanosecondsMax: UInt64 = 600_000_000_000
 
     /// How long a client may keep its connection open after the server has shut down its side.
     static let lingerNanosecondsMax: UInt64 = 30_000_000_000
@@ -86,20 +71,17 @@ public enum Limits {
     /// The upper bound of an ElectLeaders request's timeout.
     static let electionNanosecondsMax: UInt64 = 10_000_000_000
 
-    /// Bytes of a request from a client that has yet to authenticate.
-    static let unauthenticatedRequestBytesMax = 64 * 1024
-
     /// How long a client may take to authenticate on a listener that requires it.
     static let loginNanosecondsMax: UInt64 = 30_000_000_000
-
-    /// The delay of a failed login's response, Kafka's `connection.failed.authentication.delay.ms`.
-    static let failedLoginNanoseconds: UInt64 = 100_000_000
 
     /// Users that one request can alter.
     static let usersAlteredAtOnceMax = 1_000
 
     /// How long a request waits for an election before it is answered with what is known.
     static let deferralNanoseconds: UInt64 = 10_000_000_000
+
+    /// How long listings wait for a new group's first leader.
+    static let firstElectionNanoseconds: UInt64 = 3_000_000_000
 
     /// Deferred requests of one shard, each checked on every tick; further ones are answered at once.
     static let deferredRequestsMax = 10_000

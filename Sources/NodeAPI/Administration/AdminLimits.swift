@@ -9,6 +9,9 @@ enum AdminLimits {
     /// Bytes of a cluster setting's value; every control snapshot contains all values.
     static let clusterSettingBytesMax = 256
 
+    /// Bytes of a cluster setting that lists rules or addresses.
+    static let longClusterSettingBytesMax = 4_096
+
     /// The cluster-wide totals that tenants share, for the resources without a limit in the controller.
     static let allSettingBytesMax = 32 << 20
     static let allACLBytesMax = 16 << 20

@@ -32,10 +32,13 @@ public enum DataLoss {
     /// The losses of changing cluster settings, whose effect depends on each topic's own settings.
     public static func possible(changingDefaults names: [String]) -> [String] {
         names.filter { name in
-            name.hasPrefix("log.retention.")
+            name.hasPrefix("log.retention.") && name != "log.retention.check.interval.ms"
                 || settings.contains { name == "log." + $0 || name == "log.cleaner." + $0 }
         }
         .map { "changing \($0) can delete records of every topic" }
+            + names.filter { $0 == "offsets.retention.minutes" }.map {
+                "changing \($0) can delete the offsets of idle groups"
+            }
     }
 
     /// Compares the values in effect before and after a change; both have all of `settings`.

@@ -14,7 +14,7 @@ BROKERS = sys.argv[1]
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 KEYS = 20
 ROUNDS = 50
-SETTINGS = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01",
+SETTINGS = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.01",
             "delete.retention.ms": "0", "min.compaction.lag.ms": "0"}
 
 

@@ -18,7 +18,7 @@ BROKERS, *RACKS = sys.argv[1:]
 TOPIC, PARTITIONS, KEYS = "overwritten", 3, 200
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # Deletions are to be seen by whoever began to read before; here for as long as it all takes.
-SETTINGS = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0",
+SETTINGS = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0",
             "delete.retention.ms": "3600000"}
 
 stopping = threading.Event()

@@ -299,7 +299,8 @@ def compact(admin, index, brokers, racks):
     """Lets the topic be compacted at once, and waits until all replicas have only the newest stanzas."""
     resource = ConfigResource(ResourceType.TOPIC, TOPIC, incremental_configs=[
         ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)
-        for name, value in (("min.compaction.lag.ms", "0"), ("min.cleanable.dirty.ratio", "0"))])
+        for name, value in (("min.compaction.lag.ms", "0"), ("min.cleanable.dirty.ratio", "0"),
+                            ("segment.ms", "100"))])
     for future in admin.incremental_alter_configs([resource]).values():
         future.result(30)
     newest = {package: index.record(package, ROUNDS) for package in index.stanzas}

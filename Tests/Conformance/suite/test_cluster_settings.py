@@ -103,7 +103,13 @@ def test_existing_topics_follow_a_changed_default(cluster, admin, name):
     for topic in (own, name):
         produce_aged(cluster, topic, days=2)
 
-    config(cluster, "set", "log.retention.hours=24", "message.max.bytes=1000")
+    config(
+        cluster,
+        "set",
+        "log.retention.hours=24",
+        "message.max.bytes=1000",
+        "log.retention.check.interval.ms=500",
+    )
     entry = describe(admin, ResourceType.TOPIC, name)["retention.ms"]
     assert (entry.value, entry.source) == (str(DAY_MS), ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG.value)
     assert list(entry.synonyms) == ["log.retention.hours", "log.retention.ms"]
@@ -140,6 +146,8 @@ def test_command_line(cluster, admin):
         (["set", "num.partitions"], 64, "expected NAME=VALUE"),
         (["set", "num.partitions=2", "--dryrun"], 64, "--dryrun"),
         (["set", "retention.ms=1"], 64, "did you mean 'log.retention.ms'?"),
+        (["set", "num.io.threads=8"], 64, "--shards"),
+        (["set", "sasl.enabled.mechanisms=GSSAPI"], 1, "GSSAPI is not supported"),
         (["unset", "num.partition"], 64, "did you mean 'num.partitions'?"),
     ],
 )
@@ -158,6 +166,7 @@ def test_settings_and_old_records_survive_a_restart(cluster, name):
     cluster.start()
     assert stored(cluster) == {"log.retention.ms": "-1"}
 
+    config(cluster, "set", "log.retention.check.interval.ms=500")
     # Once this topic's record has expired, a retention check has run since the restart.
     witness = create_topic(cluster, name + "-witness", config={"retention.ms": "1000"})
     produce_aged(cluster, witness, days=1)

@@ -136,7 +136,12 @@ def records(account, topic):
 @pytest.mark.parametrize("offset", [2**40, 2**60 - 1])
 def test_an_import_at_a_high_offset(job, other, offset):
     """The extreme offset may be rejected at any step. What is accepted must survive the restart."""
-    config = {"import.source": SOURCE, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
+    config = {
+        "import.source": SOURCE,
+        "cleanup.policy": "compact",
+        "segment.ms": "100",
+        "min.cleanable.dirty.ratio": "0",
+    }
     topic = f"at-{offset}"
     partition = Partition(other.cluster, topic, config, account=other)
     for command in (begin_at(offset), PROMOTE):

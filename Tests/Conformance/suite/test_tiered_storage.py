@@ -63,11 +63,11 @@ def values(account, topic, **config):
 def disk_bytes(node):
     def size(file):
         try:
-            return file.stat().st_size
+            return file.stat().st_blocks * 512
         except FileNotFoundError:
             return 0
 
-    return sum(size(file) for file in node.data.rglob("segments/*.log"))
+    return sum(size(file) for name in ("segments/*.log", "records-*") for file in node.data.rglob(name))
 
 
 def objects(s3):
@@ -100,7 +100,12 @@ def tiered(make_module_cluster, s3):
         node.flags += ["--record-memory-bytes", "8MiB"]
     tenants = Tenants(cluster)
     acme = tenants.create_tenant("acme")
-    compacted = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"}
+    compacted = {
+        "cleanup.policy": "compact",
+        "segment.ms": "100",
+        "min.cleanable.dirty.ratio": "0",
+        "delete.retention.ms": "0",
+    }
     for name, config in {"events": {}, "transactions": {}, "state": compacted, "disabled": {}}.items():
         create_topic(acme, name, replicas=3, config=TIERED | {"segment.bytes": "1048576"} | config)
     tenants.degrade()

@@ -15,7 +15,7 @@ from harness.vault import VAULT, Vault
 from test_tiered_storage import values, write_transactions
 
 UNTIERED = "remote.storage.enable=false"
-COMPACTED = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
+COMPACTED = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
 
 
 @pytest.fixture

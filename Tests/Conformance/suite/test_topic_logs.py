@@ -110,7 +110,7 @@ def test_delete_records_follows_the_cleanup_policy(degraded, name):
 
 
 def test_retention_limits(degraded, name):
-    undated = Partition(degraded, name + "-undated")
+    undated = Partition(degraded, name + "-undated", {"retention.ms": "3600000"})
     brief = Partition(degraded, name + "-brief", {"retention.ms": "1000"})
     by_time = Partition(degraded, name + "-time", {"retention.ms": "3600000", "segment.ms": "60000"})
     by_size = Partition(degraded, name + "-size", {"retention.bytes": "10000", "segment.bytes": "30000"})
@@ -139,7 +139,8 @@ def test_records_without_timestamps_keep_their_age_over_a_restart(make_cluster, 
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     # Compaction moves the records from memory to a segment file.
-    partition = Partition(cluster, name, {"cleanup.policy": "compact,delete"})
+    partition = Partition(cluster, name, {"cleanup.policy": "compact,delete", "segment.ms": "100"})
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=500")
     partition.produce(batch([(-1, b"k", b"FIRST"), (-1, b"k", b"SECOND")]))
     wait_until(lambda: b"FIRST" not in partition.fetch(), "compaction")
     assert partition.log_start == 0

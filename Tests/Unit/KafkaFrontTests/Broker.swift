@@ -147,7 +147,7 @@ final class Broker {
             }
         )
         let response: CreateTopicsResponse = try client.ask(
-            CreateTopicsRequest(topics: [topic]),
+            CreateTopicsRequest(topics: [topic], timeoutMs: 0),
             version: 7
         )
         try #require(response.topics.first?.errorCode == KafkaErrorCode.none)
@@ -180,6 +180,7 @@ final class Client {
     let front: KafkaFront
     let session: KafkaSession
     let channel: MemoryChannel
+    var clientID: ByteSlice = "test"
     private var lastCorrelation: Int32 = 0
     private var received: [UInt8] = []
 
@@ -235,7 +236,7 @@ final class Client {
                 api: type(of: request).api,
                 version: version,
                 correlationID: lastCorrelation,
-                clientID: "test"
+                clientID: clientID
             )
         )
         return writer.joined().array
@@ -271,6 +272,15 @@ final class Client {
         version: Int16
     ) throws -> Response {
         let correlation = try send(request, version: version)
+        // These wait for the first elections of new partitions.
+        let waits = [.createTopics, .createPartitions, .metadata, .describeTopicPartitions]
+            .contains(Response.api)
+        for _ in 0..<(waits ? 10 : 0) {
+            if let response: Response = try answer(version: version, correlation: correlation) {
+                return response
+            }
+            broker.passTick()
+        }
         return try #require(try answer(version: version, correlation: correlation))
     }
 

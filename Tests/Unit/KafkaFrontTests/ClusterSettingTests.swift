@@ -11,7 +11,7 @@ import Testing
 @Suite struct ClusterSettingTests {
     private let broker = Broker()
 
-    private static func request(
+    static func request(
         _ values: [String: String?],
         of name: String = "",
         validateOnly: Bool = false
@@ -134,7 +134,12 @@ import Testing
         ("num.partitions", "0"), ("num.partitions", "10001"), ("default.replication.factor", "2"),
         ("auto.create.topics.enable", "yes"), ("log.retention.ms", "0"), ("log.retention.ms", "7d"),
         ("log.retention.hours", "9223372036854775807"), ("message.max.bytes", "-1"),
-        ("unclean.leader.election.enable", "true"),
+        ("unclean.leader.election.enable", "true"), ("group.min.session.timeout.ms", "1800001"),
+        ("group.consumer.session.timeout.ms", "6000"), ("connections.max.reauth.ms", "1"),
+        ("max.connections.per.ip.overrides", "host:1"),
+        ("ssl.principal.mapping.rules", "RULE:(/x/"),
+        ("ssl.principal.mapping.rules", "RULE:a/b"), ("ssl.principal.mapping.rules", "RULE:a/$x/"),
+        ("ssl.principal.mapping.rules", ""),
     ])
     func anInvalidValueRejectsTheWholeChange(name: String, value: String) throws {
         #expect(
@@ -194,7 +199,7 @@ import Testing
         cluster.pass(milliseconds: 5_000)
         let altered: IncrementalAlterConfigsResponse = try cluster.ask(
             other,
-            Self.request(["log.retention.ms": "-1"]),
+            Self.request(["log.retention.ms": "-1", "log.retention.check.interval.ms": "1000"]),
             version: 1
         )
         try #require(altered.resources[0].errorCode == KafkaErrorCode.none)

@@ -203,7 +203,9 @@ import Testing
         }
         #expect(!insert(-1, at: .zero))
         #expect(!insert(1, partitions: Limits.fetchSessionPartitionsMax + 1, at: .zero))
-        for id in 1...Int32(Limits.fetchSessionsMax) { #expect(insert(id, at: .zero)) }
+        for id in 1...Int32(BrokerLimit.fetchSessions.defaultValue) {
+            #expect(insert(id, at: .zero))
+        }
         let soon = Instant(Limits.fetchSessionNanoseconds - 1)
         #expect(!insert(5_000, at: soon))
         cache[1, .anonymous]?.lastUsed = soon

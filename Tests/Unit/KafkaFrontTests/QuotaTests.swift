@@ -58,6 +58,52 @@ import Testing
         #expect(other.throttleTimeMs == 0)
     }
 
+    /// Each entry is more specific than those before it, in Kafka's order, and allows more.
+    @Test func theMostSpecificQuotaAppliesToAClient() throws {
+        let broker = try broker([:])
+        let entities: [[String: String?]] = [
+            ["client-id": nil], ["client-id": "test"], ["user": nil],
+            ["user": nil, "client-id": nil],
+            ["user": nil, "client-id": "test"], ["user": "admin"],
+            ["user": "admin", "client-id": nil],
+            ["user": "admin", "client-id": "test"],
+        ]
+        let request = ProduceRequest(value: Self.kilobyte, to: "orders")
+        func throttle(_ client: Client) throws -> Int32 {
+            (try client.ask(request, version: 9) as ProduceResponse).throttleTimeMs
+        }
+        for (index, entity) in entities.enumerated() {
+            let (client, rate) = (broker.client("acme/admin"), Double(100 * (index + 1)))
+            let entry = AlterClientQuotasRequest.Entry(
+                entity: entity.map { .init(entityType: $0.key, entityName: $0.value) },
+                operations: [.init(key: "producer_byte_rate", valueBits: Int64(rate.bitPattern))]
+            )
+            let _: AlterClientQuotasResponse = try client.ask(
+                AlterClientQuotasRequest(entries: [entry]),
+                version: 1
+            )
+            let seconds = Double(client.encode(request, version: 9).count - 4) / rate - 1
+            let error = Double(try throttle(client)) - seconds * 1_000
+            #expect(abs(error) <= 1, "\(entity)")
+        }
+        // Another client ID has an account of its own, and another tenant no quota.
+        let (indebted, other) = (broker.client("acme/admin"), broker.client("acme/admin"))
+        other.clientID = "other"
+        #expect(try throttle(other) > 0 && throttle(broker.client("rival/admin")) == 0)
+        try indebted.send(request, version: 9)
+        #expect(try indebted.answer(version: 9) as ProduceResponse? == nil)
+        for (isStrict, count) in [(true, 1), (false, 3)] {
+            let filter = DescribeClientQuotasRequest(
+                components: [.init(entityType: "client-id", matchType: 0, match: "test")],
+                strict: isStrict
+            )
+            let found: DescribeClientQuotasResponse = try other.ask(filter, version: 1)
+            #expect(found.entries?.count == count)
+        }
+        let image = try #require(broker.shard.metadata)
+        #expect(try MetadataImage(decoding: image.encoded).tenancy == image.tenancy)
+    }
+
     @Test func aReadQuotaLimitsTheSizeAndRateOfFetches() throws {
         let broker = try broker([.readBytesPerSecond: 3_000])
         for _ in 0..<10 { _ = try broker.client("acme/admin").write(Self.kilobyte, to: "orders") }
@@ -135,7 +181,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("client-id", "producer_byte_rate", 5.0), ("user", "request_percentage", 5),
+        ("ip", "connection_creation_rate", 5.0), ("client-id", "watches", 5),
+        ("user", "request_percentage", 5),
         ("user", "request_rate", 0.5), ("user", "request_rate", .nan),
     ])
     func unsupportedClientQuotasAreRejected(entity: String, key: String, value: Double) throws {

@@ -185,7 +185,9 @@ import Testing
         let broker = Broker()
         let client = Client(broker, on: 0)
         let topic = CreateTopicsRequest.Topic(name: "new", numPartitions: 1, replicationFactor: 1)
-        client.channel.send(client.encode(CreateTopicsRequest(topics: [topic]), version: 7))
+        client.channel.send(
+            client.encode(CreateTopicsRequest(topics: [topic], timeoutMs: 0), version: 7)
+        )
         var isKnown: [Bool] = []
         client.channel.onActivity = { [unowned broker] in
             isKnown = broker.fronts.map { $0.context.metadata.topics["new"] != nil }

@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test func compactionPassesAnUndecodableBatch() throws {
-        let topic = try Topic(onDisk: true, ["cleanup.policy": "compact"])
+        let topic = try Topic(onDisk: true, ["cleanup.policy": "compact", "segment.ms": "100"])
         for number in 0..<5 as Range<Int64> {
             try topic.store(at: Self.recent + number * 10, isTruncated: number == 2)
         }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletController
 import MartletResources
 import MartletUserInput
 import MartletKafkaWire
@@ -84,7 +85,7 @@ struct ClusterConfig: AsyncParsableCommand {
             if let flag = words.first(where: { $0.hasPrefix("-") && Int64($0) == nil }) {
                 throw ValidationError("Unknown option '\(flag)'")
             }
-            if words.count == 2, !words.contains(where: { $0.contains("=") }) {
+            if words.count == 2, !words[0].contains("=") {
                 return [(words[0], words[1])]
             }
             return try words.map { word in
@@ -195,6 +196,13 @@ extension [DescribeConfigsResponse.Config] {
     /// Throws an error that suggests a similar name if there is no such setting.
     fileprivate func setting(named name: String) throws(CLIError) -> Element {
         if let setting = first(where: { $0.name == name }) { return setting }
+        if let alternative = UnsupportedBrokerSettings.alternative(to: name) {
+            throw CLIError(
+                failure: "unknown cluster setting '\(name)'",
+                cause: "this broker setting of Kafka is not supported",
+                fix: alternative
+            )
+        }
         let names = map(\.name)
         let similar =
             names.first { $0 == "log.\(name)" } ?? Suggestion.nearest(to: name, among: names)

@@ -24,7 +24,8 @@ extension MetadataImage {
             return error(among: tenancy.defaultTenant.admins + admins)
         case .tenantCreated(_, let admins, _, _): return error(among: admins)
         case .tenantUpdated(_, let admins, _): return error(among: admins ?? [])
-        case .rangesUnsupported, .tenantSuspended, .tenantDeleted, .accessChanged: return nil
+        case .rangesUnsupported, .tenantSuspended, .tenantDeleted, .accessChanged, .clientQuotasSet:
+            return nil
         case .quotasSet(let id, let user, _, _):
             guard let user, let tenant = tenancy[id] else { return nil }
             return TenancyError(lookalikeOf: user, among: tenant.userQuotas.map(\.user))

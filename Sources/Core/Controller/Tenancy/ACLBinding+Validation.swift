@@ -64,13 +64,16 @@ extension ACLBinding {
         if plain == "*", principal.utf8.count > Self.everyUser.utf8.count {
             return "* stands for every user only in User:*"
         }
-        guard !acceptsTokens else { return nil }
+        let mapsSubjects = image.clusterSettings.contains {
+            $0.name == ClusterConfigChange.principalRulesSetting
+        }
+        guard !acceptsTokens, !mapsSubjects || parsedPrincipal.subject == nil else { return nil }
         if let subject = parsedPrincipal.subject,
             subject.commonName == nil || isAllowed && subject.attributeCount > 1
         {
             return
                 "a certificate is identified by its common name alone, and no user is named '\(user)': "
-                + "use User:NAME"
+                + "use User:NAME, or set \(ClusterConfigChange.principalRulesSetting)"
         }
         guard isAllowed, ExactName(plain) != ExactName(user) else { return nil }
         return

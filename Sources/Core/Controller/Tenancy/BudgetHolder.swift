@@ -45,7 +45,7 @@ extension Tenancy {
 
 /// What each holder has taken of a limit that only one thread uses.
 public struct BudgetTally: Sendable {
-    public let limit: Int
+    public var limit: Int
     public private(set) var used = 0
     private var amounts: [BudgetHolder: Int] = [:]
 

@@ -57,6 +57,10 @@ extension Controller {
             return .aclsDeleted(matches)
         case .quotasSet(let id, let user, let quotas, let removed):
             try setQuotas(quotas, removing: removed, of: user, in: tenant(id))
+        case .clientQuotasSet(let id, let quotas, let removed):
+            var tenant = try tenant(id)
+            if let error = tenant.set(quotas, removing: removed) { throw Rejection(error) }
+            image.tenancy.put(tenant)
         case .accessChanged(let id, let change):
             let tenant = try tenant(id)
             if let error = image.tenancy.apply(change, to: tenant) { throw Rejection(error) }

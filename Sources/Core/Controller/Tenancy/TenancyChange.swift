@@ -24,6 +24,8 @@ public enum TenancyChange: Sendable, Equatable {
     /// The user may be `UserQuotas.everyUser`.
     case quotasSet(TenantID, user: String?, Quotas, removed: [QuotaKind])
 
+    case clientQuotasSet(TenantID, ClientQuotas, removed: [QuotaKind])
+
     case accessChanged(TenantID, TenantAccessChange)
 
     /// ACLs with an address range that an earlier release logged and rejected; a replay rejects them too.
@@ -33,6 +35,7 @@ public enum TenancyChange: Sendable, Equatable {
     public var needsIsolation: Bool {
         if case .aclsCreated(_, let acls) = self { return acls.contains(where: \.hasRange) }
         if case .accessChanged = self { return true }
+        if case .clientQuotasSet = self { return true }
         return false
     }
 }

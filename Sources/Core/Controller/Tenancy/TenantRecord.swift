@@ -45,6 +45,9 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     /// Sorted by user.
     public var userQuotas: [UserQuotas] = []
 
+    /// Sorted by entity.
+    public var clientQuotas: [ClientQuotas] = []
+
     public init(id: TenantID, name: String) {
         self.id = id
         self.name = name
@@ -90,12 +93,15 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     /// Without an entry under its plain name, one applies that names it as a deny rule would.
     public func quotas(ofUser user: String) -> Quotas {
         var quotas = self.quotas(inSlotOf: UserQuotas.everyUser)?.quotas ?? Quotas()
+        guard let own = ownQuotas(ofUser: user) else { return quotas }
+        for kind in own.kinds { quotas[kind] = own[kind] }
+        return quotas
+    }
+
+    func ownQuotas(ofUser user: String) -> Quotas? {
         let names = names(ofUser: user)
         let entries = userQuotas.filter { $0.principal.matches(names, isGrant: false) }
-        guard let own = entries.first(where: { ExactName($0.user) == names[0] }) ?? entries.first
-        else { return quotas }
-        for kind in own.quotas.kinds { quotas[kind] = own.quotas[kind] }
-        return quotas
+        return (entries.first { ExactName($0.user) == names[0] } ?? entries.first)?.quotas
     }
 
     /// The entry of the user or of a lookalike, which the controller replaces (ADR 59).

@@ -94,7 +94,7 @@ extension ConsumerGroup {
         if request.epoch == ConsumerEpoch.joining {
             if let holder, holder != request.member { return replace(holder, request, &step) }
             guard record.member(request.member) == nil else { return nil }
-            guard record.members.count < step.settings.membersMax else {
+            guard record.members.count < step.settings.consumersMax else {
                 return .groupMaxSizeReached
             }
             add(ConsumerMember(id: request.member.compacted), request.instance, &step)

@@ -38,7 +38,9 @@ extension GroupCoordinator {
     func fault(in request: JoinRequest) -> CoordinatorError? {
         guard !request.group.isEmpty else { return .invalidGroupID }
         guard request.isWithinLimits else { return .invalidRequest }
-        let range = settings.sessionTimeoutMin...settings.sessionTimeoutMax
+        // Two concurrent changes of the settings can leave the bounds reversed.
+        let range =
+            min(settings.sessionTimeoutMin, settings.sessionTimeoutMax)...settings.sessionTimeoutMax
         return range.contains(request.sessionTimeout) ? nil : .invalidSessionTimeout
     }
 

@@ -12,7 +12,15 @@ extension GroupCoordinator {
         let error = refusal(of: request, isTransactional: false, state, now: turn.now)
         settle(id)
         settleConsumers(id)
-        guard let sound = sound(request.commits, error, for: waiter, &turn) else { return }
+        guard
+            let sound = sound(
+                request.commits,
+                error,
+                isRestore: request.isRestore,
+                for: waiter,
+                &turn
+            )
+        else { return }
         turn.propose(
             .commitOffsets(group: id, sound.commits),
             then: .offsets(waiter, sound.results)
@@ -50,11 +58,19 @@ extension GroupCoordinator {
     private func sound(
         _ commits: [OffsetCommit],
         _ error: CoordinatorError?,
+        isRestore: Bool = false,
         for waiter: CoordinatorWaiter,
         _ turn: inout GroupTurn
     ) -> (commits: [OffsetCommit], results: [PartitionResult])? {
-        let results = commits.map { PartitionResult(place: $0.place, error: error ?? $0.fault) }
-        let sound = error == nil ? commits.filter { $0.fault == nil } : []
+        // A lowered limit does not stop a restore.
+        let limit = max(
+            settings.offsetMetadataBytesMax,
+            isRestore ? Limits.offsetMetadataBytesMax : 0
+        )
+        let results = commits.map {
+            PartitionResult(place: $0.place, error: error ?? $0.fault(metadataBytesMax: limit))
+        }
+        let sound = error == nil ? commits.filter { $0.fault(metadataBytesMax: limit) == nil } : []
         guard sound.isEmpty else { return (sound, results) }
         turn.answer(waiter, .commitOffsets(results))
         return nil
@@ -214,8 +230,8 @@ extension GroupCoordinator {
 }
 
 extension OffsetCommit {
-    fileprivate var fault: CoordinatorError? {
-        guard metadata.count <= Limits.offsetMetadataBytesMax else {
+    fileprivate func fault(metadataBytesMax: Int) -> CoordinatorError? {
+        guard metadata.count <= metadataBytesMax else {
             return .offsetMetadataTooLarge
         }
         return place.topic.count <= Limits.nameBytesMax ? nil : .invalidRequest

@@ -49,6 +49,12 @@ public struct GroupCoordinator: Sendable {
         }
     }
 
+    /// Replaces the settings; a shorter check interval counts from `now`.
+    public mutating func configure(_ settings: GroupSettings, now: GroupTime) {
+        self.settings = settings
+        check.next = min(check.next, now + settings.offsetsCheckInterval)
+    }
+
     /// The time by which `passTime` must be called; an earlier call is harmless.
     public var nextDeadline: GroupTime {
         guard !check.isUnderWay else { return .zero }

@@ -26,6 +26,13 @@ public struct GroupSettings: Sendable, Equatable {
     /// Kafka's `group.consumer.heartbeat.interval.ms`.
     public var consumerHeartbeatInterval: Int32 = 5_000
 
+    /// Kafka's `group.consumer.assignment.interval.ms`.
+    public var assignmentInterval: Int32 = 0
+
+    /// Kafka's `group.consumer.max.size`; `membersMax` applies to classic groups.
+    public var consumersMax = Limits.membersMax
+    public var offsetMetadataBytesMax = Limits.offsetMetadataBytesMax
+
     /// The timing of groups that have settings of their own, by group ID.
     public var timings: [ByteSlice: ConsumerGroupTiming] = [:]
 
@@ -39,7 +46,8 @@ public struct GroupSettings: Sendable, Equatable {
     public var defaultTiming: ConsumerGroupTiming {
         ConsumerGroupTiming(
             sessionTimeout: consumerSessionTimeout,
-            heartbeatInterval: consumerHeartbeatInterval
+            heartbeatInterval: consumerHeartbeatInterval,
+            assignmentInterval: assignmentInterval
         )
     }
 

@@ -30,13 +30,16 @@ public struct ShareHeartbeatAnswer: Sendable, Equatable {
     public let assignment: [CatalogTopic]?
 }
 
-/// The timing of a share group, in milliseconds.
+/// The rules for membership in a share group; times are in milliseconds.
 public struct ShareGroupTiming: Sendable, Equatable {
     /// `share.session.timeout.ms`.
     public var sessionTimeout: Int32 = 45_000
 
     /// `share.heartbeat.interval.ms`.
     public var heartbeatInterval: Int32 = 5_000
+
+    /// `group.share.max.size`; lowering it removes no member.
+    public var membersMax = Limits.membersMax
 
     public init() {}
 }
@@ -75,6 +78,9 @@ public struct ShareCoordinator: Sendable {
         }
         let member = heartbeat.applied(to: isJoining ? nil : known)
         if member != known {
+            guard known != nil || record.members.count < timing.membersMax else {
+                throw .groupMaxSizeReached
+            }
             try Self.checkRoom(for: member, in: record)
             command.members = [member]
         }

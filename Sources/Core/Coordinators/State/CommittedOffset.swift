@@ -9,7 +9,7 @@ public struct OffsetCommit: Sendable, Equatable {
     /// The leader epoch of the last consumed record (KIP-320).
     public var leaderEpoch: LeaderEpoch
 
-    /// Opaque client data of at most `Limits.offsetMetadataBytesMax` bytes.
+    /// Opaque client data of at most `Limits.storedMetadataBytesMax` bytes.
     public var metadata: ByteSlice
 
     public init(

@@ -107,7 +107,7 @@ extension ByteReader {
             place: try place(),
             offset: Offset(try integer()),
             leaderEpoch: LeaderEpoch(try integer()),
-            metadata: try lengthPrefixed(limit: Limits.offsetMetadataBytesMax)
+            metadata: try lengthPrefixed(limit: Limits.storedMetadataBytesMax)
         )
     }
 
@@ -117,7 +117,7 @@ extension ByteReader {
             CommittedOffset(
                 offset: Offset(try integer()),
                 leaderEpoch: LeaderEpoch(try integer()),
-                metadata: try lengthPrefixed(limit: Limits.offsetMetadataBytesMax),
+                metadata: try lengthPrefixed(limit: Limits.storedMetadataBytesMax),
                 time: try time(),
                 order: try integer()
             )

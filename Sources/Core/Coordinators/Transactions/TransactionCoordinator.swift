@@ -16,7 +16,7 @@ public import MartletModel
 /// The outcome is final, and the client is answered, when `prepareCommit` or `prepareAbort` is
 /// applied. This leader or a later one then writes all markers.
 public struct TransactionCoordinator: Sendable {
-    let settings: TransactionSettings
+    private(set) var settings: TransactionSettings
     let term: Term
 
     /// The transactional IDs with a record in flight; each has at most one.
@@ -57,6 +57,15 @@ public struct TransactionCoordinator: Sendable {
     public var nextDeadline: GroupTime {
         guard doubts.isEmpty, check.idsLeft.isEmpty else { return check.lookedAt }
         return min(check.timeoutsAt, check.idsAt)
+    }
+
+    /// Replaces all settings but the producer ID range; shorter check intervals count from `now`.
+    public mutating func configure(_ new: TransactionSettings, now: GroupTime) {
+        let base = settings.producerIDBase
+        settings = new
+        settings.producerIDBase = base
+        check.timeoutsAt = min(check.timeoutsAt, now + new.timeoutCheckInterval)
+        check.idsAt = min(check.idsAt, now + new.idCheckInterval)
     }
 
     /// Handles a request; `wallTime` is in Unix milliseconds and is used only for display.

@@ -30,7 +30,7 @@ public struct CompactionRules: Sendable, Equatable {
 
     /// Returns the next compaction's end offset, or nil if none is due.
     ///
-    /// `extents` must cover the whole log in order, and `now` is in Unix milliseconds.
+    /// `extents` must cover the closed segments in order, and `now` is in Unix milliseconds.
     public func end(of partition: Partition, _ extents: [LogExtent], now: Int64) -> Offset? {
         // Client timestamps are arbitrary, so arithmetic on them could overflow.
         let old = extents.prefix {

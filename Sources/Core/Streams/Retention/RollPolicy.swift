@@ -1,4 +1,4 @@
-internal import MartletModel
+public import MartletModel
 
 /// The largest size and time span of a segment, the unit in which records expire.
 public struct RollPolicy: Sendable, Equatable {
@@ -24,6 +24,31 @@ public struct RollPolicy: Sendable, Equatable {
 
     func isExceeded(by extent: LogExtent) -> Bool {
         extent.byteCount > bytes || isExceeded(from: extent.firstTimestamp, to: extent.maxTimestamp)
+    }
+
+    /// Returns the end of the last closed segment of a log that starts with `extents`, or nil if none is.
+    ///
+    /// As in Kafka, a segment closes when the next batches do not fit into it. With a time limit below the
+    /// default, it also closes once a batch of time `now` would not fit. A negative first timestamp stands
+    /// for undated batches that arrived before the time limit.
+    public func closedEnd(of extents: some Sequence<LogExtent>, now: Int64) -> Offset? {
+        var end: Offset?
+        var active: LogExtent?
+        for extent in extents {
+            if var grown = active {
+                grown.byteCount += extent.byteCount
+                grown.maxTimestamp = max(grown.maxTimestamp, extent.maxTimestamp)
+                if isExceeded(by: grown) { (end, grown) = (grown.end, extent) }
+                grown.end = extent.end
+                active = grown
+            } else {
+                active = extent
+            }
+        }
+        guard let active else { return nil }
+        let rollsWhenIdle = milliseconds < RollPolicy().milliseconds || active.firstTimestamp < 0
+        let isOld = rollsWhenIdle && isExceeded(from: active.firstTimestamp, to: now)
+        return isOld || isExceeded(by: active) ? active.end : end
     }
 
     /// Adds `batch` to the last of `extents`, or starts a new extent where Kafka would roll a segment.

@@ -11,12 +11,13 @@ enum TenancyCodec {
         case authenticationSet = 1
         case tenantCreated, tenantUpdated, tenantSuspended, tenantDeleted
         case aclsCreated, aclsDeleted, quotasSet
-        case groupSet, revoked
+        case groupSet, revoked, clientQuotasSet
     }
 
-    /// The flags of a tenant in a snapshot; the second is never set below `FeatureLevel.isolation`.
+    /// The flags of a tenant in a snapshot; only the first is set below `FeatureLevel.isolation`.
     private static let isSuspended: UInt8 = 1
     private static let hasAccess: UInt8 = 2
+    private static let hasClientQuotas: UInt8 = 4
 
     static func encode(_ change: TenancyChange, into writer: inout ByteWriter) {
         switch change {
@@ -58,6 +59,12 @@ enum TenancyCodec {
             writer.integer(id.number)
             writer.optional(user.map { ByteSlice($0) })
             encode(quotas, into: &writer)
+            writer.varint(UInt64(removed.count))
+            for kind in removed { writer.byte(kind.rawValue) }
+        case .clientQuotasSet(let id, let entry, let removed):
+            writer.byte(Tag.clientQuotasSet.rawValue)
+            writer.integer(id.number)
+            encode(entry, into: &writer)
             writer.varint(UInt64(removed.count))
             for kind in removed { writer.byte(kind.rawValue) }
         case .accessChanged(let id, .groupSet(let group)):
@@ -114,6 +121,12 @@ enum TenancyCodec {
                 TenantID(reader.integer()),
                 .revoked(revocation(from: &reader))
             )
+        case .clientQuotasSet:
+            return try .clientQuotasSet(
+                TenantID(reader.integer()),
+                clientQuotas(from: &reader),
+                removed: reader.list(limit) { (reader) throws(DecodeError) in try reader.code() }
+            )
         case .quotasSet:
             return .quotasSet(
                 TenantID(try reader.integer()),
@@ -135,6 +148,7 @@ enum TenancyCodec {
             writer.text(tenant.name)
             writer.byte(
                 (tenant.isSuspended ? isSuspended : 0) | (tenant.access.isEmpty ? 0 : hasAccess)
+                    | (tenant.clientQuotas.isEmpty ? 0 : hasClientQuotas)
             )
             Codec.encode(tenant.admins, into: &writer)
             Codec.encode(tenant.regions, into: &writer)
@@ -145,6 +159,8 @@ enum TenancyCodec {
                 writer.text(entry.user)
                 encode(entry.quotas, into: &writer)
             }
+            if !tenant.clientQuotas.isEmpty { writer.varint(UInt64(tenant.clientQuotas.count)) }
+            for entry in tenant.clientQuotas { encode(entry, into: &writer) }
             guard !tenant.access.isEmpty else { continue }
             writer.varint(UInt64(tenant.access.groups.count))
             for group in tenant.access.groups { encode(group, into: &writer) }
@@ -172,7 +188,9 @@ enum TenancyCodec {
     private static func tenant(from reader: inout ByteReader) throws(DecodeError) -> TenantRecord {
         var tenant = TenantRecord(id: TenantID(try reader.integer()), name: try reader.text())
         let flags = try reader.byte()
-        guard flags <= isSuspended | hasAccess else { throw .malformed("unknown tenant flags") }
+        guard flags <= isSuspended | hasAccess | hasClientQuotas else {
+            throw .malformed("unknown tenant flags")
+        }
         tenant.isSuspended = flags & isSuspended != 0
         tenant.admins = try reader.texts()
         tenant.regions = try reader.texts()
@@ -182,6 +200,12 @@ enum TenancyCodec {
             (reader) throws(DecodeError) in
             UserQuotas(user: try reader.text(), quotas: try quotas(from: &reader))
         }
+        if flags & hasClientQuotas != 0 {
+            tenant.clientQuotas = try reader.list(
+                ControllerLimits.userQuotasOfTenantMax,
+                clientQuotas
+            )
+        }
         guard flags & hasAccess != 0 else { return tenant }
         let limit = ControllerLimits.accessEntriesOfTenantMax
         tenant.access = try TenantAccess(
@@ -189,6 +213,19 @@ enum TenancyCodec {
             revocations: reader.list(2 * limit, revocation)
         )
         return tenant
+    }
+
+    private static func encode(_ entry: ClientQuotas, into writer: inout ByteWriter) {
+        writer.optional(entry.entity.user.map { ByteSlice($0.text) })
+        writer.text(entry.entity.client.text)
+        encode(entry.quotas, into: &writer)
+    }
+
+    private static func clientQuotas(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> ClientQuotas {
+        let entity = try ClientQuotas.Entity(user: reader.optional()?.text, client: reader.text())
+        return ClientQuotas(entity, try quotas(from: &reader))
     }
 
     private static func encode(_ group: UserGroup, into writer: inout ByteWriter) {

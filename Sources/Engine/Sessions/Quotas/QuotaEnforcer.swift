@@ -1,3 +1,4 @@
+public import MartletBytes
 public import MartletController
 public import MartletEnvironment
 public import MartletGroups
@@ -18,7 +19,7 @@ public enum RequestPriority: Sendable, Equatable {
 public enum Transfer: Sendable, Equatable {
     case none
 
-    /// Its size is charged afterwards, by ``QuotaEnforcer/charge(_:readBytes:)``.
+    /// Its size is charged afterwards, by ``QuotaEnforcer/charge(_:client:readBytes:)``.
     case read
     case write(byteCount: Int)
 }
@@ -56,7 +57,8 @@ public struct TenantUsage: Sendable, Equatable {
 /// Applies the quotas of tenants and users to the requests of one shard, and meters them.
 ///
 /// A front either rejects requests with ``check(_:_:_:)``, or serves them, calls
-/// ``charge(_:_:_:)`` and pauses the connection for ``delay(_:_:_:)``, as Kafka does.
+/// ``charge(_:client:_:_:)`` and pauses the connection for ``delay(_:client:_:_:)``, as Kafka does.
+/// `client` is the Kafka client ID; it is evaluated only in a tenant that has quotas for client IDs.
 ///
 /// Of a service's calls to its system keyspace only the written bytes count. The request that caused them,
 /// and its response, are charged where they cross the network.
@@ -67,6 +69,7 @@ public final class QuotaEnforcer {
     /// Callers are resolved again after this long, which frees the accounts of idle ones.
     private static let callerNanoseconds: UInt64 = 600_000_000_000
     private static let callersMax = 50_000
+    private static let clientsMax = 10_000
 
     private final class Meter {
         var usage = TenantUsage()
@@ -82,6 +85,10 @@ public final class QuotaEnforcer {
         let accounts: [(account: QuotaAccount, quotas: Quotas)]
         let limited: [(account: QuotaAccount, quotas: Quotas)]
         var storage: (version: UInt64, isExceeded: Bool) = (0, false)
+        var hasClientQuotas = false
+
+        /// The lowest read quota, in bytes per second.
+        let readRate: Int
 
         init(
             _ identity: Identity,
@@ -94,7 +101,15 @@ public final class QuotaEnforcer {
             self.load = load
             self.accounts = accounts
             limited = accounts.filter { !$0.quotas.isEmpty }
+            readRate = Int(
+                clamping: limited.compactMap { $0.quotas[.readBytesPerSecond] }.min() ?? .max
+            )
         }
+    }
+
+    private struct ClientKey: Hashable {
+        let identity: Identity
+        let client: ByteSlice
     }
 
     public let writeWindows = WriteWindows()
@@ -109,6 +124,7 @@ public final class QuotaEnforcer {
     /// The sum of what ``takeUsage()`` has returned, for the tenants that still exist.
     private var takenUsage: [TenantID: TenantUsage] = [:]
     private var callers: [Identity: Caller] = [:]
+    private var clients: [ClientKey: Caller] = [:]
     private var lastCaller: Caller?
     private var callersExpireAt = Instant.zero
     private var metadataVersion: UInt64?
@@ -161,13 +177,22 @@ public final class QuotaEnforcer {
     }
 
     /// Charges a request that is served regardless of the quotas.
-    public func charge(_ identity: Identity, _ priority: RequestPriority, _ transfer: Transfer) {
-        charge(caller(identity), priority, transfer)
+    public func charge(
+        _ identity: Identity,
+        client: @autoclosure () -> ByteSlice? = nil,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) {
+        charge(caller(identity, client), priority, transfer)
     }
 
     /// Charges the data of a response or of a watch event.
-    public func charge(_ identity: Identity, readBytes byteCount: Int) {
-        let caller = caller(identity)
+    public func charge(
+        _ identity: Identity,
+        client: @autoclosure () -> ByteSlice? = nil,
+        readBytes byteCount: Int
+    ) {
+        let caller = caller(identity, client)
         guard !identity.isService else { return }
         caller.meter.usage.readBytes += UInt64(byteCount)
         caller.load.add(byteCount / LoadShedder.bytesPerUnit, .bulk)
@@ -180,23 +205,30 @@ public final class QuotaEnforcer {
     /// How long the caller must wait before its next such request, in nanoseconds.
     public func delay(
         _ identity: Identity,
+        client: @autoclosure () -> ByteSlice? = nil,
         _ priority: RequestPriority,
         _ transfer: Transfer
     ) -> UInt64 {
-        let caller = caller(identity)
+        let caller = caller(identity, client)
         let delay = rateDelay(caller, priority, transfer)
         guard delay == 0, shedder.isExhausted(caller.load, priority) else { return delay }
         shedder.reject(transfer.units, caller.load, priority)
         return shard.tickNanoseconds
     }
 
-    /// The part of ``delay(_:_:_:)`` that is due to the caller's quotas.
+    /// The part of ``delay(_:client:_:_:)`` that is due to the caller's quotas.
     public func rateDelay(
         _ identity: Identity,
+        client: @autoclosure () -> ByteSlice? = nil,
         _ priority: RequestPriority,
         _ transfer: Transfer
     ) -> UInt64 {
-        rateDelay(caller(identity), priority, transfer)
+        rateDelay(caller(identity, client), priority, transfer)
+    }
+
+    /// The caller's lowest read quota, in bytes per second.
+    public func readRate(of identity: Identity, client: @autoclosure () -> ByteSlice?) -> Int {
+        caller(identity, client).readRate
     }
 
     /// Counts a request that the front has delayed or rejected by itself.
@@ -262,20 +294,24 @@ public final class QuotaEnforcer {
         guard !caller.limited.isEmpty else { return 0 }
         let now = clock.now
         var delay: UInt64 = 0
-        for (account, _) in caller.limited {
+        for (account, quotas) in caller.limited {
             guard !caller.identity.isService else {
                 if transfer.writtenBytes > 0 { delay = max(delay, account.writes.delay(at: now)) }
                 continue
             }
+            // Other clients of the account can have debts of a kind that does not limit this one.
+            let limitsRequests = quotas[.requestsPerSecond] != nil
             guard priority != .control else {
-                delay = max(delay, account.controlRequests.delay(at: now))
+                if limitsRequests { delay = max(delay, account.controlRequests.delay(at: now)) }
                 continue
             }
-            delay = max(delay, account.requests.delay(at: now))
+            if limitsRequests { delay = max(delay, account.requests.delay(at: now)) }
             switch transfer {
-            case .none: break
-            case .read: delay = max(delay, account.reads.delay(at: now))
-            case .write: delay = max(delay, account.writes.delay(at: now))
+            case .read where quotas[.readBytesPerSecond] != nil:
+                delay = max(delay, account.reads.delay(at: now))
+            case .write where quotas[.writeBytesPerSecond] != nil:
+                delay = max(delay, account.writes.delay(at: now))
+            case .none, .read, .write: break
             }
         }
         return delay
@@ -314,6 +350,38 @@ public final class QuotaEnforcer {
         return caller
     }
 
+    private func caller(_ identity: Identity, _ client: () -> ByteSlice?) -> Caller {
+        let user = caller(identity)
+        guard user.hasClientQuotas, let whole = client() else { return user }
+        // No entry names a longer ID.
+        let id = whole[0..<min(whole.count, ControllerLimits.userNameBytesMax + 1)]
+        return clients[ClientKey(identity: identity, client: id)]
+            ?? resolve(client: id.compacted, of: user)
+    }
+
+    /// A client's quota replaces that of its user, and never that of its tenant.
+    private func resolve(client id: ByteSlice, of user: Caller) -> Caller {
+        let (identity, name) = (user.identity, id.text)
+        var accounts = user.accounts
+        for kind in ClientQuotas.kinds {
+            guard
+                let entry = currentTenancy[identity.tenant]?.clientQuotas(
+                    limiting: kind,
+                    user: identity.user,
+                    client: name
+                )
+            else { continue }
+            if !identity.isAnonymous { accounts[1].quotas[kind] = nil }
+            let account = ledger.account(of: identity, client: name, under: entry.entity)
+            account.apply(entry.quotas)
+            accounts.append((account, Quotas([kind: entry.quotas[kind] ?? 0])))
+        }
+        if clients.count >= Self.clientsMax { clients = [:] }
+        let caller = Caller(identity, user.meter, user.load, accounts)
+        clients[ClientKey(identity: identity, client: id)] = caller
+        return caller
+    }
+
     private func resolve(_ identity: Identity) -> Caller {
         if callers.count >= Self.callersMax { forgetCallers() }
         if identity.isBackup || identity.isDelegate {
@@ -335,6 +403,7 @@ public final class QuotaEnforcer {
         let meter = meters[identity.tenant] ?? Meter()
         meters[identity.tenant] = meter
         let caller = Caller(identity, meter, shedder.load(of: identity.tenant), accounts)
+        caller.hasClientQuotas = tenant?.clientQuotas.isEmpty == false
         callers[identity] = caller
         return caller
     }
@@ -351,7 +420,7 @@ public final class QuotaEnforcer {
     }
 
     private func forgetCallers() {
-        (callers, lastCaller) = ([:], nil)
+        (callers, clients, lastCaller) = ([:], [:], nil)
         meters = meters.filter { $0.value.usage != TenantUsage() }
         shedder.removeLoads()
     }

@@ -59,6 +59,18 @@ public final class QuotaPermit: Sendable {
 
 /// The quota accounts of a node, and the tenants' storage across the cluster.
 public final class QuotaLedger: Sendable {
+    private struct ClientKey: Hashable {
+        let entry: ClientQuotas.Entity
+
+        /// The entry's entity with the caller's names in place of defaults.
+        var owner: ClientQuotas.Entity?
+    }
+
+    /// Accounts of one tenant's client IDs; further clients share one account for each quota entry.
+    private static let clientAccountsMax = 10_000
+
+    private let clients = Mutex<[TenantID: [ClientKey: QuotaAccount]]>([:])
+
     /// A tenant's own account has no user.
     private let accounts = Mutex<[Identity: QuotaAccount]>([:])
     private let storage = Mutex<[TenantID: Int]>([:])
@@ -77,15 +89,46 @@ public final class QuotaLedger: Sendable {
         }
     }
 
+    func account(
+        of identity: Identity,
+        client: String,
+        under entry: ClientQuotas.Entity
+    ) -> QuotaAccount {
+        let owner = ClientQuotas.Entity(
+            user: entry.user == nil ? nil : identity.user,
+            client: client
+        )
+        return clients.withLock {
+            var key = ClientKey(entry: entry, owner: owner)
+            if let account = $0[identity.tenant]?[key] { return account }
+            if $0[identity.tenant]?.count ?? 0 >= Self.clientAccountsMax { key.owner = nil }
+            let account = $0[identity.tenant]?[key] ?? QuotaAccount()
+            $0[identity.tenant, default: [:]][key] = account
+            return account
+        }
+    }
+
     /// Forgets the accounts that no shard and no permit refers to.
     func sweep() {
-        accounts.withLock { accounts in
-            var unused: [Identity] = []
-            for index in accounts.indices where isKnownUniquelyReferenced(&accounts.values[index]) {
+        accounts.withLock { Self.removeUnused(from: &$0) }
+        clients.withLock { tenants in
+            for tenant in Array(tenants.keys) {
+                Self.removeUnused(from: &tenants[tenant, default: [:]])
+            }
+            tenants = tenants.filter { !$0.value.isEmpty }
+        }
+    }
+
+    private static func removeUnused<Key>(from accounts: inout [Key: QuotaAccount]) {
+        var unused: [Key] = []
+        var index = accounts.startIndex
+        while index != accounts.endIndex {
+            if isKnownUniquelyReferenced(&accounts.values[index]) {
                 unused.append(accounts.keys[index])
             }
-            for identity in unused { accounts[identity] = nil }
+            accounts.formIndex(after: &index)
         }
+        for key in unused { accounts[key] = nil }
     }
 
     /// How many connections or watches the tenant holds on this node.

@@ -20,6 +20,9 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
 
         /// Limits by user and quota name; the user is empty for the whole tenant, or `*` for each user.
         public var quotas: [String: [String: UInt64]] = [:]
+
+        /// Nil if there are none.
+        public var clientQuotas: [ClientQuota]?
         public var acls: [ACL] = []
         public var users: [String: [Credential]] = [:]
 
@@ -44,6 +47,19 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var omitted: [String]?
 
         public init(name: String) { self.name = name }
+    }
+
+    /// The limits of a Kafka client ID by quota name; an empty user or client is the default one.
+    public struct ClientQuota: Codable, Sendable, Equatable {
+        public var user: String?
+        public var client: String
+        public var limits: [String: UInt64]
+
+        public init(user: String?, client: String, limits: [String: UInt64]) {
+            self.user = user
+            self.client = client
+            self.limits = limits
+        }
     }
 
     public struct UserGroup: Codable, Sendable, Equatable {

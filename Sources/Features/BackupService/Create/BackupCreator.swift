@@ -142,6 +142,15 @@ extension BackupCatalog.Tenant {
         self.init(name: record.name)
         (isSuspended, admins, regions) = (record.isSuspended, record.admins, record.regions)
         quotas = record.quotasByUser
+        if !record.clientQuotas.isEmpty {
+            clientQuotas = record.clientQuotas.map {
+                .init(
+                    user: $0.entity.user?.text,
+                    client: $0.entity.client.text,
+                    limits: $0.quotas.byName
+                )
+            }
+        }
         if !record.access.isEmpty {
             userGroups = record.access.groups.map {
                 .init(name: $0.name.text, members: $0.members.map(\.text))
@@ -193,6 +202,10 @@ extension TenantRecord {
         }
         return all
     }
+}
+
+extension Quotas {
+    var byName: [String: UInt64] { kinds.reduce(into: [:]) { $0[$1.name] = self[$1] } }
 }
 
 extension [TopicSetting] {

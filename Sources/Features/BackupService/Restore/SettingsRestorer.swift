@@ -66,6 +66,20 @@ struct SettingsRestorer {
             }
             restorer.report.changeAccess(added.map { "\(subject) \($0.key)=\($0.value)" }.sorted())
         }
+        for saved in tenant.clientQuotas ?? [] {
+            let entity = ClientQuotas.Entity(user: saved.user, client: saved.client)
+            let subject = "tenant \(tenant.name), \(entity): quota"
+            let current = record?[client: entity]?.quotas.byName ?? [:]
+            let added = try await add(saved.limits, to: current, subject) { part in
+                guard !restorer.isDryRun else { return }
+                var quotas = Quotas()
+                for kind in ClientQuotas.kinds { quotas[kind] = part[kind.name] }
+                try await cluster.client(in: image.tenant(for: tenant).id).perform(
+                    QuotaChange(user: saved.user, client: saved.client, quotas, removed: [])
+                )
+            }
+            restorer.report.changeAccess(added.map { "\(subject) \($0.key)=\($0.value)" }.sorted())
+        }
     }
 
     private func validate(

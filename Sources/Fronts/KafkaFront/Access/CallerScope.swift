@@ -17,9 +17,6 @@ final class CallerScope: Sendable {
     /// What precedes the tenant's topic names in the metadata; empty for `default`.
     let topicPrefix: ByteSlice
 
-    /// The caller's lowest read quota, in bytes per second.
-    let readRate: Int
-
     /// Who pays for what the caller holds of the node's budgets.
     let holder: BudgetHolder
 
@@ -32,8 +29,6 @@ final class CallerScope: Sendable {
         tenancyVersion = tenancy.version
         holder = tenancy.holder(for: identity)
         topicPrefix = ByteSlice(tenant.qualify(""))
-        let rates: [Quotas?] = [tenant.quotas, identity.user.map { tenant.quotas(ofUser: $0) }]
-        readRate = Int(clamping: rates.compactMap { $0?[.readBytesPerSecond] }.min() ?? .max)
     }
 
     /// The name of one of the caller's topics in the metadata, in offsets and in transactions.

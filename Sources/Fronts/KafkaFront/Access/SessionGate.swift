@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletController
+internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
 
@@ -50,7 +51,12 @@ struct SessionGate {
     ) -> Bool {
         let since = hold?.since ?? now
         guard let cost = RequestCost(of: request), now < since + Limits.throttleNanosecondsMax,
-            case let delay = quotas.delay(identity, cost.priority, cost.transfer), delay > 0
+            case let delay = quotas.delay(
+                identity,
+                client: Self.clientID(of: request),
+                cost.priority,
+                cost.transfer
+            ), delay > 0
         else {
             hold = nil
             return false
@@ -59,17 +65,27 @@ struct SessionGate {
         hold = (since, now + min(delay, Limits.throttleRecheckNanoseconds))
         return true
     }
+
+    private static func clientID(of request: ByteSlice) -> ByteSlice {
+        var reader = KafkaReader(request, elementsMax: Limits.elementsOfRequestMax)
+        return (try? KafkaRequestHeader(decoding: &reader))?.clientID ?? .empty
+    }
+}
+
+extension Call {
+    /// For quotas, a missing client ID is the empty one.
+    var quotaClient: ByteSlice { clientID ?? .empty }
 }
 
 extension QuotaEnforcer {
     /// The value of `throttle_time_ms` after a request has been charged.
     func throttleMilliseconds(
-        _ identity: Identity,
+        of call: Call,
         _ priority: RequestPriority,
         _ transfer: Transfer
     ) -> Int32 {
         let nanoseconds = min(
-            rateDelay(identity, priority, transfer),
+            rateDelay(call.context.identity, client: call.quotaClient, priority, transfer),
             Limits.throttleNanosecondsMax
         )
         return Int32((nanoseconds + 999_999) / 1_000_000)

@@ -3,11 +3,15 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// Serves the client quota APIs (KIP-546) for the users of the caller's tenant, on the home shard.
+/// Serves the client quota APIs (KIP-546) for the users and client IDs of the caller's tenant.
 ///
-/// Client IDs and addresses cannot have quotas: any client can choose them, or share them with another tenant.
+/// It runs on the home shard. Addresses cannot have quotas, because tenants may share them.
 struct ClientQuotaHandler: RequestHandler {
+    /// The names of an entity by type; an empty one is the default.
+    private typealias Entity = [String: String]
+
     private static let userEntity = "user"
+    private static let clientEntity = "client-id"
 
     /// The first two are Kafka's keys.
     private static let keys: [(name: String, kind: QuotaKind)] = [
@@ -21,7 +25,7 @@ struct ClientQuotaHandler: RequestHandler {
         let types = request.components.map(\.entityType)
         guard types.repeated.isEmpty,
             request.components.allSatisfy({ (0...2).contains($0.matchType) }),
-            types.allSatisfy([Self.userEntity, "client-id", "ip"].contains)
+            types.allSatisfy([Self.userEntity, Self.clientEntity, "ip"].contains)
         else {
             let response = DescribeClientQuotasResponse(
                 errorCode: .invalidRequest,
@@ -30,10 +34,19 @@ struct ClientQuotaHandler: RequestHandler {
             )
             return reply(response, to: call)
         }
-        let entries = call.scope.tenant.userQuotas.filter { entry in
+        let tenant = call.scope.tenant
+        var all: [(Entity, Quotas)] = tenant.userQuotas.map {
+            ([Self.userEntity: $0.user], $0.quotas)
+        }
+        for entry in tenant.clientQuotas {
+            var entity = [Self.clientEntity: entry.entity.client.text]
+            entity[Self.userEntity] = entry.entity.user?.text
+            all.append((entity, entry.quotas))
+        }
+        let entries = all.filter { entity, _ in
             // A strict filter matches only entities that have no other types than its own.
-            (!request.strict || !types.isEmpty)
-                && request.components.allSatisfy { Self.matches($0, user: entry.user) }
+            (!request.strict || types.count == entity.count)
+                && request.components.allSatisfy { Self.matches($0, entity) }
         }
         reply(
             DescribeClientQuotasResponse(errorMessage: nil, entries: entries.map(Self.describe)),
@@ -42,7 +55,7 @@ struct ClientQuotaHandler: RequestHandler {
     }
 
     func alterQuotas(_ request: AlterClientQuotasRequest, _ call: Call) {
-        let names = request.entries.compactMap { $0.entity.first?.entityName }
+        let names = request.entries.compactMap(Self.soleUser)
         let lookalikesByName = Dictionary(
             grouping: names.prefix(Limits.usersAlteredAtOnceMax),
             by: \.self
@@ -57,7 +70,7 @@ struct ClientQuotaHandler: RequestHandler {
                 )
             }
             let change = try Self.change(for: entry, isDryRun: request.validateOnly)
-            if let name = entry.entity.first?.entityName,
+            if let name = Self.soleUser(of: entry),
                 let error = TenancyError(lookalikeOf: name, among: lookalikesByName[name] ?? [])
             {
                 throw AdminError(.tenancy(error))
@@ -70,24 +83,26 @@ struct ClientQuotaHandler: RequestHandler {
 
     private static func matches(
         _ component: DescribeClientQuotasRequest.Component,
-        user: String
+        _ entity: Entity
     ) -> Bool {
-        guard component.entityType == userEntity else { return false }
+        guard let name = entity[component.entityType] else { return false }
         switch component.matchType {
-        case 0:
-            return user != UserQuotas.everyUser
-                && component.match.map(ExactName.init) == ExactName(user)
-        case 1: return user == UserQuotas.everyUser
+        case 0: return !name.isEmpty && component.match.map(ExactName.init) == ExactName(name)
+        case 1: return name.isEmpty
         default: return true
         }
     }
 
-    private static func describe(_ entry: UserQuotas) -> DescribeClientQuotasResponse.Entry {
-        let name = entry.user == UserQuotas.everyUser ? nil : entry.user
-        return DescribeClientQuotasResponse.Entry(
-            entity: [.init(entityType: userEntity, entityName: name)],
+    private static func describe(
+        _ entity: Entity,
+        _ quotas: Quotas
+    ) -> DescribeClientQuotasResponse.Entry {
+        DescribeClientQuotasResponse.Entry(
+            entity: entity.sorted { $0.key > $1.key }.map {
+                .init(entityType: $0.key, entityName: $0.value.isEmpty ? nil : $0.value)
+            },
             values: keys.compactMap { key in
-                entry.quotas[key.kind].map {
+                quotas[key.kind].map {
                     DescribeClientQuotasResponse.Value(
                         key: key.name,
                         valueBits: Int64(bitPattern: Double($0).bitPattern)
@@ -97,18 +112,43 @@ struct ClientQuotaHandler: RequestHandler {
         )
     }
 
+    private static func soleUser(of entry: AlterClientQuotasRequest.Entry) -> String? {
+        entry.entity.map(\.entityType) == [userEntity] ? entry.entity[0].entityName : nil
+    }
+
+    private static func entity(
+        of entry: AlterClientQuotasRequest.Entry
+    ) throws(AdminError) -> Entity {
+        var entity = Entity()
+        for part in entry.entity {
+            guard part.entityType != "ip" else {
+                throw AdminError(
+                    .invalidRequest,
+                    "ip quotas are not supported: use the cluster setting max.connections.per.ip"
+                )
+            }
+            guard [userEntity, clientEntity].contains(part.entityType),
+                part.entityName.map(UserRecord.isSound) ?? true
+            else { break }
+            entity[part.entityType] = part.entityName ?? ""
+        }
+        guard !entity.isEmpty, entity.count == entry.entity.count else {
+            throw AdminError(
+                .invalidRequest,
+                "invalid entity: expected a user, a client-id or both, each the default or a name of "
+                    + "1 to \(ControllerLimits.userNameBytesMax) bytes without control characters"
+            )
+        }
+        return entity
+    }
+
     private static func change(
         for entry: AlterClientQuotasRequest.Entry,
         isDryRun: Bool
     ) throws(AdminError) -> QuotaChange {
-        guard entry.entity.count == 1, let entity = entry.entity.first,
-            entity.entityType == userEntity,
-            entity.entityName.map(UserRecord.isSound) ?? true
-        else {
-            throw AdminError(
-                .invalidRequest,
-                "quotas apply to one user or the default user, not to client IDs or addresses"
-            )
+        let entity = try entity(of: entry)
+        let keys = keys.filter {
+            entity[clientEntity] == nil || ClientQuotas.kinds.contains($0.kind)
         }
         if let key = entry.operations.map(\.key).repeated.min() { throw AdminError.duplicate(key) }
         var (quotas, removed) = (Quotas(), [QuotaKind]())
@@ -134,8 +174,13 @@ struct ClientQuotaHandler: RequestHandler {
             // As a double, Java's Long.MAX_VALUE is one more than the other APIs accept.
             quotas[kind] = min(value, UInt64(Int64.max))
         }
-        let user = entity.entityName ?? UserQuotas.everyUser
-        return QuotaChange(user: user, quotas, removed: removed, isDryRun: isDryRun)
+        return QuotaChange(
+            user: entity[userEntity],
+            client: entity[clientEntity],
+            quotas,
+            removed: removed,
+            isDryRun: isDryRun
+        )
     }
 }
 

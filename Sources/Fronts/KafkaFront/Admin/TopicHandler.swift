@@ -36,8 +36,31 @@ struct TopicHandler: RequestHandler {
             }
             return plan
         } completion: { results in
-            replyCreated(request, results.map { try? $0.get() }, results.map(\.error), call)
+            let errors = results.map(\.error)
+            awaitLeaders(of: request.topics.map(\.name), errors, request.timeoutMs, call) {
+                replyCreated(request, results.map { try? $0.get() }, errors, call)
+            }
         }
+    }
+
+    /// Waits for the first leaders of the topics without an error.
+    ///
+    /// The change is committed, and its retry would fail. The wait therefore ends well before the client's timeout.
+    private func awaitLeaders(
+        of names: [ByteSlice],
+        _ errors: [AdminError?],
+        _ timeoutMilliseconds: Int32,
+        _ call: Call,
+        then body: @escaping () -> Void
+    ) {
+        let groups = zip(names, errors).filter { $0.1 == nil }
+            .compactMap { authorizer(call).topic(named: $0.0) }.flatMap(\.topic.partitions)
+        let patience = min(
+            UInt64(max(0, timeoutMilliseconds)) * 1_000_000 / 2,
+            Limits.deferralNanoseconds
+        )
+        guard patience > 0 else { return body() }
+        context.elections.wait(for: groups, until: call.arrivedAt + patience, call, then: body)
     }
 
     /// Why a name cannot be given to a new topic, or nil if it can.
@@ -202,7 +225,14 @@ struct TopicHandler: RequestHandler {
                     errorMessage: error?.message
                 )
             }
-            reply(CreatePartitionsResponse(topics: topics), to: call)
+            awaitLeaders(
+                of: request.topics.map(\.name),
+                results.map(\.error),
+                request.timeoutMs,
+                call
+            ) {
+                reply(CreatePartitionsResponse(topics: topics), to: call)
+            }
         }
     }
 }

@@ -1,9 +1,7 @@
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletStreams
 
 /// The broker resources of the config APIs.
 ///
@@ -42,10 +40,11 @@ struct BrokerConfigs: RequestHandler {
             ConfigEntry("broker.rack", .string, brokers.broker(of: node)?.rack, .node),
             ConfigEntry("log.dirs", .string, settings.dataDirectory, .node),
             ConfigEntry("node.id", .int, number, .node), copyRate(of: node),
+            ConfigEntry(GroupSetting.assignorOffload.brokerName, .boolean, "false"),
         ]
         let voters = voterCount
         let shared = ClusterSetting.all.map { clusterSettings.describe($0, voters: voters) }
-        return own + shared + FixedBrokerSettings.all
+        return own + shared
     }
 
     /// The replication throttle of a node in bytes per second; node 0 stands for the cluster default.
@@ -90,7 +89,10 @@ struct BrokerConfigs: RequestHandler {
         guard !change.settings.isEmpty || !change.removed.isEmpty else {
             return change.throttle.map { .copiesThrottled($0) }
         }
-        if let level = shard.metadata?.level, level < .lifecycle { throw AdminError.olderNodes }
+        let needed = change.settings.compactMap { ClusterSetting.named($0.name)?.level }.max()
+        if let level = shard.metadata?.level, level < needed ?? .lifecycle {
+            throw AdminError.olderNodes
+        }
         try clusterSettings.validate(change, voters: voterCount)
         return .clusterConfigured(change)
     }
@@ -102,68 +104,12 @@ struct BrokerConfigs: RequestHandler {
                     + "(--entity-default) or 'martlet cluster config set'"
             } else if let setting = ClusterSetting.defaults(of: name).first {
                 "'\(name)' is a topic setting: its cluster default is '\(setting.name)'"
+            } else if let alternative = UnsupportedBrokerSettings.alternative(to: name) {
+                "'\(name)' is not supported: \(alternative)"
             } else {
                 "'\(name)' is not a cluster setting: see 'martlet cluster config list'"
             }
         return AdminError(.invalidRequest, reason)
-    }
-}
-
-/// Kafka's broker settings that have a fixed value in Martlet.
-private enum FixedBrokerSettings {
-    static let all = limits + ofGroups + [ConfigEntry("delete.topic.enable", .boolean, "true")]
-
-    private static let limits = [
-        ConfigEntry(
-            "connections.max.idle.ms",
-            .long,
-            "\(Limits.idleNanosecondsMax / 1_000_000)"
-        ),
-        ConfigEntry("fetch.max.bytes", .int, "\(Limits.fetchBytesMax)"),
-        ConfigEntry(
-            "group.max.session.timeout.ms",
-            .int,
-            "\(MartletCoordinators.Limits.sessionTimeoutMax)"
-        ),
-        ConfigEntry(
-            "group.min.session.timeout.ms",
-            .int,
-            "\(MartletCoordinators.Limits.sessionTimeoutMin)"
-        ),
-        ConfigEntry(
-            "offset.metadata.max.bytes",
-            .int,
-            "\(MartletCoordinators.Limits.offsetMetadataBytesMax)"
-        ),
-        ConfigEntry(
-            "producer.id.expiration.ms",
-            .int,
-            "\(MartletStreams.Limits.producerExpirationMillisecondsDefault)"
-        ),
-        ConfigEntry("socket.request.max.bytes", .int, "\(Limits.requestBytesMax)"),
-        ConfigEntry(
-            "transaction.max.timeout.ms",
-            .int,
-            "\(MartletCoordinators.Limits.transactionTimeoutMax)"
-        ),
-    ]
-
-    private static var ofGroups: [ConfigEntry] {
-        let defaults = GroupSettings()
-        return GroupSetting.definitions.filter { $0.brokerName != $0.rawValue }
-            .map { ConfigEntry($0.brokerName, $0.kind, $0.defaultValue) }
-            + [
-                ConfigEntry(
-                    "group.initial.rebalance.delay.ms",
-                    .int,
-                    "\(defaults.initialRebalanceDelay)"
-                ),
-                ConfigEntry(
-                    "offsets.retention.minutes",
-                    .int,
-                    "\(defaults.offsetsRetention / 60_000)"
-                ),
-            ]
     }
 }
 

@@ -101,6 +101,9 @@ struct ConfigHandler: RequestHandler {
         var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
             ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
         }
+        if let limit = setting.numeric?.value, let value = clusterSettings[stored: limit] {
+            synonyms.append(.init(name: limit.name, value: "\(value)", source: .cluster))
+        }
         synonyms.append(
             .init(name: setting.brokerName, value: setting.defaultValue, source: .byDefault)
         )

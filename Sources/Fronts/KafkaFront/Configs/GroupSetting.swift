@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletCoordinators
+internal import MartletGroups
 internal import MartletKafkaWire
 
 /// A setting of a GROUP config resource.
@@ -14,7 +15,24 @@ protocol GroupSettingDefinition: Sendable {
     var documentation: String { get }
 
     /// Validates a value and returns the form in which it is stored.
-    func canonical(_ value: String) throws(AdminError) -> String
+    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String
+}
+
+extension GroupSettingDefinition {
+    /// Nil unless the setting is a number.
+    var numeric: GroupDefault? { GroupDefault.of(groupSetting: rawValue) }
+
+    /// Checks a value against the cluster's bounds; returns nil unless the setting is a number.
+    func number(_ text: String, in cluster: ClusterSettings) throws(AdminError) -> String? {
+        guard let numeric else { return nil }
+        let (lowest, highest) = (cluster[numeric.lowest], cluster[numeric.highest])
+        if let number = Int64(text), lowest <= number, number <= highest { return "\(number)" }
+        throw AdminError(
+            .invalidConfig,
+            "invalid \(rawValue): expected a number from \(lowest) to \(highest) "
+                + "(\(numeric.lowest.name) and \(numeric.highest.name))"
+        )
+    }
 }
 
 /// A consumer group's setting.
@@ -31,19 +49,7 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
 
     var brokerName: String { "group." + rawValue }
 
-    var kind: TopicSettingDefinition.Kind { range == nil ? .boolean : .int }
-
-    /// Kafka's default bounds in milliseconds, or nil for a Boolean.
-    ///
-    /// They keep every heartbeat interval below every session timeout, so each can be validated alone.
-    var range: ClosedRange<Int32>? {
-        switch self {
-        case .assignmentInterval: 0...15_000
-        case .assignorOffload: nil
-        case .heartbeatInterval: 5_000...15_000
-        case .sessionTimeout: 45_000...60_000
-        }
-    }
+    var kind: TopicSettingDefinition.Kind { numeric == nil ? .boolean : .int }
 
     var defaultValue: String {
         field.map { "\(GroupSettings().defaultTiming[keyPath: $0])" } ?? "false"
@@ -70,9 +76,23 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
     /// The coordinator settings that put the stored overrides into effect.
     static func coordinatorSettings(
         _ configs: [GroupConfig],
-        defaults: GroupSettings
+        defaults: GroupSettings,
+        _ cluster: ClusterSettings
     ) -> GroupSettings {
         var settings = defaults
+        cluster.assign(.initialRebalanceDelay, to: &settings.initialRebalanceDelay)
+        cluster.assign(.sessionTimeoutMin, to: &settings.sessionTimeoutMin)
+        cluster.assign(.sessionTimeoutMax, to: &settings.sessionTimeoutMax)
+        cluster.assign(.groupSize, to: &settings.membersMax)
+        cluster.assign(.consumerGroupSize, to: &settings.consumersMax)
+        cluster.assign(.offsetsRetention, to: &settings.offsetsRetention, unit: 60_000)
+        cluster.assign(.offsetsCheckInterval, to: &settings.offsetsCheckInterval)
+        cluster.assign(.offsetMetadataBytes, to: &settings.offsetMetadataBytesMax)
+        cluster.assign(sessionTimeout.numeric?.value, to: &settings.consumerSessionTimeout)
+        cluster.assign(heartbeatInterval.numeric?.value, to: &settings.consumerHeartbeatInterval)
+        cluster.assign(assignmentInterval.numeric?.value, to: &settings.assignmentInterval)
+        // A shorter expiration must not weaken the fence against late commits.
+        settings.producersRetention = max(settings.producersRetention, cluster[.producerExpiration])
         for config in configs {
             var timing = settings.defaultTiming
             for setting in config.settings {
@@ -81,6 +101,7 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
                 else { continue }
                 timing[keyPath: field] = value
             }
+            timing.heartbeatInterval.fit(inSession: timing.sessionTimeout)
             settings.timings[config.group] = timing
         }
         return settings
@@ -103,6 +124,7 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
         by authorizer: Authorizer
     ) throws(AdminError) -> ClusterRecord {
         let group = authorizer.call.scope.storedID(try groupID(alteration.resource.name))
+        let cluster = authorizer.context.metadata.clusterSettings
         var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? definitions.map(\.rawValue) : []
         for (name, operation) in try alteration.operations() {
@@ -112,28 +134,31 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
             }
             if let value = try operation.scalarValue(of: name) {
                 config.settings.append(
-                    TopicSetting(name: name, value: try setting.canonical(value))
+                    TopicSetting(name: name, value: try setting.canonical(value, in: cluster))
                 )
             } else {
                 removed.append(name)
             }
         }
+        let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
+        try cluster.validateHeartbeats(
+            overrides: current.filter { !removed.contains($0.name) } + config.settings
+        )
         try ShareSetting.authorize(config.settings, authorizer)
         return .groupConfigured(config, removed: removed)
     }
 
-    func canonical(_ value: String) throws(AdminError) -> String {
-        let text = value.split(whereSeparator: \.isWhitespace).joined(separator: " ").lowercased()
-        guard let range else {
-            if Bool(text) != nil { return text }
-            throw AdminError(.invalidConfig, "invalid \(rawValue): expected true or false")
-        }
-        if let number = Int32(text), range.contains(number) { return "\(number)" }
-        throw AdminError(
-            .invalidConfig,
-            "invalid \(rawValue): expected a number from \(range.lowerBound) to \(range.upperBound)"
-        )
+    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
+        let text = kind.canonical(value)
+        if let number = try number(text, in: cluster) { return number }
+        if Bool(text) != nil { return text }
+        throw AdminError(.invalidConfig, "invalid \(rawValue): expected true or false")
     }
+}
+
+extension Int32 {
+    /// Shortens a group's heartbeat interval that a later change of the cluster's defaults has made too long.
+    mutating func fit(inSession timeout: Int32) { if self >= timeout { self = timeout / 2 } }
 }
 
 extension Limits {

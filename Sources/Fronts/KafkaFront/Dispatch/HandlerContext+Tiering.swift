@@ -19,6 +19,7 @@ extension HandlerContext: TieringHost {
             let settings = metadata.topics[topic.id]?.settings
         else { return nil }
         var policy = settings.tieringPolicy
+        if !metadata.clusterSettings.compactsTopics { policy.compaction = nil }
         // The topic or its tenant may have been pinned to other regions after tiering was enabled.
         if policy.mode == .copy, !metadata.clusterSettings.isStore(within: topic.policy.regions) {
             policy.mode = .readOnly

@@ -167,9 +167,12 @@ final class FetchHandler: RequestHandler {
         let pass = plan(operation)
         operation.options.bytesMax = min(
             max(0, Int(operation.request.maxBytes)),
-            Limits.fetchBytesMax,
+            context.metadata.limits.fetchBytes,
             // A larger response would cause a pause of more than a second.
-            operation.call.scope.readRate
+            context.quotas.readRate(
+                of: operation.call.context.identity,
+                client: operation.call.quotaClient
+            )
         )
         operation.options.mayReturnRecords = true
         limitToAllowance(&operation.options)
@@ -251,12 +254,12 @@ final class FetchHandler: RequestHandler {
         for (group, byteCount) in assembledBytes {
             context.traffic.update(group) { $0.bytesOut &+= UInt64(byteCount) }
         }
-        context.quotas.charge(call.context.identity, readBytes: assembled.byteCount)
-        call.throttleMilliseconds = context.quotas.throttleMilliseconds(
+        context.quotas.charge(
             call.context.identity,
-            .bulk,
-            .read
+            client: call.quotaClient,
+            readBytes: assembled.byteCount
         )
+        call.throttleMilliseconds = context.quotas.throttleMilliseconds(of: call, .bulk, .read)
         operation.session?.recordSent(assembled.response.topics)
         context.reply(assembled.response, to: call, files: assembled.files)
     }

@@ -25,7 +25,7 @@ final class FetchSessionCache {
     var partitionCount: Int { partitions.used }
 
     init(shardCount: Int) {
-        slots = BudgetTally(limit: Limits.fetchSessionsMax / shardCount)
+        slots = BudgetTally(limit: Int(BrokerLimit.fetchSessions.defaultValue) / shardCount)
         partitions = BudgetTally(limit: Limits.fetchSessionPartitionsMax / shardCount)
     }
 
@@ -46,6 +46,9 @@ final class FetchSessionCache {
         guard request.sessionEpoch > 0 else {
             if let existing { close(existing) }
             guard request.sessionEpoch == 0 else { return nil }
+            let shards = context.router.shardCount
+            slots.limit =
+                (Int(context.metadata.clusterSettings[.fetchSessions]) + shards - 1) / shards
             let session = FetchSession(
                 Int32(context.environment.random.next() >> 33),
                 owner: call.context.identity,

@@ -45,11 +45,10 @@ struct Login {
     enum Certificate {
         case none
 
-        /// The function returns the common name once the TLS handshake has completed.
-        case unread(() -> String?)
+        case unread(CertificateNames)
 
-        /// The identity is nil if the name's tenant does not exist.
-        case named(String, Identity?)
+        /// The identity is nil if the certificate names no user.
+        case named(CertificateNames, Identity?)
     }
 
     enum Step {
@@ -89,10 +88,10 @@ struct Login {
     /// Whether the connection must close, because its login no longer holds.
     ///
     /// A name that now resolves differently counts too: the client reconnects and gets its new identity.
-    func isRevoked(in image: MetadataImage) -> Bool {
+    func isRevoked(in image: MetadataImage, _ mapper: CertificateMapper) -> Bool {
         if let session { return image.rejection(of: session.identity) != nil }
-        guard case .named(let name, let identity) = certificate else { return false }
-        return image.identity(ofLogin: name) != identity
+        guard case .named(let names, let identity) = certificate else { return false }
+        return mapper.identity(of: names, in: image) != identity
             || identity.flatMap { image.rejection(of: $0) } != nil
     }
 
@@ -110,11 +109,14 @@ struct Login {
 }
 
 extension KafkaSession {
-    /// Makes the common name of the client's verified certificate its login, unless it logs in with SASL.
+    /// Makes the client's verified certificate its login, unless it logs in with SASL.
     ///
-    /// `commonName` is called once, when the first decrypted bytes arrive.
-    public func identifyByCertificate(_ commonName: @escaping () -> String?) {
-        login.certificate = .unread(commonName)
+    /// The functions are not called before the first decrypted bytes arrive.
+    public func identifyByCertificate(
+        _ commonName: @escaping () -> String?,
+        subject: @escaping () -> String? = { nil }
+    ) {
+        login.certificate = .unread(CertificateNames(commonName: commonName, subject: subject))
     }
 
     /// Logs in an in-process client whose caller the node has already authenticated.

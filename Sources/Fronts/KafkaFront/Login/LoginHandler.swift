@@ -20,8 +20,9 @@ final class LoginHandler: RequestHandler {
     /// Failed logins whose responses are delayed, earliest first.
     private var rejections: Deque<(due: Instant, call: Call, reason: String)> = []
 
-    /// The users and the version of the tenants when the sessions were last checked against them.
-    private var checked = (users: UserTable(), tenancy: UInt64(0))
+    /// The users, the version of the tenants and the mapping rules when the sessions were last checked.
+    private var checked = (users: UserTable(), tenancy: UInt64(0), rules: ExactName?.none)
+    private var cachedMapper = CertificateMapper()
     private var checkedVersion: UInt64?
 
     init(context: HandlerContext) { self.context = context }
@@ -35,7 +36,7 @@ final class LoginHandler: RequestHandler {
         let offered = LoginMechanism.offered(
             onPrivateLine: session.isPrivate,
             acceptsTokens: context.environment.tokens != nil
-        )
+        ).filter { clusterSettings.allows(mechanism: $0.name) }
         var response = SASLHandshakeResponse(mechanisms: offered.map(\.name))
         if let chosen = offered.first(where: { $0.name == request.mechanism }) {
             session.login.step = .chosen(chosen)
@@ -90,14 +91,15 @@ final class LoginHandler: RequestHandler {
 
     /// Resolves the connection's client certificate, if it has one that has not been read yet.
     func readCertificate(of session: KafkaSession) {
-        guard case .unread(let commonName) = session.login.certificate else { return }
-        session.login.certificate = .none
-        guard let name = commonName(), UserRecord.isSound(name) else { return }
-        let identity = image.identity(ofLogin: name)
-        session.login.certificate = .named(name, identity)
+        guard case .unread(let names) = session.login.certificate else { return }
+        let identity = mapper.identity(of: names, in: image)
+        session.login.certificate = .named(names, identity)
         if let identity, image.rejection(of: identity) == nil {
             session.login.tracked?.note(identity)
-        } else if let client = session.client {
+        } else if let client = session.client,
+            let name = mapper.rules == nil ? names.commonName : names.subject,
+            UserRecord.isSound(name)
+        {
             recordFailure(of: identity ?? .anonymous, "login by certificate \(name)", from: client)
         }
     }
@@ -114,13 +116,29 @@ final class LoginHandler: RequestHandler {
     func closeRevokedSessions() {
         guard checkedVersion != shard.metadataVersion else { return }
         checkedVersion = shard.metadataVersion
-        guard let image = shard.metadata, (image.users, image.tenancy.version) != checked else {
+        let mapper = mapper
+        guard let image = shard.metadata,
+            (image.users, image.tenancy.version, mapper.rules) != checked
+        else {
             return
         }
-        checked = (image.users, image.tenancy.version)
-        for session in context.sessions.all where session.login.isRevoked(in: image) {
+        checked = (image.users, image.tenancy.version, mapper.rules)
+        for session in context.sessions.all where session.login.isRevoked(in: image, mapper) {
             session.abort()
         }
+    }
+
+    private var mapper: CertificateMapper {
+        let rules = clusterSettings.principalRules.map(ExactName.init)
+        if rules != cachedMapper.rules { cachedMapper = CertificateMapper(rules: rules) }
+        return cachedMapper
+    }
+
+    /// The shorter of the node's and the cluster's limits on a login; nil if neither has one.
+    private var sessionNanoseconds: UInt64? {
+        let shared = clusterSettings.nanoseconds(.reauthentication)
+        return shared == 0
+            ? settings.sessionNanoseconds : min(shared, settings.sessionNanoseconds ?? .max)
     }
 
     private var image: MetadataImage { shard.metadata ?? MetadataImage() }
@@ -187,7 +205,7 @@ final class LoginHandler: RequestHandler {
     ) {
         do throws(LoginError) {
             let identity = try image.identity(for: result.get(), at: context.wallTime)
-            let end = settings.sessionNanoseconds.map { now + $0 }
+            let end = sessionNanoseconds.map { now + $0 }
             begin(
                 Login.Session(identity: identity, mechanism: mechanism, end: end),
                 message,
@@ -243,7 +261,7 @@ final class LoginHandler: RequestHandler {
 
     private func scheduleRejection(_ call: Call, _ session: KafkaSession, reason: String) {
         session.login.step = .decided
-        rejections.append((now + Limits.failedLoginNanoseconds, call, reason))
+        rejections.append((now + clusterSettings.nanoseconds(.failedLoginDelay), call, reason))
     }
 
     private func recordFailure(
@@ -345,7 +363,7 @@ extension LoginHandler {
             return rejectToken(of: identity, call, reason: SASLError.otherIdentity.sentence)
         }
         let milliseconds = min(token.expiresAt - time, Self.tokenMillisecondsMax)
-        let end = now + min(UInt64(milliseconds) * 1_000_000, settings.sessionNanoseconds ?? .max)
+        let end = now + min(UInt64(milliseconds) * 1_000_000, sessionNanoseconds ?? .max)
         let login = Login.Session(
             identity: identity,
             mechanism: .oauthBearer,

@@ -8,19 +8,21 @@ internal import MartletModel
 /// A view is rebuilt only if its own part of the metadata has changed.
 final class MetadataCache {
     private let shard: Shard
-    private let groupDefaults: GroupSettings
+    private let defaults: KafkaFrontSettings
     private var version: UInt64?
     private var lacksOwnMember = false
 
     private let topicIndex = TopicIndex()
     private var brokerIndex = (source: [NodeRecord](), value: BrokerIndex())
     private var settings = ClusterSettings()
-    private var groups: (source: [GroupConfig], value: GroupSettings)
+    private var connectionLimits = ConnectionLimits.builtIn
+    private var addressLimits: [HostAddress: Int] = [:]
+    private var groups: (source: [GroupConfig]?, value: GroupSettings)
 
-    init(shard: Shard, groupDefaults: GroupSettings) {
+    init(shard: Shard, defaults: KafkaFrontSettings) {
         self.shard = shard
-        self.groupDefaults = groupDefaults
-        groups = ([], groupDefaults)
+        self.defaults = defaults
+        groups = (nil, defaults.groups)
     }
 
     var topics: TopicIndex {
@@ -46,14 +48,40 @@ final class MetadataCache {
         return settings
     }
 
+    var limits: ConnectionLimits {
+        refresh()
+        return connectionLimits
+    }
+
     var groupSettings: GroupSettings {
+        refresh()
         let configs = shard.metadata?.groupConfigs ?? []
         if configs != groups.source {
-            groups.value = GroupSetting.coordinatorSettings(configs, defaults: groupDefaults)
+            groups.value = GroupSetting.coordinatorSettings(
+                configs,
+                defaults: defaults.groups,
+                settings
+            )
         }
         // Sharing the array's storage makes the next comparison O(1).
         groups.source = configs
         return groups.value
+    }
+
+    var transactionSettings: TransactionSettings {
+        refresh()
+        var result = defaults.transactions
+        settings.assign(.transactionTimeoutMax, to: &result.timeoutMax)
+        settings.assign(.transactionTimeoutCheck, to: &result.timeoutCheckInterval)
+        settings.assign(.transactionalIDExpiration, to: &result.idRetention)
+        settings.assign(.transactionalIDCheck, to: &result.idCheckInterval)
+        return result
+    }
+
+    /// The most connections that the address may have to this node.
+    func connectionLimit(of address: HostAddress) -> Int {
+        refresh()
+        return addressLimits[address] ?? Int(settings[.connectionsPerAddress])
     }
 
     private func refresh() {
@@ -65,6 +93,9 @@ final class MetadataCache {
             && !image.removed.contains { $0.id == shard.node }
         if image.clusterSettings != settings.stored {
             settings = ClusterSettings(image.clusterSettings)
+            connectionLimits = ConnectionLimits(settings)
+            addressLimits = settings.connectionLimitsByAddress
+            groups.source = nil
         }
         if image.nodes != brokerIndex.source {
             brokerIndex = (image.nodes, BrokerIndex(image.nodes))

@@ -31,11 +31,11 @@ struct MetadataHandler: RequestHandler {
     private func answer(_ request: MetadataRequest, _ call: Call) {
         // No list means all topics; in version 0 an empty one does.
         guard let all = request.topics, call.version > 0 || !all.isEmpty else {
-            let listener = call.listener
-            let described = authorizer(call).topics(for: .describe).map {
-                describe($0, on: listener, call)
+            let entries = authorizer(call).topics(for: .describe)
+            return awaitLeaders(of: entries, call) {
+                let described = entries.map { describe($0, on: call.listener, call) }
+                reply(describe(described, request, call), to: call)
             }
-            return reply(describe(described, request, call), to: call)
         }
         guard !missingNames(in: request, call).isEmpty else {
             return replyMetadata(request, to: call)
@@ -56,6 +56,19 @@ struct MetadataHandler: RequestHandler {
                 replyMetadata(request, to: call, creationErrors: creationErrors)
             }
         }
+    }
+
+    /// Another node may have confirmed a topic's creation before this one has heard of its leaders.
+    private func awaitLeaders(
+        of entries: [TopicIndex.Entry],
+        _ call: Call,
+        then body: @escaping () -> Void
+    ) {
+        context.elections.beforeListing(
+            entries.lazy.flatMap { $0.topic.partitions },
+            call,
+            then: body
+        )
     }
 
     private func missingNames(in request: MetadataRequest, _ call: Call) -> [ByteSlice] {
@@ -79,25 +92,28 @@ struct MetadataHandler: RequestHandler {
         creationErrors: [ByteSlice: KafkaErrorCode] = [:]
     ) {
         let wanted = (request.topics ?? []).once { TopicKey($0) }
-        let answers = wanted.map { topic in
-            switch lookUp(topic, call) {
-            case .found(let entry): describe(entry, on: call.listener, call)
-            case .denied:
-                MetadataResponse.Topic(
-                    errorCode: .topicAuthorizationFailed,
-                    name: topic.name,
-                    topicID: topic.topicID
-                )
-            case .missing:
-                describe(
-                    missing: topic,
-                    mayCreate: mayCreateTopics(for: request),
-                    creationErrors,
-                    call
-                )
+        let lookups = wanted.map { lookUp($0, call) }
+        awaitLeaders(of: lookups.compactMap(\.entry), call) {
+            let answers = zip(wanted, lookups).map { topic, lookup in
+                switch lookup {
+                case .found(let entry): describe(entry, on: call.listener, call)
+                case .denied:
+                    MetadataResponse.Topic(
+                        errorCode: .topicAuthorizationFailed,
+                        name: topic.name,
+                        topicID: topic.topicID
+                    )
+                case .missing:
+                    describe(
+                        missing: topic,
+                        mayCreate: mayCreateTopics(for: request),
+                        creationErrors,
+                        call
+                    )
+                }
             }
+            reply(describe(answers, request, call), to: call)
         }
-        reply(describe(answers, request, call), to: call)
     }
 
     private func lookUp(_ wanted: MetadataRequest.Topic, _ call: Call) -> Authorizer.Lookup {
@@ -218,6 +234,16 @@ struct MetadataHandler: RequestHandler {
             request.topics.isEmpty
             ? authorizer(call).topics(for: .describe).map(\.name)
             : Set(request.topics.map(\.name)).sorted()
+        awaitLeaders(of: names.compactMap { authorizer(call).topic(named: $0) }, call) {
+            replyPage(of: names, request, context.reauthorized(call))
+        }
+    }
+
+    private func replyPage(
+        of names: [ByteSlice],
+        _ request: DescribeTopicPartitionsRequest,
+        _ call: Call
+    ) {
         let start = request.cursor
         if let start,
             start.partitionIndex < 0 || !(request.topics.isEmpty || names.contains(start.topicName))
@@ -228,7 +254,7 @@ struct MetadataHandler: RequestHandler {
             return reply(DescribeTopicPartitionsResponse(topics: failed), to: call)
         }
         let wanted = max(1, Int(request.responsePartitionLimit))
-        var room = min(wanted, Limits.partitionsOfPageMax)
+        var room = min(wanted, Int(clusterSettings[.partitionsOfPage]))
         var response = DescribeTopicPartitionsResponse()
         for name in names where start.map({ name >= $0.topicName }) ?? true {
             guard room > 0 else {

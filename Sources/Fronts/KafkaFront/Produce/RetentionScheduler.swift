@@ -23,6 +23,7 @@ final class RetentionScheduler: RequestHandler {
 
     unowned let context: HandlerContext
     private var nextCheck = Instant.zero
+    private var pace = CleanupPace()
 
     /// Partitions whose oldest segment needs a scan, each once; one scan runs at a time.
     private var scans: Deque<Scan> = []
@@ -55,6 +56,8 @@ final class RetentionScheduler: RequestHandler {
         confirmDueCleanups()
     }
 
+    func forget(_ groups: [GroupID]) { pace.forget(groups) }
+
     /// The groups of a topic that belong to this shard.
     private func ownGroups(of topic: TopicRecord) -> [GroupID] {
         topic.partitions.map(\.group).filter {
@@ -65,6 +68,7 @@ final class RetentionScheduler: RequestHandler {
     private func checkAllPartitions() {
         let wallTime = context.wallTime
         var (partitionCount, storedBytes) = (0, 0)
+        pace.beginCheck(under: clusterSettings, at: now)
         for entry in allTopics.entries {
             partitionCount += entry.topic.partitions.count
             if entry.settings.remote.isEnabled { context.tiering?.prepare() }
@@ -74,7 +78,11 @@ final class RetentionScheduler: RequestHandler {
             }
         }
         context.counters.storedRecordBytes = storedBytes
-        let minimum = settings.retentionCheckNanoseconds
+        let minimum = min(
+            settings.retentionCheckNanoseconds,
+            clusterSettings.nanoseconds(.retentionCheckInterval),
+            clusterSettings.nanoseconds(.cleanerBackoff)
+        )
         nextCheck = now + Self.interval(partitionCount: partitionCount, minimum: minimum)
     }
 
@@ -105,6 +113,7 @@ final class RetentionScheduler: RequestHandler {
         shard.setRollPolicy(entry.settings.rollPolicy, of: group)
         shard.maintainRecords(of: group, now: wallTime)
         context.shares.adopt(group)
+        pace.note(highWatermark: shard.partition(group)?.highWatermark ?? .zero, of: group, at: now)
         let cleanup = cleanup(of: group, entry, wallTime)
         if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
         if cleanup.needsScan { enqueue((group, entry.topic.id)) }
@@ -115,12 +124,20 @@ final class RetentionScheduler: RequestHandler {
     private func cleanup(of group: GroupID, _ entry: TopicIndex.Entry, _ wallTime: Int64) -> Cleanup
     {
         var cleanup = Cleanup()
-        guard shard.servingTerm(group) != nil, shard.metadata?.deletionPause(of: entry.topic) == nil
-        else { return cleanup }
+        guard shard.servingTerm(group) != nil, let partition = shard.partition(group) else {
+            return cleanup
+        }
+        let wanted = PartitionConfiguration(
+            producerExpirationMilliseconds: clusterSettings[.producerExpiration]
+        )
+        if partition.configuration != wanted, partition.highWatermark > .zero {
+            cleanup.commands.append(.configure(wanted))
+        }
+        guard shard.metadata?.deletionPause(of: entry.topic) == nil else { return cleanup }
         let settings = entry.settings
         // A record stays until it has been copied to its dead-letter topic.
         let kept = context.shares.firstDeadLetter(in: group) ?? Offset(.max)
-        if settings.isCompacted,
+        if settings.isCompacted, pace.allowsCompaction(settings), clusterSettings.compactsTopics,
             let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime),
             end <= kept
         {
@@ -135,9 +152,11 @@ final class RetentionScheduler: RequestHandler {
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
         )
         let decision = shard.retention(of: group, rules)
-        if let start = decision.logStart, start > kept {
-            let isUseful = kept > shard.partition(group)?.logStartOffset ?? kept
-            if isUseful { cleanup.commands.append(.deleteRecords(before: kept)) }
+        let limit = min(kept, pace.retentionEnd(of: group, settings))
+        if let start = decision.logStart, start > limit {
+            if limit > partition.logStartOffset {
+                cleanup.commands.append(.deleteRecords(before: limit))
+            }
             return cleanup
         }
         if let start = decision.logStart { cleanup.commands.append(.deleteRecords(before: start)) }

@@ -37,6 +37,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     var login = Login()
     private var gate = SessionGate()
     private var slot: ConnectionSlot?
+    private var addressPermit: AddressCounts.Permit?
 
     /// Who pays for the connection's buffers.
     private(set) var holder = BudgetHolder.soleTenant
@@ -89,9 +90,12 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func channelOpened(_ channel: any SessionChannel) {
-        guard !context.admission.isShuttingDown,
+        guard !context.admission.isShuttingDown, claimAddress(of: channel.peer),
             let client = context.sessions.add(self, host: channel.peer?.host ?? "")
-        else { return channel.close() }
+        else {
+            addressPermit = nil
+            return channel.close()
+        }
         self.client = client
         let tenancy = context.quotas.tenancy
         slot = ConnectionSlot(in: context.shared.tenantConnections, under: tenancy, at: context.now)
@@ -100,7 +104,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         host = channel.peer?.host ?? ""
         login.tracked = channel.peer?.tracked
         isPrivate = isPrivate || channel.peer?.isLoopback == true
-        idleDeadline = context.now + Limits.idleNanosecondsMax
+        idleDeadline = context.now + limits.idleNanoseconds
         loginDeadline = context.now + Limits.loginNanosecondsMax
     }
 
@@ -112,7 +116,8 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         guard client != nil, phase == .serving else { return }
-        idleDeadline = context.now + Limits.idleNanosecondsMax
+        let limits = limits
+        idleDeadline = context.now + limits.idleNanoseconds
         context.counters.receivedBytes &+= UInt64(bytes.count)
         front.login.readCertificate(of: self)
         // A client may send nothing after its login but one long request.
@@ -122,8 +127,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         // Dispatching a request can close the session, which resets `frames`.
         var frames = RequestFrames()
         swap(&frames, &self.frames)
-        frames.bytesMax =
-            needsLogin ? Limits.unauthenticatedRequestBytesMax : Limits.requestBytesMax
+        frames.bytesMax = needsLogin ? limits.loginBytes : limits.requestBytes
         let now = context.environment.clock.now
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { request in
@@ -192,6 +196,19 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     func claimConnection(for identity: Identity) -> Bool {
         assignHolder(for: identity)
             && (isInternal || gate.claimConnection(for: identity, context.quotas))
+    }
+
+    /// Applies `max.connections` and its variants; local clients are exempt, so that an admin can undo them.
+    private func claimAddress(of peer: SessionPeer?) -> Bool {
+        guard !isInternal, let peer, !peer.isLoopback,
+            let address = HostAddress(String(peer.host.prefix { $0 != "%" }))
+        else { return true }
+        addressPermit = context.shared.addresses.admit(
+            address,
+            limit: context.metadata.connectionLimit(of: address),
+            totalLimit: Int(context.metadata.clusterSettings[.connections])
+        )
+        return addressPermit != nil
     }
 
     /// Charges the connection and its buffers to the caller; false if its tenant has too many connections.
@@ -281,8 +298,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
         guard now >= idleDeadline, replies.openCount == 0 else { return }
         // A client that reads slowly is not idle.
-        if phase == .lingering || now >= lastWrite + Limits.idleNanosecondsMax { close() }
+        if phase == .lingering || now >= lastWrite + limits.idleNanoseconds { close() }
     }
+
+    private var limits: ConnectionLimits { isInternal ? .builtIn : context.metadata.limits }
 
     private var canStartRequest: Bool {
         replies.owedCount < Limits.requestsInFlightMax
@@ -299,7 +318,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if request.count > Limits.bulkRequestBytes,
             context.sessions.pending.available(to: holder) <= 0
         {
-            return true
+            return BudgetDelay.requests.note()
         }
         let identity = login.identity(at: context.now)
         if RequestCost.isAudited(request) {
@@ -384,6 +403,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         front.shareRequests.didClose(client)
         gate.releaseConnection()
         slot = nil
+        addressPermit = nil
         self.client = nil
         channel = nil
         phase = .lingering

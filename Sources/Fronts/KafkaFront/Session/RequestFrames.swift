@@ -12,7 +12,7 @@ struct RequestFrames {
     private var provenBytes = Limits.reservedRequestBytesMax
 
     /// The largest valid request.
-    var bytesMax = Limits.requestBytesMax
+    var bytesMax = ConnectionLimits.builtIn.requestBytes
 
     /// The memory held for the incomplete request.
     var heldBytes: Int { head.count + body.capacity }

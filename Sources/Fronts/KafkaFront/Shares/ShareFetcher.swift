@@ -130,7 +130,8 @@ final class ShareFetcher: RequestHandler {
         operation.targets = []
         for key in operation.session.fetchOrder {
             do throws(ShareError) {
-                operation.targets.append(try ShareTarget(key, authorizer))
+                let target = try ShareTarget(key, authorizer)
+                if !target.isBeingReplaced { operation.targets.append(target) }
             } catch {
                 operation.results.append((key, .failure(error)))
             }
@@ -211,8 +212,14 @@ final class ShareFetcher: RequestHandler {
             shares.append((target, min(count, remaining)))
             remaining -= count
         }
-        let readRate = operation.caller.call.scope.readRate
-        let bytesMax = min(operation.budget.bytesMax, Limits.fetchBytesMax, readRate, allowance)
+        let call = operation.caller.call
+        let readRate = context.quotas.readRate(of: call.context.identity, client: call.quotaClient)
+        let bytesMax = min(
+            operation.budget.bytesMax,
+            context.metadata.limits.fetchBytes,
+            readRate,
+            allowance
+        )
         return shares.enumerated().map { position, share in
             var budget = operation.budget
             budget.recordsMax = share.count

@@ -24,14 +24,25 @@ struct ShareGroupSettings: Sendable {
 
     /// The settings of a group, by its stored ID, in this shard's copy of the metadata.
     init(of group: ByteSlice, on shard: Shard) {
+        for stored in shard.metadata?.clusterSettings ?? []
+        where stored.name.hasPrefix("group.share.") {
+            if let setting = ShareSetting(rawValue: String(stored.name.trimmingPrefix("group."))) {
+                apply(stored.value, to: setting)
+            } else if stored.name == BrokerLimit.shareGroupSize.name {
+                timing.membersMax = Int(stored.value) ?? timing.membersMax
+            }
+        }
         for stored in shard.metadata?.settings(ofGroup: group) ?? [] {
             guard let setting = ShareSetting(rawValue: stored.name) else { continue }
             apply(stored.value, to: setting)
         }
+        timing.heartbeatInterval.fit(inSession: timing.sessionTimeout)
     }
 
     private mutating func apply(_ value: String, to setting: ShareSetting) {
-        let number = Int32(value).flatMap { setting.range?.contains($0) == true ? $0 : nil }
+        let number = Int32(value).flatMap {
+            setting.numeric?.value.range.contains(Int64($0)) == true ? $0 : nil
+        }
         switch setting {
         case .deadLetterCopy: copiesDeadLetters = value == "true"
         case .deadLetterTopic: deadLetterTopic = value.isEmpty ? nil : ByteSlice(value)
@@ -60,22 +71,10 @@ enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
     case renewal = "share.renew.acknowledge.enable"
     case sessionTimeout = "share.session.timeout.ms"
 
-    var brokerName: String { range == nil ? rawValue : "group." + rawValue }
+    var brokerName: String { numeric == nil ? rawValue : "group." + rawValue }
 
     var kind: TopicSettingDefinition.Kind {
-        self == .deadLetterCopy || self == .renewal ? .boolean : range == nil ? .string : .int
-    }
-
-    /// Nil unless the setting is a number.
-    var range: ClosedRange<Int32>? {
-        switch self {
-        case .deliveryLimit: 1...1_000
-        case .heartbeatInterval: 5_000...15_000
-        case .recordLocks: 1...Int32(ShareLimits.recordLocksMax)
-        case .lockDuration: 1_000...3_600_000
-        case .sessionTimeout: 45_000...60_000
-        case .deadLetterCopy, .deadLetterTopic, .offsetReset, .isolation, .renewal: nil
-        }
+        self == .deadLetterCopy || self == .renewal ? .boolean : numeric == nil ? .string : .int
     }
 
     var defaultValue: String {
@@ -108,7 +107,7 @@ enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
         }
     }
 
-    func canonical(_ value: String) throws(AdminError) -> String {
+    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
         let text = kind.canonical(value)
         let invalid = { (expected: String) in
             AdminError(.invalidConfig, "invalid \(rawValue): expected \(expected)")
@@ -130,11 +129,7 @@ enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
             }
             return text.lowercased()
         case .deliveryLimit, .heartbeatInterval, .recordLocks, .lockDuration, .sessionTimeout:
-            let range = range ?? 0...0
-            guard let number = Int32(text), range.contains(number) else {
-                throw invalid("a number from \(range.lowerBound) to \(range.upperBound)")
-            }
-            return "\(number)"
+            return try number(text, in: cluster) ?? text
         }
         return text
     }

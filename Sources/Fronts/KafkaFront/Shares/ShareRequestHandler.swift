@@ -12,6 +12,9 @@ struct ShareTarget: PartitionWork {
     let key: SharePartitionKey
     let partition: GroupID
 
+    /// Whether a restore has filled only a part of the topic, which fetches must then wait out.
+    let isBeingReplaced: Bool
+
     var group: GroupID? { partition }
 
     /// Finds a partition and authorizes its topic.
@@ -22,6 +25,7 @@ struct ShareTarget: PartitionWork {
         }
         self.key = key
         self.partition = partition
+        isBeingReplaced = lookup.entry?.settings.isBeingReplaced == true
     }
 }
 
@@ -168,14 +172,13 @@ final class ShareRequestHandler: RequestHandler {
     private func charge(_ results: ShareFetcher.Results, to call: Call) {
         let byteCount = results.reduce(0) { $0 + ((try? $1.result.get())?.byteCount ?? 0) }
         context.counters.fetchedBytes &+= UInt64(byteCount)
-        context.quotas.charge(call.context.identity, readBytes: byteCount)
+        context.quotas.charge(call.context.identity, client: call.quotaClient, readBytes: byteCount)
     }
 
     private func respond(_ response: ShareResponse, to call: Call) {
         var call = call
         if call.api == .shareFetch {
-            let identity = call.context.identity
-            call.throttleMilliseconds = context.quotas.throttleMilliseconds(identity, .bulk, .read)
+            call.throttleMilliseconds = context.quotas.throttleMilliseconds(of: call, .bulk, .read)
         }
         response.send(to: call, context)
     }

@@ -90,6 +90,9 @@ final class MetadataShares {
         case .tenancyChanged(.quotasSet(_, let user?, let quotas, _)):
             let isKnown = tenant.userQuotas.contains { ExactName($0.user) == ExactName(user) }
             return isKnown || quotas.isEmpty ? [:] : [.userQuotas: 1]
+        case .tenancyChanged(.clientQuotasSet(_, let entry, _)):
+            return tenant[client: entry.entity] != nil || entry.quotas.isEmpty
+                ? [:] : [.userQuotas: 1]
         case .groupConfigured(let config, _):
             return image.settings(ofGroup: config.group).isEmpty && !config.settings.isEmpty
                 ? [.groupConfigs: 1] : [:]
@@ -137,7 +140,10 @@ final class MetadataShares {
             return (image.users(of: tenant).count, image.users.users.count, Controller.usersMax)
         case .acls: return ofTenants(ControllerLimits.aclsMax) { $0.acls.count }
         case .aclBytes: return ofTenants(AdminLimits.allACLBytesMax) { $0.acls.byteCount }
-        case .userQuotas: return ofTenants(AdminLimits.allUserQuotasMax) { $0.userQuotas.count }
+        case .userQuotas:
+            return ofTenants(AdminLimits.allUserQuotasMax) {
+                $0.userQuotas.count + $0.clientQuotas.count
+            }
         case .topics:
             return (image.topics(of: tenant).count, image.topics.count, Controller.topicsMax)
         case .partitions:

@@ -16,6 +16,7 @@ public struct ClusterSetting: Sendable {
 
     /// For a duration in minutes or hours, the factor that converts it to the topic setting's unit.
     var millisecondsPerUnit: Int64?
+    var bytesMax = AdminLimits.clusterSettingBytesMax
 
     /// Returns the reason why a canonical value is invalid, or nil if it is valid.
     let objection: @Sendable (String) -> String?
@@ -58,7 +59,7 @@ public struct ClusterSetting: Sendable {
     /// All settings; those for the same topic setting are in order of precedence.
     public static let all: [ClusterSetting] =
         [partitionCount, replicationFactor, autoCreation, remoteRegion, remoteDeletionDelay]
-        + ofBalancer
+        + ofBalancer + ofBroker
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
 
     private static let durations = [
@@ -85,9 +86,11 @@ public struct ClusterSetting: Sendable {
     /// Returns the setting to store, or throws INVALID_CONFIG.
     func validated(_ text: String) throws(AdminError) -> TopicSetting {
         let value = kind.canonical(text)
-        guard value.utf8.count <= AdminLimits.clusterSettingBytesMax else {
-            let limit = AdminLimits.clusterSettingBytesMax
-            throw AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
+        guard value.utf8.count <= bytesMax else {
+            throw AdminError(
+                .invalidConfig,
+                "the value of \(name) is longer than \(bytesMax) bytes"
+            )
         }
         if let reason = objection(value) { throw AdminError.invalid(name, value, reason) }
         return TopicSetting(name: name, value: value)
@@ -133,7 +136,8 @@ public struct ClusterSetting: Sendable {
             name
         case "cleanup.policy", "index.interval.bytes", "message.timestamp.after.max.ms",
             "message.timestamp.before.max.ms", "message.timestamp.type", "preallocate",
-            "retention.bytes", "retention.ms", "segment.bytes":
+            "local.retention.bytes", "local.retention.ms", "retention.bytes", "retention.ms",
+            "segment.bytes":
             "log." + name
         case "delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms":
             "log.cleaner." + name

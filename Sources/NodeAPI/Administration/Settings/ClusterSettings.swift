@@ -114,6 +114,7 @@ public struct ClusterSettings {
             let reason = "expected at most \(voters), the number of voting members"
             throw AdminError.invalid(name, "\(factor)", reason)
         }
+        try result.validateBrokerLimits()
         let rules = result.topicDefaults
         if let conflict = rules.compactionLagConflict(prefix: "log.cleaner.") { throw conflict }
     }

@@ -274,7 +274,8 @@ public struct TopicSettingDefinition: Sendable {
             name: "segment.bytes",
             kind: .int,
             initial: "1073741824",
-            documentation: "Retention deletes records in units of at most this size.",
+            documentation:
+                "The size at which a segment closes, so that it can expire or be compacted.",
             // The minimum of Kafka 3.x; Kafka 4 requires 1 MiB.
             objection: number(14...Int64(Int32.max)),
             apply: { $1.segment.bytes = Int($0) ?? $1.segment.bytes }
@@ -283,7 +284,8 @@ public struct TopicSettingDefinition: Sendable {
             name: "segment.ms",
             kind: .long,
             initial: "604800000",
-            documentation: "Retention deletes records in units that span at most this time.",
+            documentation:
+                "The time span at which a segment closes, so that it can expire or be compacted.",
             objection: number(1...Int64.max),
             apply: { $1.segment.milliseconds = Int64($0) ?? $1.segment.milliseconds }
         ),

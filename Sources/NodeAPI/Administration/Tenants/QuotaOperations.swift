@@ -21,13 +21,23 @@ extension SetQuotasRequest: AdminOperation {
 /// Sets and removes quotas in the caller's tenant; an ACL can allow it for users' quotas.
 public struct QuotaChange: AdminOperation {
     private let user: String?
+    private let client: ClientQuotas.Entity?
     private let quotas: Quotas
     private let removed: [QuotaKind]
     private let isDryRun: Bool
 
     /// `user` may be `UserQuotas.everyUser`; nil is the tenant as a whole.
-    public init(user: String?, _ quotas: Quotas, removed: [QuotaKind], isDryRun: Bool = false) {
+    ///
+    /// With a `client`, the quotas are those of that Kafka client ID, as `ClientQuotas.Entity` names it.
+    public init(
+        user: String?,
+        client: String? = nil,
+        _ quotas: Quotas,
+        removed: [QuotaKind],
+        isDryRun: Bool = false
+    ) {
         self.user = user
+        self.client = client.map { ClientQuotas.Entity(user: user, client: $0) }
         self.quotas = quotas
         self.removed = QuotaKind.allCases.filter { removed.contains($0) }
         self.isDryRun = isDryRun
@@ -37,7 +47,7 @@ public struct QuotaChange: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         try context.require(.alterConfigs, .cluster)
-        if user == nil { try context.requireClusterAdmin() }
+        if user == nil, client == nil { try context.requireClusterAdmin() }
         let tenant = try context.ownTenant()
         let record = ClusterRecord.tenancyChanged(change(of: tenant))
         if isDryRun { try context.preview(record) }
@@ -45,11 +55,15 @@ public struct QuotaChange: AdminOperation {
     }
 
     fileprivate func change(of tenant: TenantRecord) -> TenancyChange {
-        .quotasSet(tenant.id, user: user, quotas, removed: removed)
+        if let client {
+            return .clientQuotasSet(tenant.id, ClientQuotas(client, quotas), removed: removed)
+        }
+        return .quotasSet(tenant.id, user: user, quotas, removed: removed)
     }
 
     fileprivate var details: [String] {
-        let owner = user.map { ["user \(UserQuotaLimits.listedNames[$0] ?? $0)"] } ?? []
+        var owner = user.map { ["user \(UserQuotaLimits.listedNames[$0] ?? $0)"] } ?? []
+        if let client { owner = [client.description] }
         return owner + quotas.limits.map(\.text) + removed.map { "\($0.name) removed" }
     }
 }

@@ -25,7 +25,16 @@ public struct DeleteTopic: TopicOperation {
     public var action: String { "DeleteTopics" }
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
-        Plan(committing: .topicDropped(try context.topic(name, for: .delete).name))
+        let topic = try context.topic(name, for: .delete)
+        // A restore removes the topics that it has staged.
+        guard context.clusterSettings.allowsTopicDeletion || context.authority.identity.isBackup
+        else {
+            throw AdminError(
+                .topicDeletionDisabled,
+                "topic deletion is disabled: set the cluster setting delete.topic.enable=true"
+            )
+        }
+        return Plan(committing: .topicDropped(topic.name))
     }
 }
 

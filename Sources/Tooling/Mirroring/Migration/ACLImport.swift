@@ -64,13 +64,19 @@ public struct ACLImport: Sendable {
     private static let wildcard: Int8 = 1
     private static let allow: Int8 = 3
 
+    private static let subjectObjection =
+        "Martlet names a certificate by its common name alone: map it with --user, or set "
+        + ClusterConfigChange.principalRulesSetting
+
     public private(set) var rules: [Rule]
+    private let options: Options
 
     /// Whether a deny rule is skipped, so that the allow rules could grant more than on the source.
     public var lacksDenial: Bool { rules.contains { $0.isDenial && $0.state == .skipped } }
 
     /// Reads the source's rules; a broker without an authorizer has none.
     public init(from source: ClusterAddress.Port, _ options: Options) async throws {
+        self.options = options
         rules = try await source.withKafka { try await Self.rules(on: $0) }
         let users = Dictionary(options.users.map { (ExactName("User:" + $0.source), $0.target) }) {
             $1
@@ -84,8 +90,20 @@ public struct ACLImport: Sendable {
         rules = rules.map { ($0.description, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
     }
 
-    /// Marks the rules that the target has already.
+    /// Marks the rules that the target has already, and admits distinguished names if it uses them.
     public mutating func compare(with target: ClusterAddress.Port) async throws {
+        if rules.contains(where: { $0.reason == Self.subjectObjection }),
+            try await Preflight.brokerSettings(on: target).contains(where: {
+                $0.name == ClusterConfigChange.principalRulesSetting && $0.value != nil
+            })
+        {
+            for index in rules.indices {
+                let reason = Self.objection(to: rules[index], options, mapsSubjects: true)
+                (rules[index].state, rules[index].reason) = (
+                    reason == nil ? .missing : .skipped, reason
+                )
+            }
+        }
         let present = try await target.withKafka { try await Self.rules(on: $0) }
         let bindings = Set(present.compactMap(\.binding))
         for index in rules.indices {
@@ -122,7 +140,11 @@ public struct ACLImport: Sendable {
         }
     }
 
-    private static func objection(to rule: Rule, _ options: Options) -> String? {
+    private static func objection(
+        to rule: Rule,
+        _ options: Options,
+        mapsSubjects: Bool = false
+    ) -> String? {
         guard let acl = rule.binding else {
             return "Martlet has no such resource type or operation"
         }
@@ -131,8 +153,10 @@ public struct ACLImport: Sendable {
             return "the group's members are unknown: define the group, and add the ACL by hand"
         }
         let image = MetadataImage()
-        if acl.problem(in: image.tenancy.defaultTenant, of: image, acceptsTokens: false) != nil {
-            return "Martlet names a certificate by its common name alone: map it with --user"
+        if acl.problem(in: image.tenancy.defaultTenant, of: image, acceptsTokens: mapsSubjects)
+            != nil
+        {
+            return subjectObjection
         }
         guard acl.isAllowed, acl.type == .cluster, acl.operation == .alter || acl.operation == .all,
             !options.includesAdmins

@@ -26,18 +26,15 @@ public struct Preflight: Sendable {
         "delete.topic.enable", "offsets.retention.minutes", "offset.metadata.max.bytes",
         "group.min.session.timeout.ms", "group.max.session.timeout.ms",
         "transaction.max.timeout.ms", "producer.id.expiration.ms", "message.max.bytes",
+        "transactional.id.expiration.ms", "connections.max.idle.ms",
     ]
 
-    /// Broker settings that Martlet lacks, with what applies instead.
+    /// Broker settings that clients depend on, and that Martlet lacks.
     private static let absentSettings = [
-        "allow.everyone.if.no.acl.found": "a secured cluster denies what no ACL allows",
-        "super.users": "make these users admins of the tenant",
-        "ssl.principal.mapping.rules": "a certificate logs in under its common name",
-        "principal.builder.class": "a certificate logs in under its common name",
-        "sasl.kerberos.service.name": "Kerberos is not supported",
-        "delegation.token.secret.key": "delegation tokens are not supported",
-        "create.topic.policy.class.name": "policy plugins are not supported",
-        "alter.config.policy.class.name": "policy plugins are not supported",
+        "allow.everyone.if.no.acl.found", "super.users", "principal.builder.class",
+        "sasl.kerberos.service.name",
+        "delegation.token.secret.key", "create.topic.policy.class.name",
+        "alter.config.policy.class.name",
     ]
 
     private var names: [Finding: [String]] = [:]
@@ -71,7 +68,7 @@ public struct Preflight: Sendable {
         }
         await attempt("quota") { report in
             for quota in try await Self.quotas(on: source).subtracting(Self.quotas(on: target)) {
-                let message = "not copied; Martlet has quotas only for tenants and users"
+                let message = "not copied: set byte rates of users and client IDs on the target"
                 report.add(.difference, "quota", quota, message)
             }
         }
@@ -109,10 +106,22 @@ public struct Preflight: Sendable {
     ) async throws {
         let others = try await Self.brokerSettings(on: target)
         for setting in try await Self.brokerSettings(on: source) {
-            if let instead = Self.absentSettings[setting.name], !setting.isBuiltIn {
+            let other = others.first { $0.name == setting.name }
+            if Self.absentSettings.contains(setting.name), !setting.isBuiltIn,
+                let instead = UnsupportedBrokerSettings.alternative(to: setting.name)
+            {
                 add(.difference, "broker", setting.name, "Martlet has no such setting: \(instead)")
+            } else if setting.name == ClusterConfigChange.principalRulesSetting, !setting.isBuiltIn,
+                other?.value != setting.value
+            {
+                add(
+                    .difference,
+                    "broker",
+                    setting.name,
+                    "certificates get other names: set it on the target"
+                )
             } else if Self.comparedSettings.contains(setting.name), let old = setting.value,
-                let new = others.first(where: { $0.name == setting.name })?.value, new != old
+                let new = other?.value, new != old
             {
                 add(.difference, "broker", setting.name, "changes from \(old) to \(new)")
             }
@@ -136,7 +145,7 @@ public struct Preflight: Sendable {
         }
     }
 
-    private static func brokerSettings(
+    static func brokerSettings(
         on port: ClusterAddress.Port
     ) async throws -> [DescribeConfigsResponse.Config] {
         try await port.withKafka { client in

@@ -27,7 +27,7 @@ from .xds import ADSStream
 TIMEOUT = 600
 TOPICS = {
     "events": (3, {"retention.bytes": "1000000"}),
-    "compacted": (2, {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}),
+    "compacted": (2, {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}),
     "cold": (1, TIERED),
     "jobs": (1, {}),
 }

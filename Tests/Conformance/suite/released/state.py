@@ -25,7 +25,7 @@ TIMESTAMP = 1_700_000_000_000
 PRODUCER_ID = 987_654_321
 TOPICS = {
     "codecs": {"max.message.bytes": "500000", "min.insync.replicas": "1"},
-    "compacted": {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"},
+    "compacted": {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"},
     "trimmed": {"message.timestamp.type": "LogAppendTime"},
     "transactions": {},
     "idempotent": {},

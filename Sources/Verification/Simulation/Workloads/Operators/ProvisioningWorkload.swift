@@ -92,6 +92,8 @@ final class ProvisioningWorkload: SimulationComponent, Workload {
         if streams.keys > 0 {
             settings += [
                 ("cleanup.policy", "compact,delete"),
+                // Only closed segments are compacted.
+                ("segment.ms", "100"),
                 (
                     "min.cleanable.dirty.ratio",
                     "\(Double(streams.compaction.dirtyPerMille) / 1_000)"

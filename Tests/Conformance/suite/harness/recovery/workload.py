@@ -27,7 +27,7 @@ DAY_MS = 86_400_000
 PROFILES = {
     "events": {},
     "archive": {"retention.ms": -1},
-    "state": {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01},
+    "state": {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": 0.01},
     "trimmed": {"retention.ms": INT64_MAX},
 }
 TOPIC_SETTINGS = {
@@ -56,6 +56,8 @@ class Workload:
 
     def populate(self):
         """Give one tenant every kind of resource, and `default` a few."""
+        # A wrong deletion must show within a step.
+        self.site.account().cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
         self.site.api().post("tenants", {"name": "acme", "admins": ["admin", "Zoë"]})
         self.site.tenants.sync()
         for tenant, admins in zip(TENANTS, ([USER], ["Zoë", "admin"]), strict=True):

@@ -1,0 +1,28 @@
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+
+/// Keeps ListGroups and ListTransactions from looking complete when they are not; it runs on the home shard.
+///
+/// Clients merge the answers of all live brokers, and no broker answers for a coordinator without a leader.
+struct ListingGuard: RequestHandler {
+    unowned let context: HandlerContext
+
+    /// Reports an error unless every coordinator has a leader that the client can ask.
+    ///
+    /// It does not wait for a failover, whose winner may have answered the client already.
+    func check(_ call: Call, completion: @escaping (KafkaErrorCode) -> Void) {
+        let all = shard.metadata?.coordinators ?? []
+        context.elections.beforeListing(all, call) {
+            let leaders = all.compactMap { shard.leader(of: $0.group)?.node }
+            // This is the only error after which the Java client retries both requests.
+            guard leaders.count == all.count else { return completion(.coordinatorLoadInProgress) }
+            // A backup reaches every node through the peer connections.
+            let isReachable =
+                call.scope.identity.isBackup || brokers.endpoint(of: node, on: call.listener) == nil
+                || leaders.allSatisfy { brokers.endpoint(of: $0, on: call.listener) != nil }
+            completion(isReachable ? .none : .coordinatorNotAvailable)
+        }
+    }
+}

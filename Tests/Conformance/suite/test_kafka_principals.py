@@ -1,0 +1,87 @@
+"""Kafka's names for clients: certificate subjects and client IDs."""
+
+import json
+import struct
+
+import pytest
+from kafka.protocol.metadata import MetadataRequest
+
+from harness.admin import with_admin_api
+from harness.kafka import create_topic
+from harness.tenants import Account
+
+SUBJECT = "/DC=org/O=Zoë, Inc./OU=a=b+UID=7/CN=Duke/emailAddress=d@x"
+# As Java's X500Principal writes it.
+PRINCIPAL = r"1.2.840.113549.1.9.1=#1603644078,CN=Duke,OU=a\=b+UID=7,O=Zoë\, Inc.,DC=org"
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    return with_admin_api(make_module_cluster(1, secured=True, start=False))
+
+
+def set_rules(tenants, rules):
+    tenants.root.cli("cluster", "config", "set", f"ssl.principal.mapping.rules={rules}")
+
+
+def connect(tenants, subject):
+    certificate = tenants.cluster.ca.issue("mapped", subject=subject)
+    return Account(tenants.cluster, "mapped", certificate=certificate).raw_kafka()
+
+
+def topics(connection):
+    """The topics that the connection's user may see, or None if the node closes it."""
+    try:
+        return [topic.name for topic in connection.call(MetadataRequest(version=4, topics=None)).topics]
+    except OSError:
+        return None
+
+
+def test_rules_name_the_user_of_a_certificate(tenants):
+    set_rules(tenants, "DEFAULT")
+    for user, topic in ((PRINCIPAL, "whole"), ("duke", "short")):
+        create_topic(tenants.root, topic)
+        tenants.allow(user, "--operation", "describe", "--topic", topic)
+    with connect(tenants, SUBJECT) as connection:
+        assert topics(connection) == ["whole"]
+        set_rules(tenants, "RULE:.*CN=([^,]+),.*/$1/L")
+        assert topics(connection) is None
+    for subject, seen in ((SUBJECT, ["short"]), ("/CN=duke", None)):
+        with connect(tenants, subject) as connection:
+            assert topics(connection) == seen
+
+
+def test_rules_keep_a_certificate_in_its_tenant(tenants):
+    create_topic(tenants.create_tenant("acme"), "own")
+    set_rules(tenants, "RULE:.*OU=(.+)/$1/")
+    for subject, seen in (
+        (r"/OU=admin/CN=acme\/x", ["own"]),
+        (r"/OU=root/CN=acme\/x", []),
+        (r"/OU=acme\/admin/CN=x", None),
+    ):
+        with connect(tenants, subject) as connection:
+            assert topics(connection) == seen
+
+
+def test_a_client_id_quota_is_restored_from_a_backup(tenants):
+    def text(value):
+        return struct.pack(">h", len(value)) + value
+
+    one = struct.pack(">i", 1)
+    quota = (
+        one + text(b"client-id") + text(b"etl") + one + text(b"consumer_byte_rate") + struct.pack(">d", 5000)
+    )
+    with tenants.root.raw_kafka() as connection:
+
+        def alter(remove):
+            connection.call_bytes(49, 0, one + quota + bytes([remove, 0]))
+
+        def is_set():
+            return quota in connection.call_bytes(48, 0, bytes(5))
+
+        alter(remove=False)
+        saved = json.loads(tenants.root.cli("backup", "create", "-o", "json", role="http-tls").stdout)["id"]
+        alter(remove=True)
+        assert not is_set()
+        tenants.root.cli("backup", "restore", saved, "--skip-existing", role="http-tls")
+        assert is_set()
