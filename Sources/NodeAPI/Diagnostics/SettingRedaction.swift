@@ -2,7 +2,9 @@ public import MartletDiagnosticReports
 
 extension SettingReport {
     private static let placeholder = "[redacted]"
-    private static let secretWords = ["token", "password", "secret", "header", "credential"]
+    private static let secretWords = [
+        "token", "password", "secret", "header", "credential", "role",
+    ]
 
     /// Describes a setting without what could be a secret.
     ///

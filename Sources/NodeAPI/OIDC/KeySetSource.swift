@@ -1,31 +1,40 @@
-internal import AsyncHTTPClient
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletBytes
 internal import MartletNodeSettings
-internal import MartletSockets
-internal import NIOCore
+internal import MartletOutboundHTTP
 internal import NIOHTTP1
 internal import NIOSSL
 
 /// Reads the text of a key set from a file or a URL.
-struct KeySetSource: Sendable {
-    let location: OIDCSettings.KeySource
+enum KeySetSource: Sendable {
+    case file(String)
+    case url(String, OutboundClient, tokenFile: String?)
 
-    /// Nil trusts the system's CAs.
-    let authorities: [NIOSSLCertificate]?
+    /// Nil `authorities` trusts the system's CAs.
+    init(_ settings: OIDCSettings, authorities: [NIOSSLCertificate]?) throws(CLIError) {
+        switch settings.keySource {
+        case .file(let path): self = .file(path)
+        case .url(let url):
+            if let file = settings.tokenFile { _ = try Self.token(in: file) }
+            let client = try OutboundClient(for: url, options: .init(authorities: authorities))
+            self = .url(url, client, tokenFile: settings.tokenFile)
+        }
+    }
 
     /// The path or URL for logs, without a query, which may contain a secret.
     var label: String {
-        switch location {
+        switch self {
         case .file(let path): path
-        case .url(let url): String(url.prefix { $0 != "?" })
+        case .url(let url, _, _): String(url.prefix { $0 != "?" })
         }
     }
 
     func read() async throws(KeySetError) -> String {
-        switch location {
+        switch self {
         case .file(let path): try Self.read(file: path)
-        case .url(let url): try await fetch(url)
+        case .url(let url, let client, let file):
+            try await Self.fetch(url, with: client, tokenFile: file)
         }
     }
 
@@ -43,47 +52,52 @@ struct KeySetSource: Sendable {
         }
     }
 
-    /// Redirects are not followed, because one could lead from https to http or to an internal address.
-    private func fetch(_ url: String) async throws(KeySetError) -> String {
-        var configuration = HTTPClient.Configuration()
-        configuration.redirectConfiguration = .disallow
-        configuration.timeout.connect = .seconds(Limits.fetchSeconds)
-        configuration.connectionPool.retryConnectionEstablishment = false
-        let response: HTTPClient.Response
+    private static func fetch(
+        _ url: String,
+        with client: OutboundClient,
+        tokenFile: String?
+    ) async throws(KeySetError) -> String {
+        // kube-apiserver offers only the media type of RFC 7517, section 8.5.1.
+        var headers: HTTPHeaders = [
+            "Accept": "application/jwk-set+json, application/json, */*;q=0.1"
+        ]
+        let response: OutboundResponse
         do {
-            if let authorities {
-                var tls = TLSConfiguration.makeClientConfiguration()
-                tls.trustRoots = try TLSPolicy.trustRoots(authorities)
-                configuration.tlsConfiguration = tls
+            if let tokenFile {
+                headers.add(name: "Authorization", value: "Bearer \(try token(in: tokenFile))")
             }
-            response = try await Self.get(url, with: configuration)
-        } catch is ResponseAccumulator.ResponseTooBigError {
-            throw Self.tooLarge
+            response = try await client.send(
+                .GET,
+                to: url,
+                headers: headers,
+                maxBodyBytes: Limits.keySetBytesMax,
+                timeout: .seconds(Limits.fetchSeconds)
+            )
         } catch {
-            throw KeySetError(NetworkErrorText.sentence(of: error))
+            throw KeySetError(
+                (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
+            )
         }
-        guard response.status == .ok else {
-            let redirect = response.status.code / 100 == 3 ? "; redirects are not followed" : ""
-            throw KeySetError("the server answered with status \(response.status.code)\(redirect)")
-        }
-        return TextFile.decode(response.body.map { Array($0.readableBytesView) } ?? [])
+        if response.status == 200 { return TextFile.decode(response.body.array) }
+        let advice =
+            switch response.status {
+            case 300..<400: "; redirects are not followed, so give the final URL"
+            case 401, 403: "; if it needs a login, put a valid token in --oidc-jwks-token-file"
+            default: ""
+            }
+        throw KeySetError("the server answered with status \(response.status)\(advice)")
     }
 
-    private static func get(
-        _ url: String,
-        with configuration: HTTPClient.Configuration
-    ) async throws -> HTTPClient.Response {
-        let request = try HTTPClient.Request(url: url, headers: ["Accept": "application/json"])
-        let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
-        let task = client.execute(
-            request: request,
-            delegate: ResponseAccumulator(request: request, maxBodySize: Limits.keySetBytesMax),
-            deadline: .now() + .seconds(Limits.fetchSeconds)
-        )
-        let response = task.futureResult
-        _ = try? await response.get()
-        try? await client.shutdown()
-        return try await response.get()
+    private static func token(in path: String) throws(CLIError) -> String {
+        let fix = "check --oidc-jwks-token-file"
+        guard !TextFile.isSpecial(path) else {
+            throw CLIError(
+                failure: "\(path) is not a regular file",
+                cause: "the token is read again for each request",
+                fix: fix
+            )
+        }
+        return try TokenFile.read(path, holding: "a bearer token", fix: fix)
     }
 
     private static let tooLarge = KeySetError("it is larger than \(Limits.keySetBytesMax) bytes")

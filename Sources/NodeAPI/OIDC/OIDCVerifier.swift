@@ -22,7 +22,7 @@ public final class OIDCVerifier: TokenVerifier {
         authorities: [NIOSSLCertificate]?,
         log: Log
     ) async throws(CLIError) -> OIDCVerifier {
-        let source = KeySetSource(location: settings.keySource, authorities: authorities)
+        let source = try KeySetSource(settings, authorities: authorities)
         let store = KeyStore(label: source.label, log: log) { () async throws(KeySetError) in
             try await source.read()
         }

@@ -1,8 +1,7 @@
-internal import AsyncHTTPClient
 internal import MartletBytes
-internal import MartletSockets
+internal import MartletOutboundHTTP
 internal import MartletTraceWire
-internal import NIOCore
+internal import MartletUserInput
 internal import NIOHTTP1
 internal import NIOSSL
 
@@ -40,68 +39,55 @@ protocol Collector: Sendable {
 
 /// Posts batches to an OTLP/HTTP endpoint, over a connection that is kept alive.
 struct HTTPCollector: Collector {
-    private let client: HTTPClient
-    private let request: HTTPClientRequest
+    private let client: OutboundClient
+    private let endpoint: String
+    private let headers: HTTPHeaders
     private let encoding: OTLPSettings.Encoding
 
-    init(_ settings: OTLPSettings, tls: TLSConfiguration, userAgent: String) {
-        var configuration = HTTPClient.Configuration(tlsConfiguration: tls)
-        // A redirect could take the headers' secrets to another host.
-        configuration.redirectConfiguration = .disallow
-        configuration.timeout.connect = TimeAmount(settings.requestTimeout)
-        configuration.connectionPool.retryConnectionEstablishment = false
-        client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+    init(_ settings: OTLPSettings, tls: TLSConfiguration, userAgent: String) throws(CLIError) {
+        var options = OutboundClient.Options()
+        options.tls = tls
+        options.connectTimeout = settings.requestTimeout
+        client = try OutboundClient(for: settings.endpoint, options: options)
+        endpoint = settings.endpoint
         encoding = settings.encoding
-        var request = HTTPClientRequest(url: settings.endpoint)
-        request.method = .POST
-        request.headers = HTTPHeaders(settings.headers.map { ($0.key, $0.value) })
+        var headers = HTTPHeaders(settings.headers.map { ($0.key, $0.value) })
         let type = encoding == .json ? "application/json" : "application/x-protobuf"
-        request.headers.add(name: "Content-Type", value: type)
-        if settings.usesGzip { request.headers.add(name: "Content-Encoding", value: "gzip") }
-        if !request.headers.contains(name: "User-Agent") {
-            request.headers.add(name: "User-Agent", value: userAgent)
+        headers.add(name: "Content-Type", value: type)
+        if settings.usesGzip { headers.add(name: "Content-Encoding", value: "gzip") }
+        if !headers.contains(name: "User-Agent") {
+            headers.add(name: "User-Agent", value: userAgent)
         }
-        self.request = request
+        self.headers = headers
     }
 
     func post(_ body: ByteSlice, timeout: Duration) async -> ExportOutcome {
-        var request = request
-        request.body = .bytes(ByteBuffer(bytes: body.array))
-        return await withTaskGroup(of: ExportOutcome.self) { [request] group in
-            group.addTask { await send(request) }
-            // The client's own deadline does not cover the response body.
-            group.addTask {
-                try? await Task.sleep(for: timeout)
-                return Self.timedOut
-            }
-            defer { group.cancelAll() }
-            return await group.next() ?? Self.timedOut
-        }
-    }
-
-    func close() { client.shutdown { _ in } }
-
-    private func send(_ request: HTTPClientRequest) async -> ExportOutcome {
+        let response: OutboundResponse
         do {
-            let response = try await client.execute(request, deadline: .distantFuture)
-            let body = try? await response.body.collect(upTo: Limits.responseBytesMax)
-            return ExportOutcome(
-                status: response.status.code,
-                retryAfter: response.headers.first(name: "Retry-After")
-            ) {
-                let bytes = ByteSlice(body.map { Array($0.readableBytesView) } ?? [])
-                let decoded =
-                    encoding == .json
-                    ? try? ExportResponse(json: bytes) : try? ExportResponse(protobuf: bytes)
-                return decoded?.rejectedSpanCount ?? 0
-            }
+            response = try await client.send(
+                .POST,
+                to: endpoint,
+                headers: headers,
+                body: body,
+                maxBodyBytes: Limits.responseBytesMax,
+                timeout: timeout
+            )
         } catch {
-            return .retryable(reason: NetworkErrorText.sentence(of: error), retryAfter: nil)
+            // The collector has the spans, so a retry would duplicate them.
+            if error.kind == .tooLarge { return .accepted(rejectedSpanCount: 0) }
+            return .retryable(reason: error.description, retryAfter: nil)
+        }
+        return ExportOutcome(
+            status: UInt(response.status),
+            retryAfter: response.headers.first(name: "Retry-After")
+        ) {
+            let bytes = response.body
+            let decoded =
+                encoding == .json
+                ? try? ExportResponse(json: bytes) : try? ExportResponse(protobuf: bytes)
+            return decoded?.rejectedSpanCount ?? 0
         }
     }
 
-    private static let timedOut = ExportOutcome.retryable(
-        reason: "the collector did not answer in time",
-        retryAfter: nil
-    )
+    func close() { client.close() }
 }

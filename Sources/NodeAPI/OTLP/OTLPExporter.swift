@@ -27,17 +27,18 @@ public final class OTLPExporter: Sendable {
     ///   - resource: The attributes that describe the node, unless the variables replace them.
     ///   - version: Martlet's version.
     ///   - log: The destination of warnings about failed exports.
+    /// - Throws: `CLIError` if the proxy variables cannot be used.
     public convenience init(
         _ settings: OTLPSettings,
         tls: TLSConfiguration,
         resource: [(key: String, value: String)],
         version: String,
         log: Log
-    ) {
+    ) throws {
         let agent = "Martlet-OTLP-Exporter-Swift/\(version)"
         self.init(
             settings,
-            collector: HTTPCollector(settings, tls: tls, userAgent: agent),
+            collector: try HTTPCollector(settings, tls: tls, userAgent: agent),
             resource: resource,
             version: version,
             log: log

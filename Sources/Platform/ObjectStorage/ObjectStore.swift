@@ -6,17 +6,16 @@ public import MartletBytes
 /// visible to every reader once its write returns. A write that throws may still have taken effect.
 ///
 /// Each call retries transient failures itself for a bounded time, and ends early if its task is
-/// cancelled. `upload(_:mode:_:)`, `download(_:range:_:)` and `forEachObject(prefix:_:)` build on
+/// cancelled. `upload(_:_:)`, `download(_:range:_:)` and `forEachObject(prefix:_:)` build on
 /// these requirements, for objects and listings that do not fit in memory.
 public protocol ObjectStore: Sendable {
     /// The store's path or URL, for messages. It contains no secret.
     var location: String { get }
 
-    /// Stores `bytes` under `key`.
+    /// Stores `bytes` under `key`, replacing any existing object.
     ///
     /// A remote store verifies their checksum before it accepts them.
-    /// With `.ifAbsent`, a retry whose first attempt succeeded unnoticed can throw `.alreadyExists`.
-    func put(_ key: String, _ bytes: ByteSlice, mode: PutMode) async throws(ObjectStoreError)
+    func put(_ key: String, _ bytes: ByteSlice) async throws(ObjectStoreError)
 
     /// Returns exactly the bytes in `range`, or the whole object if it is nil.
     ///
@@ -41,7 +40,7 @@ public protocol ObjectStore: Sendable {
     /// Deletes the object. Deleting one that does not exist succeeds.
     func delete(_ key: String) async throws(ObjectStoreError)
 
-    /// Starts a multipart upload. Most callers use `upload(_:mode:_:)` instead.
+    /// Starts a multipart upload. Most callers use `upload(_:_:)` instead.
     func beginUpload(_ key: String) async throws(ObjectStoreError) -> any MultipartUpload
 
     /// Discards unfinished uploads, which crashed writers leave behind, and returns their number.
@@ -60,17 +59,10 @@ public protocol MultipartUpload: Sendable {
     func putPart(_ number: Int, at offset: Int, _ bytes: ByteSlice) async throws(ObjectStoreError)
 
     /// Joins the parts into the object.
-    func complete(mode: PutMode) async throws(ObjectStoreError)
+    func complete() async throws(ObjectStoreError)
 
     /// Discards the parts. If that fails, `ObjectStore.abortUploads` removes them later.
     func abort() async
-}
-
-/// What a write does if its key exists.
-public enum PutMode: Sendable {
-    case overwrite
-    /// The write throws `.alreadyExists` and leaves the existing object alone.
-    case ifAbsent
 }
 
 /// An object's metadata.
@@ -102,11 +94,6 @@ public struct ObjectPage: Sendable, Equatable {
 }
 
 extension ObjectStore {
-    /// Stores `bytes` under `key`, replacing any existing object.
-    public func put(_ key: String, _ bytes: ByteSlice) async throws(ObjectStoreError) {
-        try await put(key, bytes, mode: .overwrite)
-    }
-
     /// Returns the whole object.
     public func get(_ key: String) async throws(ObjectStoreError) -> ByteSlice {
         try await get(key, range: nil)

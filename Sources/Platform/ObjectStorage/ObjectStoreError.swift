@@ -9,8 +9,6 @@ public struct ObjectStoreError: Error, Sendable, Equatable, CustomStringConverti
         case checksumMismatch
         /// The object does not exist.
         case notFound
-        /// A write with `PutMode.ifAbsent` found an object.
-        case alreadyExists
         /// The object ends before the requested range does.
         case invalidRange
         case invalidKey
@@ -49,10 +47,6 @@ extension ObjectStoreError {
 
     public static func notFound(_ key: String, in location: String) -> ObjectStoreError {
         ObjectStoreError(.notFound, "'\(key)' does not exist in \(location)")
-    }
-
-    public static func alreadyExists(_ key: String, in location: String) -> ObjectStoreError {
-        ObjectStoreError(.alreadyExists, "'\(key)' already exists in \(location)")
     }
 
     public static func invalidRange(_ range: Range<Int>, of key: String) -> ObjectStoreError {

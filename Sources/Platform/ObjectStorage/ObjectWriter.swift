@@ -65,14 +65,14 @@ public final class ObjectWriter {
         }
     }
 
-    fileprivate func finish(mode: PutMode) async throws(ObjectStoreError) -> UploadedObject {
+    fileprivate func finish() async throws(ObjectStoreError) -> UploadedObject {
         if let failure { throw failure }
         if let upload {
             try await sendPart()
             while try await inflight.next() != nil {}
-            try await upload.complete(mode: mode)
+            try await upload.complete()
         } else {
-            try await store.put(key, buffer.slice, mode: mode)
+            try await store.put(key, buffer.slice)
         }
         return UploadedObject(size: size, sha256: hash.digest)
     }
@@ -93,7 +93,6 @@ extension ObjectStore {
     @discardableResult
     public func upload(
         _ key: String,
-        mode: PutMode = .overwrite,
         partBytes: Int = ObjectLimits.partBytes,
         _ body: (ObjectWriter) async throws -> Void
     ) async throws -> UploadedObject {
@@ -101,7 +100,7 @@ extension ObjectStore {
         let writer = ObjectWriter(store: self, key: key, partBytes: partBytes)
         do {
             try await body(writer)
-            return try await writer.finish(mode: mode)
+            return try await writer.finish()
         } catch {
             await writer.abort()
             throw error

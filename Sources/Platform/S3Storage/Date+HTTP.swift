@@ -1,6 +1,13 @@
 internal import FoundationEssentials
 
 extension Date {
+    /// Parses an ISO 8601 time, with or without fractional seconds.
+    init?(iso8601 text: String) {
+        let precise = try? ISO8601FormatStyle(includingFractionalSeconds: true).parse(text)
+        guard let date = precise ?? (try? ISO8601FormatStyle().parse(text)) else { return nil }
+        self = date
+    }
+
     /// Parses an HTTP date such as `Sun, 06 Nov 1994 08:49:37 GMT` (RFC 9110, section 5.6.7).
     init?(httpDate: String) {
         let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")

@@ -2,6 +2,7 @@ internal import Crypto
 internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletObjectStorage
+internal import MartletOutboundHTTP
 internal import MartletXML
 internal import NIOHTTP1
 
@@ -37,7 +38,7 @@ struct S3Client: Sendable {
     /// Sends `request` and passes a successful response to `decode`, whose errors are retried too.
     func send<Value>(
         _ request: S3Request,
-        decode: (HTTPResponse) throws(ObjectStoreError) -> Value
+        decode: (OutboundResponse) throws(ObjectStoreError) -> Value
     ) async throws(ObjectStoreError) -> Value {
         var request = request
         request.headers["host"] = configuration.host
@@ -89,7 +90,7 @@ struct S3Client: Sendable {
         payloadHash: String,
         mayRenew: Bool = true
     )
-        async throws(ObjectStoreError) -> HTTPResponse
+        async throws(ObjectStoreError) -> OutboundResponse
     {
         let identity = try await credentials.current()
         let path = configuration.path(of: request.key)

@@ -1,5 +1,6 @@
 public import MartletBytes
 internal import FoundationEssentials
+internal import MartletOutboundHTTP
 internal import NIOHTTP1
 public import MartletUserInput
 public import MartletObjectStorage
@@ -11,16 +12,16 @@ public struct S3Store: ObjectStore {
 
     /// Checks the settings and reads the credentials, without using the network.
     ///
-    /// `environment` holds the `AWS_*` variables. Nil `trustRoots` trusts the system's CAs.
+    /// `environment` holds the `AWS_*` and proxy variables. Nil `authorities` trusts the system's CAs.
     public init(
         _ bucket: ObjectStoreSettings.Bucket,
         environment: [String: String],
-        trustRoots: NIOSSLTrustRoots?
+        authorities: [NIOSSLCertificate]?
     ) throws(CLIError) {
         try self.init(
             bucket,
             environment: environment,
-            trustRoots: trustRoots,
+            authorities: authorities,
             policy: RetryPolicy()
         )
     }
@@ -28,49 +29,37 @@ public struct S3Store: ObjectStore {
     init(
         _ bucket: ObjectStoreSettings.Bucket,
         environment: [String: String],
-        trustRoots: NIOSSLTrustRoots?,
+        authorities: [NIOSSLCertificate]?,
         policy: RetryPolicy,
         now: @escaping @Sendable () -> Date = { .now }
     ) throws(CLIError) {
         let variables = AWSVariables(environment)
         let configuration = try S3Configuration(bucket, environment: variables)
+        var options = OutboundClient.Options(authorities: authorities)
+        options.environment = environment
         let source = try CredentialSource(
-            file: bucket.credentialsFile,
+            bucket,
             region: configuration.region,
-            environment: variables
+            environment: variables,
+            options: options,
+            policy: policy
         )
-        let transport = HTTPTransport(trustRoots: trustRoots, policy: policy)
+        let url = "\(configuration.scheme)://\(configuration.host)"
         client = S3Client(
             configuration: configuration,
             policy: policy,
-            transport: transport,
-            credentials: CredentialCache(
-                source: source,
-                transport: transport,
-                timeout: policy.baseTimeout,
-                now: now
-            )
+            transport: try HTTPTransport(for: url, options: options, policy: policy),
+            credentials: CredentialCache(source: source, timeout: policy.baseTimeout, now: now)
         )
     }
 
     public var location: String { client.configuration.location }
 
-    public func put(_ key: String, _ bytes: ByteSlice, mode: PutMode) async throws(ObjectStoreError)
-    {
+    public func put(_ key: String, _ bytes: ByteSlice) async throws(ObjectStoreError) {
         try ObjectKey.validate(key)
-        var request = S3Request(method: .PUT, action: "s3:PutObject", key: key, body: bytes)
-        guard mode == .ifAbsent else { return try await client.send(request) }
-        let writeID = WriteID()
-        request.headers = writeID.headers
-        request.headers["if-none-match"] = "*"
-        do {
-            try await client.send(request)
-        } catch {
-            guard error.kind == .alreadyExists else { throw error }
-            guard try await writeID.wrote(key, with: client) else {
-                throw .alreadyExists(key, in: location)
-            }
-        }
+        try await client.send(
+            S3Request(method: .PUT, action: "s3:PutObject", key: key, body: bytes)
+        )
     }
 
     public func get(_ key: String, range: Range<Int>?) async throws(ObjectStoreError) -> ByteSlice {

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletObjectStorage
+internal import MartletOutboundHTTP
 internal import MartletXML
 internal import NIOHTTP1
 internal import Synchronization
@@ -60,7 +61,7 @@ final class S3Upload: MultipartUpload {
         }
     }
 
-    func complete(mode: PutMode) async throws(ObjectStoreError) {
+    func complete() async throws(ObjectStoreError) {
         let parts = tags.withLock { $0 }.sorted { $0.key < $1.key }.map { number, tag in
             let escaped = tag.replacing("&", with: "&amp;").replacing("<", with: "&lt;")
             return "<Part><PartNumber>\(number)</PartNumber><ETag>\(escaped)</ETag></Part>"
@@ -68,7 +69,6 @@ final class S3Upload: MultipartUpload {
         var request = S3Request(method: .POST, action: "s3:PutObject", key: key, isSlow: true)
         request.query = ["uploadId": uploadID]
         request.headers["content-type"] = "application/xml"
-        request.headers["if-none-match"] = mode == .ifAbsent ? "*" : nil
         request.body = ByteSlice(
             "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"
                 + parts.joined() + "</CompleteMultipartUpload>"
@@ -76,9 +76,9 @@ final class S3Upload: MultipartUpload {
         do {
             _ = try await client.document(named: "CompleteMultipartUploadResult", request)
         } catch {
-            guard error.kind == .notFound || error.kind == .alreadyExists else { throw error }
+            guard error.kind == .notFound else { throw error }
             if try await writeID.wrote(key, with: client) { return }
-            throw error.kind == .notFound ? Self.aborted(error) : error
+            throw Self.aborted(error)
         }
     }
 

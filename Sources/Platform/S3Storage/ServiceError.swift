@@ -1,4 +1,5 @@
 internal import MartletObjectStorage
+internal import MartletOutboundHTTP
 internal import MartletXML
 internal import NIOHTTP1
 
@@ -18,7 +19,7 @@ struct ServiceError {
     private let region: String?
 
     /// Reads the error document, and removes `secrets` in case the server echoes them.
-    init(_ response: HTTPResponse, secrets: [String]) {
+    init(_ response: OutboundResponse, secrets: [String]) {
         func clean(_ text: String) -> String {
             let text = secrets.reduce(text) { $0.replacing($1, with: "[secret]") }
             let printable = text.utf8.map { (0x20...0x7e).contains($0) ? $0 : 0x20 }
@@ -63,7 +64,6 @@ struct ServiceError {
     private func diagnosis(action: String) -> (ObjectStoreError.Kind, fix: String?) {
         switch (code, status) {
         case ("NoSuchKey", _), ("NoSuchUpload", _): return (.notFound, nil)
-        case (_, 412): return (.alreadyExists, nil)
         case (_, 416): return (.invalidRange, nil)
         case ("EntityTooLarge", _): return (.tooLarge, nil)
         case ("BadDigest", _), ("InvalidDigest", _), ("XAmzContentSHA256Mismatch", _):

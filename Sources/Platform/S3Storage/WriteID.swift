@@ -1,9 +1,10 @@
 internal import MartletObjectStorage
+internal import MartletOutboundHTTP
 internal import NIOHTTP1
 
 /// A random value in an object's metadata, by which a write recognizes its own result.
 ///
-/// If a response is lost, the retry finds that the object exists or that the upload is gone.
+/// If a response is lost, the retry finds that the upload is gone.
 struct WriteID: Sendable {
     private static let header = "x-amz-meta-martlet-write"
     private let value = (0..<2).map { _ in String(UInt64.random(in: 0 ... .max), radix: 16) }

@@ -3,12 +3,7 @@ internal import MartletUserInput
 internal import MartletXML
 
 extension XMLTree {
-    /// The element's text as an ISO 8601 time, with or without fractional seconds.
-    var date: Date? {
-        let text = text.trimmed
-        return (try? Date.ISO8601FormatStyle(includingFractionalSeconds: true).parse(text))
-            ?? (try? Date.ISO8601FormatStyle().parse(text))
-    }
+    var date: Date? { Date(iso8601: text.trimmed) }
 
     /// Whether this listing is followed by another page.
     var isTruncated: Bool { self["IsTruncated"]?.text.trimmed == "true" }

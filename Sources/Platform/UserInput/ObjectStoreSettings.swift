@@ -20,11 +20,17 @@ public enum ObjectStoreSettings: Sendable, Equatable {
         public var addressing = Addressing.auto
         public var caFile: String?
         public var credentialsFile: String?
+        public var auth = Auth.default
 
         public init(name: String, prefix: String) {
             self.name = name
             self.prefix = prefix
         }
+    }
+
+    /// The source of credentials; `default` is a file or the `AWS_*` variables, never a metadata service.
+    public enum Auth: String, Sendable, CaseIterable {
+        case `default`, container, instance
     }
 
     /// Whether the bucket's name goes in the path or in the host name.

@@ -31,6 +31,12 @@ public enum TextFile {
         return Array(bytes.prefix(count))
     }
 
+    /// Whether the path exists but is not a regular file, so that reading it again could block.
+    public static func isSpecial(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT != S_IFREG
+    }
+
     /// Decodes UTF-8, or UTF-16 with a byte order mark, as Notepad and PowerShell write it.
     public static func decode(_ bytes: [UInt8]) -> String {
         if bytes.starts(with: [0xef, 0xbb, 0xbf]) {

@@ -65,12 +65,12 @@ extension TLSConfiguration {
         key: String? = nil
     ) throws(AdminTLSError) -> TLSConfiguration {
         var configuration = makeClientConfiguration()
-        TLSPolicy.enableKeyTypes(in: &configuration)
         if let authority {
-            guard let roots = certificates(in: authority).flatMap({ try? TLSPolicy.trustRoots($0) })
+            guard let roots = certificates(in: authority)
             else { throw AdminTLSError(description: "the CA certificate is not in PEM format") }
-            configuration.trustRoots = roots
+            configuration.trustRoots = .certificates(roots)
         }
+        ClientTrust.apply(to: &configuration)
         guard certificate != nil || key != nil else { return configuration }
         guard let certificate, let key else {
             throw AdminTLSError(description: "a client certificate and its key are needed together")

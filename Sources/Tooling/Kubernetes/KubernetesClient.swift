@@ -1,3 +1,4 @@
+internal import MartletOutboundHTTP
 internal import MartletResilience
 internal import AsyncHTTPClient
 internal import FoundationEssentials
@@ -33,7 +34,7 @@ public struct KubernetesClient: Sendable {
     private static let watchSeconds: Int64 = 300
 
     private let configuration: KubernetesConfiguration
-    private let http: HTTPClient
+    private let http: OutboundClient
 
     /// The field manager of writes, and the source of events.
     private let component: String
@@ -44,21 +45,16 @@ public struct KubernetesClient: Sendable {
         component: String,
         _ body: (KubernetesClient) async throws -> Void
     ) async throws {
-        var settings = HTTPClient.Configuration(
-            tlsConfiguration: configuration.tls,
-            redirectConfiguration: .disallow,
-            timeout: .init(connect: .seconds(5), read: .seconds(watchSeconds + 30))
-        )
+        var options = OutboundClient.Options()
+        options.tls = configuration.tls
+        options.connectTimeout = .seconds(5)
+        options.retriesConnecting = true
+        options.idleTimeout = .seconds(watchSeconds + 30)
         // Each watch holds a connection if the server, or a proxy before it, lacks HTTP/2.
-        settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 1_024
-        let http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
-        do {
-            try await body(Self(configuration: configuration, http: http, component: component))
-        } catch {
-            try? await http.shutdown()
-            throw error
-        }
-        try await http.shutdown()
+        options.maxConnections = 1_024
+        let http = try OutboundClient(for: configuration.server, options: options)
+        defer { http.close() }
+        try await body(Self(configuration: configuration, http: http, component: component))
     }
 
     /// Returns nil if the object does not exist.
@@ -252,7 +248,7 @@ extension KubernetesClient {
     }
 
     private func open(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
-        let response = try await http.execute(request, timeout: TimeAmount(Self.requestTimeout))
+        let response = try await http.open(request, timeout: Self.requestTimeout)
         guard response.status.code >= 300 else { return response }
         let body = try await response.body.collect(upTo: Self.responseBytesMax)
         let status: KubernetesError? = try? Self.decode(Data(body.readableBytesView))

@@ -126,7 +126,8 @@ extension KubernetesConfiguration {
         if let name = unsupported.first(where: { (user[$0] ?? cluster[$0] ?? .null) != .null }) {
             throw Failure(
                 description: "the kubeconfig field '\(name)' is not supported: "
-                    + "connect directly, with a token or a client certificate"
+                    + (name == "proxy-url"
+                        ? "set HTTPS_PROXY" : "use a token or a client certificate")
             )
         }
         guard let url = cluster["server"]?.string, url.contains(/^https?:\/\/./) else {

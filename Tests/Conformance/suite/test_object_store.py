@@ -67,6 +67,8 @@ def test_another_client_reads_what_is_written(s3, name):
     assert "s3:DeleteObject" in stderr and "objects may remain" in stderr
     large, small = (s3.get(key) for key, size in sorted(s3.objects(name).items()) if size)
     assert large == (small * 200)[: 17 << 20] and len(large) == 17 << 20
+    # Some stores reject conditional writes, which Martlet does not need.
+    assert not any("If-None-Match" in headers for _, _, headers in proxy.requests)
 
 
 @pytest.mark.parametrize("fault", ["503", "refuse", "cut", "lose", "corrupt"])

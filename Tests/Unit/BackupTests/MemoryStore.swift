@@ -30,7 +30,7 @@ final class MemoryStore: ObjectStore {
         }
     }
 
-    func put(_ key: String, _ bytes: ByteSlice, mode: PutMode) async throws(ObjectStoreError) {
+    func put(_ key: String, _ bytes: ByteSlice) async throws(ObjectStoreError) {
         let isStored = state.withLock { state in
             guard state.writesLeft > 0, !Task.isCancelled else { return false }
             state.writesLeft -= 1

@@ -50,26 +50,6 @@ import Testing
         #expect(try await store.get("a/b") == "")
     }
 
-    @Test func oneOfManyConditionalWritesWins() async throws {
-        let winners = await withTaskGroup(of: String?.self) { [store] group in
-            for number in 0..<16 {
-                group.addTask {
-                    let text = "\(number)"
-                    return (try? await store.put("a/k", ByteSlice(text), mode: .ifAbsent)).map {
-                        _ in text
-                    }
-                }
-            }
-            return await group.reduce(into: [String]()) { if let text = $1 { $0.append(text) } }
-        }
-        let stored = try await store.get("a/k").text
-        #expect(winners == [stored])
-        #expect(
-            await failure { try await store.put("a/k", "x", mode: .ifAbsent) } == .alreadyExists
-        )
-        #expect(try files() == ["a", "a/k"])
-    }
-
     @Test func writesSurviveTheRemovalOfEmptyFolders() async throws {
         try await withThrowingTaskGroup { [store] group in
             for number in 0..<4 {
@@ -121,7 +101,7 @@ import Testing
         let names = [
             "..", ".", "%2E", "a/b", "a%2Fb", "x~", "\n", "ü", String(repeating: "k", count: 240),
         ]
-        for name in names { try await store.put(ObjectKey.escape(name), "x", mode: .ifAbsent) }
+        for name in names { try await store.put(ObjectKey.escape(name), "x") }
         #expect(try files().count == names.count)
     }
 
@@ -182,8 +162,8 @@ import Testing
         )
         #expect(try await store.abortUploads(prefix: "", olderThan: .seconds(3_600)) == 0)
         #expect(try await store.abortUploads(prefix: "a/", olderThan: .zero) == 1)
-        #expect(await failure { try await doomed.complete(mode: .overwrite) } == .unavailable)
-        try await kept.complete(mode: .overwrite)
+        #expect(await failure { try await doomed.complete() } == .unavailable)
+        try await kept.complete()
         #expect(try files() == ["a", "a/2", "b", "b/1"])
     }
 }

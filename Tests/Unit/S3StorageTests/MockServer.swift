@@ -92,7 +92,7 @@ final class MockServer: Sendable {
         return try S3Store(
             settings,
             environment: environment,
-            trustRoots: nil,
+            authorities: nil,
             policy: policy,
             now: now
         )

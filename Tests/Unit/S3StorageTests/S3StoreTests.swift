@@ -92,7 +92,7 @@ import Testing
             Reply(body: "\n <?xml version=\"1.0\"?><Error><Code>InvalidPart</Code></Error>")
         )
         let upload = try await server.store().beginUpload("k")
-        let error = await failure { try await upload.complete(mode: .overwrite) }
+        let error = await failure { try await upload.complete() }
         #expect(error?.kind == .rejected && server.requests.count == 4)
     }
 

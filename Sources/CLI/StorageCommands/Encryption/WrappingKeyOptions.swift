@@ -23,6 +23,21 @@ struct WrappingKeyOptions: ParsableArguments {
     @Option(help: ArgumentHelp("PEM CA certificates for Vault.", valueName: "file"))
     var encryptionVaultCaFile: String?
 
+    @Option(help: ArgumentHelp(setting: .vaultNamespace))
+    var encryptionVaultNamespace: String?
+
+    @Option(help: ArgumentHelp(setting: .vaultAuth))
+    var encryptionVaultAuth: String?
+
+    @Option(help: ArgumentHelp(setting: .vaultAuthMount))
+    var encryptionVaultAuthMount: String?
+
+    @Option(help: ArgumentHelp(setting: .vaultRole))
+    var encryptionVaultRole: String?
+
+    @Option(help: ArgumentHelp(setting: .vaultSecretFile))
+    var encryptionVaultSecretFile: String?
+
     /// Returns nil if no option is given.
     func source() throws(CLIError) -> WrappingKeySource? {
         try source(keyFile: encryptionKeyFile, vaultKey: encryptionVaultKey, usesVault: true)
@@ -40,6 +55,11 @@ struct WrappingKeyOptions: ParsableArguments {
                 ("vault-address", encryptionVaultAddress),
                 ("vault-token-file", encryptionVaultTokenFile),
                 ("vault-ca-file", encryptionVaultCaFile),
+                ("vault-namespace", encryptionVaultNamespace),
+                ("vault-auth", encryptionVaultAuth),
+                ("vault-auth-mount", encryptionVaultAuthMount),
+                ("vault-role", encryptionVaultRole),
+                ("vault-secret-file", encryptionVaultSecretFile),
             ]
         }
         let flags = values.compactMap { name, value in value.map { "--encryption-\(name)=\($0)" } }

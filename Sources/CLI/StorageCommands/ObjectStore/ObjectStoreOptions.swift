@@ -14,31 +14,30 @@ struct ObjectStoreOptions: ParsableArguments {
     )
     var objectStore: String?
 
-    @Option(help: Self.help(.objectStoreEndpoint))
+    @Option(help: ArgumentHelp(setting: .objectStoreEndpoint))
     var objectStoreEndpoint: String?
 
-    @Option(help: Self.help(.objectStoreRegion))
+    @Option(help: ArgumentHelp(setting: .objectStoreRegion))
     var objectStoreRegion: String?
 
-    @Option(help: Self.help(.objectStoreAddressing))
+    @Option(help: ArgumentHelp(setting: .objectStoreAddressing))
     var objectStoreAddressing: String?
 
-    @Option(help: Self.help(.objectStoreCA), completion: .file())
+    @Option(help: ArgumentHelp(setting: .objectStoreCA), completion: .file())
     var objectStoreCaFile: String?
 
-    @Option(help: Self.help(.objectStoreCredentials), completion: .file())
+    @Option(help: ArgumentHelp(setting: .objectStoreCredentials), completion: .file())
     var objectStoreCredentialsFile: String?
 
-    private static func help(_ setting: Setting) -> ArgumentHelp {
-        ArgumentHelp(setting.help, valueName: setting.valueName)
-    }
+    @Option(help: ArgumentHelp(setting: .objectStoreAuth))
+    var objectStoreAuth: String?
 
     /// Returns nil if neither a flag nor a variable names a store.
     func settings() throws(CLIError) -> ObjectStoreSettings? {
         let values = [
             ("", objectStore), ("-endpoint", objectStoreEndpoint), ("-region", objectStoreRegion),
             ("-addressing", objectStoreAddressing), ("-ca-file", objectStoreCaFile),
-            ("-credentials-file", objectStoreCredentialsFile),
+            ("-credentials-file", objectStoreCredentialsFile), ("-auth", objectStoreAuth),
         ]
         return try ObjectStoreSettings(
             flags: values.compactMap { name, value in value.map { "--object-store\(name)=\($0)" } },
@@ -56,4 +55,8 @@ struct ObjectStoreOptions: ParsableArguments {
         }
         return try settings.open()
     }
+}
+
+extension ArgumentHelp {
+    init(setting: Setting) { self.init(setting.help, valueName: setting.valueName) }
 }

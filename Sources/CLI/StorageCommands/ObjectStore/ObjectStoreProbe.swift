@@ -55,9 +55,9 @@ struct ObjectStoreProbe {
             return elapsed / .seconds(1)
         }
         let size = largeBytes ?? ObjectLimits.partBytes + 1
-        try await step("write") { try await store.put(small, pattern, mode: .ifAbsent) }
+        try await step("write") { try await store.put(small, "first") }
         mayHaveObjects = true
-        try await step("conditional write") { try await checkConditionalWrite() }
+        try await step("overwrite") { try await store.put(small, pattern) }
         try await step("ranged read") { try await checkRead() }
         try await step("list") { try await checkList() }
         let upload = try await step("upload") { try await uploadLarge(size) }
@@ -65,16 +65,6 @@ struct ObjectStoreProbe {
         try await step("abort upload") { try await checkAbort() }
         try await step("delete") { try await checkDelete() }
         return (upload, download)
-    }
-
-    private func checkConditionalWrite() async throws {
-        do {
-            try await store.put(small, "other", mode: .ifAbsent)
-        } catch {
-            guard error.kind == .alreadyExists else { throw error }
-            return
-        }
-        throw WrongResult(cause: "it ignored If-None-Match and replaced an existing object")
     }
 
     private func checkRead() async throws {
@@ -99,7 +89,7 @@ struct ObjectStoreProbe {
     }
 
     private func uploadLarge(_ size: Int) async throws {
-        try await store.upload(large, mode: .ifAbsent) { writer in
+        try await store.upload(large) { writer in
             while writer.size < size {
                 try await writer.write(pattern[0..<min(pattern.count, size - writer.size)])
             }

@@ -20,6 +20,9 @@ public struct OIDCSettings: Sendable, Equatable {
 
     /// The PEM file with the CAs of an https key source; nil trusts the system's.
     public var authorityFile: String?
+
+    /// The file with a bearer token for a key source that is a URL.
+    public var tokenFile: String?
     public var userClaim = "sub"
 
     /// Nil puts every user in the tenant `default`; otherwise each token must have this claim.
@@ -40,7 +43,10 @@ extension OIDCSettings {
     init?(_ settings: Settings) throws(CLIError) {
         let required: [Setting] = [.oidcIssuer, .oidcAudience, .oidcJWKS]
         let all =
-            required + [.oidcRefresh, .oidcCA, .oidcUserClaim, .oidcTenantClaim, .oidcGroupsClaim]
+            required + [
+                .oidcRefresh, .oidcCA, .oidcTokenFile, .oidcUserClaim, .oidcTenantClaim,
+                .oidcGroupsClaim,
+            ]
         let given = all.flatMap(settings.values)
         guard let first = given.first else { return nil }
         if let empty = given.first(where: { $0.text.trimmed.isEmpty }) {
@@ -69,6 +75,14 @@ extension OIDCSettings {
             refreshNanoseconds = try refresh.nanoseconds(atLeast: "1s", example: "5m")
         }
         authorityFile = try settings[.oidcCA].map(settings.path)
+        tokenFile = try settings[.oidcTokenFile].map(settings.path)
+        if case .file = keySource, let token = settings[.oidcTokenFile] {
+            throw CLIError(
+                failure: "\(token.label) requires a URL in \(keys.label)",
+                cause: "the token is sent to the server that has the keys",
+                fix: "give the URL, or remove the setting"
+            )
+        }
         userClaim = settings[.oidcUserClaim]?.text ?? userClaim
         tenantClaim = settings[.oidcTenantClaim]?.text
         groupsClaim = settings[.oidcGroupsClaim]?.text
@@ -130,6 +144,11 @@ extension Setting {
         "oidc-ca-file",
         "file",
         "PEM CA certificates for the server of --oidc-jwks. By default the system's."
+    )
+    static let oidcTokenFile = Setting(
+        "oidc-jwks-token-file",
+        "file",
+        "A bearer token for the server of --oidc-jwks, such as a Kubernetes service account's."
     )
     static let oidcUserClaim = Setting(
         "oidc-user-claim",

@@ -96,6 +96,14 @@ extension ObjectStoreSettings {
         bucket.addressing = try settings[.objectStoreAddressing]?.word() ?? .auto
         bucket.caFile = try settings[.objectStoreCA].map(settings.path)
         bucket.credentialsFile = try settings[.objectStoreCredentials].map(settings.path)
+        bucket.auth = try settings[.objectStoreAuth]?.word() ?? .default
+        if bucket.auth != .default, let file = settings[.objectStoreCredentials] {
+            throw CLIError(
+                failure: "\(file.label) cannot be combined with --object-store-auth \(bucket.auth)",
+                cause: "credentials come from one source",
+                fix: "remove one of them"
+            )
+        }
         return bucket
     }
 
@@ -111,7 +119,7 @@ extension ObjectStoreSettings {
 extension Setting {
     fileprivate static let s3Settings = [
         objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
-        objectStoreCredentials,
+        objectStoreCredentials, objectStoreAuth,
     ]
 
     static let objectStore = Setting(
@@ -144,5 +152,11 @@ extension Setting {
         "object-store-credentials-file",
         "file",
         "S3 credentials in the format of ~/.aws/credentials. By default they come from the AWS_* variables."
+    )
+    public static let objectStoreAuth = Setting(
+        "object-store-auth",
+        "source",
+        default: "default",
+        "The source of S3 credentials: default (the file or the variables), container (ECS or EKS Pod Identity) or instance (EC2)."
     )
 }

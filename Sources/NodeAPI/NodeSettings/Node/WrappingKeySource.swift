@@ -15,8 +15,9 @@ public struct VaultSettings: Sendable, Equatable {
     public let mount: String
     public let keyName: String
 
-    /// Nil if the token is in `VAULT_TOKEN`.
-    public let tokenFile: String?
+    /// Empty for the root namespace, and nil if `VAULT_NAMESPACE` applies.
+    public let namespace: String?
+    public let auth: VaultAuth
 
     /// Nil if the system's CA certificates are trusted.
     public let caFile: String?
@@ -25,8 +26,11 @@ public struct VaultSettings: Sendable, Equatable {
 extension Settings {
     /// Validates the encryption settings without reading a file; nil if none is given.
     public func wrappingKeySource() throws(CLIError) -> WrappingKeySource? {
-        let vault = [Setting.vaultKey, .vaultAddress, .vaultTokenFile, .vaultCA]
-            .compactMap { self[$0] }.first
+        let vaultSettings: [Setting] = [
+            .vaultKey, .vaultAddress, .vaultTokenFile, .vaultCA, .vaultNamespace, .vaultAuth,
+            .vaultAuthMount, .vaultRole, .vaultSecretFile,
+        ]
+        let vault = vaultSettings.compactMap { self[$0] }.first
         if let file = self[.encryptionKeyFile] {
             guard let vault else { return .file(try path(file)) }
             throw CLIError(
@@ -45,17 +49,14 @@ extension Settings {
             )
         }
         let (mount, name) = try Self.transitKey(key)
-        var files: [Setting: String] = [:]
-        for setting in [Setting.vaultTokenFile, .vaultCA] {
-            if let value = self[setting] { files[setting] = try path(value) }
-        }
         return .vault(
             VaultSettings(
                 address: try Self.vaultAddress(address),
                 mount: mount,
                 keyName: name,
-                tokenFile: files[.vaultTokenFile],
-                caFile: files[.vaultCA]
+                namespace: try self[.vaultNamespace]?.vaultPath(example: "admin"),
+                auth: try VaultAuth(self),
+                caFile: try self[.vaultCA].map(path)
             )
         )
     }
@@ -63,13 +64,7 @@ extension Settings {
     /// A bare name is on Vault's default mount, and Vault's own `MOUNT/keys/NAME` is accepted too.
     private static func transitKey(_ value: SettingValue) throws(CLIError) -> (String, String) {
         var parts = value.text.split(separator: "/")
-        let isValid = parts.allSatisfy { part in
-            part.first != "."
-                && part.allSatisfy {
-                    $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0))
-                }
-        }
-        guard isValid, let name = parts.popLast() else {
+        guard value.isVaultPath, let name = parts.popLast() else {
             throw value.invalid(
                 "Vault key",
                 expected: "a mount and a key name of letters, digits, '-', '_' and '.'",

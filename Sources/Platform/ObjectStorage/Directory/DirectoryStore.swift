@@ -13,13 +13,12 @@ public struct DirectoryStore: ObjectStore {
 
     public var location: String { root }
 
-    public func put(_ key: String, _ bytes: ByteSlice, mode: PutMode) async throws(ObjectStoreError)
-    {
+    public func put(_ key: String, _ bytes: ByteSlice) async throws(ObjectStoreError) {
         try await BlockingIO.run { () throws(ObjectStoreError) in
             let upload = try DirectoryUpload(key: key, root: root)
             do throws(ObjectStoreError) {
                 try upload.write(bytes, at: 0)
-                try upload.commit(mode: mode)
+                try upload.commit()
             } catch {
                 upload.discard()
                 throw error

@@ -6,8 +6,6 @@ struct DirectoryUpload: MultipartUpload {
     /// How often to recreate folders that concurrent deletions remove.
     private static let maxAttempts = 100
 
-    private let key: String
-    private let root: String
     private let folders: FolderPath
     private let name: String
     private let temporaryName: String
@@ -15,8 +13,6 @@ struct DirectoryUpload: MultipartUpload {
 
     init(key: String, root: String) throws(ObjectStoreError) {
         var components = try ObjectKey.validate(key)
-        self.key = key
-        self.root = root
         name = components.removeLast()
         temporaryName = "\(name).\(String(UInt64.random(in: 1 << 44..<1 << 48), radix: 16))~"
         for _ in 0..<Self.maxAttempts {
@@ -47,8 +43,8 @@ struct DirectoryUpload: MultipartUpload {
         try await BlockingIO.run { () throws(ObjectStoreError) in try write(bytes, at: offset) }
     }
 
-    func complete(mode: PutMode) async throws(ObjectStoreError) {
-        try await BlockingIO.run { () throws(ObjectStoreError) in try commit(mode: mode) }
+    func complete() async throws(ObjectStoreError) {
+        try await BlockingIO.run { () throws(ObjectStoreError) in try commit() }
     }
 
     func abort() async { try? await BlockingIO.run { discard() } }
@@ -57,23 +53,13 @@ struct DirectoryUpload: MultipartUpload {
         try file.write(bytes, at: offset)
     }
 
-    func commit(mode: PutMode) throws(ObjectStoreError) {
+    func commit() throws(ObjectStoreError) {
         try file.sync()
         let folder = folders.last.descriptor
-        // Unlike a rename, a link fails if the name exists, also on NFS.
-        let result =
-            switch mode {
-            case .overwrite: renameat(folder, temporaryName, folder, name)
-            case .ifAbsent: linkat(folder, temporaryName, folder, name, 0)
-            }
-        let code = errno
-        guard result == 0 || code == EEXIST else {
-            throw ObjectStoreError(errno: code, "publish", file.path)
+        guard renameat(folder, temporaryName, folder, name) == 0 else {
+            throw ObjectStoreError(errno: errno, "publish", file.path)
         }
-        if mode == .ifAbsent { unlinkat(folder, temporaryName, 0) }
-        // Also if the object exists: its writer may not have synced it yet, and our caller relies on it.
         try folders.sync()
-        guard result == 0 else { throw .alreadyExists(key, in: root) }
     }
 
     func discard() { _ = try? folders.remove(temporaryName) }

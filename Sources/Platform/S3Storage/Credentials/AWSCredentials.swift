@@ -54,6 +54,14 @@ struct CredentialsFile: Sendable {
             sessionToken: values["aws_session_token"]
         )
         if let credentials { return credentials }
+        let unsupported = ["credential_process", "role_arn", "sso_session", "sso_start_url"]
+        if let key = unsupported.first(where: { values[$0] != nil }) {
+            throw CLIError(
+                failure: "\(path) has no keys for the profile '\(profile)'",
+                cause: "\(key) is not supported",
+                fix: "write keys to the file, or use a web identity or --object-store-auth"
+            )
+        }
         throw CLIError(
             failure: "\(path) has no valid credentials for the profile '\(profile)'",
             cause: "expected the lines 'aws_access_key_id = …' and 'aws_secret_access_key = …' "

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import Glibc
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 /// Holds the current credentials, and renews them in the background before they expire.
 actor CredentialCache {
@@ -16,7 +16,6 @@ actor CredentialCache {
     private static let retrySeconds: TimeInterval = 10
 
     private let source: CredentialSource
-    private let transport: HTTPTransport
     private let timeout: Duration
     private let now: @Sendable () -> Date
     private var entry: Entry?
@@ -24,12 +23,10 @@ actor CredentialCache {
 
     init(
         source: CredentialSource,
-        transport: HTTPTransport,
         timeout: Duration,
         now: @escaping @Sendable () -> Date
     ) {
         self.source = source
-        self.transport = transport
         self.timeout = timeout
         self.now = now
         entry =
@@ -38,7 +35,7 @@ actor CredentialCache {
                 Entry(credentials: credentials, renewal: .distantFuture)
             case .file(_, let initial):
                 Entry(credentials: initial, renewal: now() + Self.fileSeconds)
-            case .webIdentity: nil
+            case .webIdentity, .metadata: nil
             }
     }
 
@@ -80,22 +77,24 @@ actor CredentialCache {
             return Entry(credentials: credentials, renewal: .distantFuture)
         case .file(let file, let initial):
             // A pipe can be read only once, and a file may be half written.
-            var status = stat()
-            let isRegular = stat(file.path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-            let credentials = (isRegular ? try? file.read() : nil) ?? entry?.credentials ?? initial
+            let fresh = TextFile.isSpecial(file.path) ? nil : try? file.read()
+            let credentials = fresh ?? entry?.credentials ?? initial
             return Entry(credentials: credentials, renewal: now() + Self.fileSeconds)
-        case .webIdentity(let identity):
-            let (credentials, expiry) = try await identity.assumeRole(
-                over: transport,
-                timeout: timeout
-            )
-            let start = now()
-            let lifetime = expiry.timeIntervalSince(start)
-            return Entry(
-                credentials: credentials,
-                renewal: start + lifetime / 2,
-                expiry: start + lifetime * 0.9
-            )
+        case .webIdentity(let identity, let transport):
+            return temporary(try await identity.assumeRole(over: transport, timeout: timeout))
+        case .metadata(let service, let transport):
+            return temporary(try await service.credentials(over: transport))
         }
+    }
+
+    private func temporary(_ grant: (credentials: AWSCredentials, expiry: Date)) -> Entry {
+        let start = now()
+        // During an outage, EC2 serves credentials that stay valid after their stated expiry.
+        let lifetime = max(grant.expiry.timeIntervalSince(start), 2 * Self.retrySeconds)
+        return Entry(
+            credentials: grant.credentials,
+            renewal: start + lifetime / 2,
+            expiry: start + lifetime * 0.9
+        )
     }
 }

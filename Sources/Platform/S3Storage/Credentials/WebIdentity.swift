@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
+internal import MartletOutboundHTTP
 internal import MartletUserInput
 internal import MartletObjectStorage
 internal import MartletXML
@@ -84,7 +85,7 @@ struct WebIdentity: Sendable {
     }
 
     private static func credentials(
-        in response: HTTPResponse,
+        in response: OutboundResponse,
         token: String
     )
         throws(ObjectStoreError) -> (credentials: AWSCredentials, expiry: Date)

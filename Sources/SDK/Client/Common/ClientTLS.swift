@@ -1,3 +1,4 @@
+internal import MartletSockets
 public import NIOSSL
 
 /// Which servers a client trusts, and the certificate that it presents.
@@ -10,12 +11,14 @@ public struct ClientTLS: Sendable {
     let source: Source
 
     /// Trusts the system's certificate authorities, and presents no certificate.
+    ///
+    /// `SSL_CERT_FILE` replaces the system's bundle, and `SSL_CERT_DIR` its directory.
     public static let systemRoots = ClientTLS.files()
 
     /// Reads PEM files, and reads them again for later connections so that they can be rotated.
     ///
     /// - Parameters:
-    ///   - ca: The path of the certificate authorities to trust, or nil for the system's.
+    ///   - ca: The path of the certificate authorities to trust, roots or intermediates, or nil for the system's.
     ///   - certificate: The path of the client's certificate chain, if it presents one.
     ///   - key: The path of that certificate's private key.
     /// - Returns: The TLS settings.
@@ -55,15 +58,8 @@ public struct ClientTLS: Sendable {
         case .configuration(let configuration): return configuration
         case .files(let ca, let certificate, let key):
             var configuration = TLSConfiguration.makeClientConfiguration()
-            configuration.minimumTLSVersion = .tlsv12
-            // BoringSSL's default list leaves out Ed25519 and P-521 certificates.
-            configuration.verifySignatureAlgorithms = [
-                .ecdsaSecp256R1Sha256, .ecdsaSecp384R1Sha384, .ecdsaSecp521R1Sha512, .ed25519,
-                .rsaPssRsaeSha256, .rsaPssRsaeSha384, .rsaPssRsaeSha512,
-                .rsaPkcs1Sha256, .rsaPkcs1Sha384, .rsaPkcs1Sha512,
-            ]
-            configuration.curves = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1, .secp521r1]
             if let ca { configuration.trustRoots = .certificates(try Self.certificates(in: ca)) }
+            ClientTrust.apply(to: &configuration)
             guard (certificate == nil) == (key == nil) else {
                 throw MartletError(
                     .invalidConfiguration,

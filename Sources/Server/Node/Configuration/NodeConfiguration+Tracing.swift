@@ -3,7 +3,6 @@ internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletOTLP
 internal import MartletSessions
-internal import MartletSockets
 internal import MartletTelemetry
 internal import NIOSSL
 
@@ -17,27 +16,26 @@ extension NodeConfiguration {
             log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.variable)]))
         }
         guard let settings else { return nil }
-        let tls: TLSConfiguration
-        do {
-            tls = try settings.tlsConfiguration()
-        } catch {
-            let reason = (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
-            let message = "tracing is off because its TLS files cannot be used"
-            log.tell(LogRecord(.warn, message, [.text("reason", reason)]))
-            return nil
-        }
         let resource = [
             (key: "service.name", value: "martlet"), ("service.version", Version.number),
             ("service.instance.id", name), ("martlet.node.id", id.hex),
             ("martlet.cluster.id", cluster.hex),
         ]
-        let exporter = OTLPExporter(
-            settings,
-            tls: tls,
-            resource: resource,
-            version: Version.number,
-            log: log
-        )
+        let exporter: OTLPExporter
+        do {
+            exporter = try OTLPExporter(
+                settings,
+                tls: settings.tlsConfiguration(),
+                resource: resource,
+                version: Version.number,
+                log: log
+            )
+        } catch {
+            let reason = (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
+            let message = "tracing is off because its TLS files or its proxy cannot be used"
+            log.tell(LogRecord(.warn, message, [.text("reason", reason)]))
+            return nil
+        }
         log.tell(LogRecord(.info, "tracing is on", [.text("endpoint", settings.endpointLabel)]))
         let shared = NodeTracing(
             sampler: settings.sampler,
@@ -51,10 +49,9 @@ extension NodeConfiguration {
 extension OTLPSettings {
     fileprivate func tlsConfiguration() throws -> TLSConfiguration {
         var tls = TLSConfiguration.makeClientConfiguration()
-        TLSPolicy.enableKeyTypes(in: &tls)
         if let file = authorityFile {
             let authorities = try PEMFile.certificates(at: file.path, option: file.variable)
-            tls.trustRoots = try TLSPolicy.trustRoots(authorities)
+            tls.trustRoots = .certificates(authorities)
         }
         guard clientCertificateFile != nil || clientKeyFile != nil else { return tls }
         guard let certificate = clientCertificateFile, let key = clientKeyFile else {

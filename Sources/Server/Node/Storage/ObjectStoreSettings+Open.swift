@@ -2,7 +2,6 @@ internal import FoundationEssentials
 public import MartletNodeSettings
 public import MartletObjectStorage
 internal import MartletS3Storage
-internal import MartletSockets
 internal import NIOSSL
 
 extension ObjectStoreSettings {
@@ -13,13 +12,12 @@ extension ObjectStoreSettings {
             return DirectoryStore(root: path)
         case .s3(let bucket):
             let environment = ProcessInfo.processInfo.environment
-            var trustRoots: NIOSSLTrustRoots?
+            var authorities: [NIOSSLCertificate]?
             if let file = bucket.caFile ?? environment["AWS_CA_BUNDLE"], !file.isEmpty {
                 let option = bucket.caFile == nil ? "AWS_CA_BUNDLE" : Setting.objectStoreCA.flag
-                let authorities = try PEMFile.certificates(at: file, option: option)
-                trustRoots = (try? TLSPolicy.trustRoots(authorities)) ?? .certificates(authorities)
+                authorities = try PEMFile.certificates(at: file, option: option)
             }
-            return try S3Store(bucket, environment: environment, trustRoots: trustRoots)
+            return try S3Store(bucket, environment: environment, authorities: authorities)
         }
     }
 }
