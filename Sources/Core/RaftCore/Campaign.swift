@@ -15,6 +15,9 @@ struct Campaign: Sendable {
 
     let kind: Kind
     var tally = VoteTally()
+
+    /// Orders the pre-candidates of a failover; nil in every other campaign.
+    var tieBreaker: UInt64?
 }
 
 extension Campaign {

@@ -137,6 +137,7 @@ extension Raft {
     /// voter (thesis §4.1). The candidate's configuration decides which votes count.
     mutating func consider(_ request: RequestVote, of candidate: ReplicaID, term: Term) {
         guard request.isTransfer || !hearsLeader(otherThan: candidate) else { return }
+        guard !prevails(over: candidate, request, in: term) else { return }
         if term > state.term && !request.isPreVote { enter(term) }
         let isFree: Bool
         if request.isPreVote && term > state.term {

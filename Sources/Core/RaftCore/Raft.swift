@@ -62,6 +62,9 @@ public struct Raft: Sendable {
     /// The point of a repair completed in this term, which acknowledgements must cover.
     var repairedIndex: LogIndex?
 
+    /// The latest acknowledgement to a leader, which a commit notice need not repeat.
+    var acknowledged = (term: Term.zero, index: LogIndex.zero)
+
     /// Whether a repair has ended and the host has yet to record that with a write.
     var isNewlyWhole = false
 
@@ -153,7 +156,10 @@ public struct Raft: Sendable {
         guard message.target == replica, message.source != replica, message.isPlausible else {
             return
         }
-        if !isLateAnswer(message) { wake() }
+        if isQuiescent, !isLateAnswer(message) {
+            wakeLeader(ifChallengedBy: message)
+            wake()
+        }
         if message.term < state.term { return answerStale(message) }
         if case .requestVote(let request) = message.body {
             guard mayVote else { return }

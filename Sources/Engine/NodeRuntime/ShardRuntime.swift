@@ -124,6 +124,12 @@ public final class ShardRuntime {
         turn()
     }
 
+    /// Runs a turn for the timer that the scheduler was asked for.
+    public func timerFired() {
+        turns.timerFired()
+        if !turns.isTurnScheduled { runTurn() }
+    }
+
     /// Processes the mailbox after a wake-up, unless a scheduled turn will do so.
     public func drainMailbox() {
         guard !turns.isTurnScheduled, !mailbox.isEmpty else { return }
@@ -204,6 +210,7 @@ public final class ShardRuntime {
         execute(effects)
         routes.flush()
         let end = max(start, environment.clock.now)
+        if let deadline = shard.engine.deadline { turns.setTimer(for: deadline, at: end) }
         metrics.noteTurn(nanoseconds: end.number - start.number)
         // Other shards can keep the mailbox filled, which must not starve this shard's sockets.
         let hasMail = node.shardCount > 1 && !mailbox.isEmpty
@@ -255,6 +262,8 @@ extension ShardRuntime {
         reconciler?.writeMetrics(into: &sample.page)
         environment.observer?.writeMetrics(of: shard, into: &sample.page)
     }
+
+    func failOver(from node: NodeID) { shard.engine.failOver(from: node) }
 
     func flushFronts() { for front in fronts { front.flush() } }
 }

@@ -1,6 +1,7 @@
 public import MartletControlPlane
 internal import MartletController
 public import MartletModel
+internal import MartletReplication
 internal import Synchronization
 
 /// The budgets that all shards of a node share: memory, disk space and snapshot bandwidth.
@@ -23,6 +24,7 @@ public final class NodeResources: Sendable {
 
     /// Nil if keys may take any amount of memory.
     public let keyMemory: KeyMemory?
+    let coordination = CoordinationActivity()
     private let recordBytesInMemory = Atomic(0)
 
     /// The part of `recordBytes` that each tenant holds; empty unless budgets are divided.

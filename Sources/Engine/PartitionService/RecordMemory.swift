@@ -18,6 +18,7 @@ public final class RecordMemory {
     private let resources: NodeResources
     private let cluster: ClusterState
     private let settings: PartitionSettings
+    private let journalBudget: JournalBudget
 
     /// The sum of this shard's `chargedBytes`.
     private(set) var shardBytes = 0
@@ -46,6 +47,8 @@ public final class RecordMemory {
         self.cluster = cluster
         self.settings = settings
         share = settings.recordMemoryBytes / 4
+        journalBudget = JournalBudget(engine, cluster: cluster)
+        engine.journal.share(resources.coordination)
     }
 
     /// Whether records come faster than the disk takes them, so that producers should be paused.
@@ -54,9 +57,9 @@ public final class RecordMemory {
     /// records in flight, which count only once they are applied.
     public var isShort: Bool { resources.recordBytes > budget / 6 * 5 && isDiskWritable }
 
-    /// Whether this shard's journal is so far behind that all producers should be paused.
-    public var isJournalBehind: Bool {
-        engine.journal.queuedBytes > ReplicationLimits.gatheredBytesMax / 2 && isDiskWritable
+    /// Nil unless this shard's journal is so far behind that some producers should be paused.
+    public var journalCongestion: JournalCongestion? {
+        journalBudget.congestion.flatMap { isDiskWritable ? $0 : nil }
     }
 
     /// Whether a tenant holds so little that its records are taken although memory is short.
@@ -86,9 +89,11 @@ public final class RecordMemory {
     /// Whether a follower has memory for an append.
     ///
     /// Leaders continue with any majority, so nothing else slows what they send to a slow node. An append is
-    /// dropped only while memory is being freed; otherwise there would be nothing to wait for.
+    /// dropped only while memory is being freed; otherwise there would be nothing to wait for. It is also
+    /// dropped if its tenant has filled its share of the journal's queue, which the others need.
     func accepts(_ append: AppendEntries, for holder: BudgetHolder) -> Bool {
-        guard isFlushing, resources.recordBytes > budget, !hasShare(for: holder),
+        let lacksMemory = isFlushing && resources.recordBytes > budget && !hasShare(for: holder)
+        guard lacksMemory || holder != .soleTenant && journalCongestion?.pauses(holder) == true,
             append.entries.contains(where: { $0.kind == .command })
         else { return true }
         engine.context.counters.appendsDeclined += 1

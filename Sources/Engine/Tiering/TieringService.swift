@@ -173,7 +173,9 @@ public final class TieringService {
     }
 
     private func startJobs() {
-        while jobCount < TieringLimits.jobsMax, !queue.isEmpty, let keys = context.keys {
+        // A job reads one block at a time, and a commit may have to wait for each read in flight.
+        let limit = context.shard.engine.journal.isCoordinationActive ? 1 : TieringLimits.jobsMax
+        while jobCount < limit, !queue.isEmpty, let keys = context.keys {
             let group = queue.removeFirst()
             guard let state = led[group] else { continue }
             let scope = LeaderScope(context: context, group: group, term: state.term, keys: keys)

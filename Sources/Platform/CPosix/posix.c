@@ -34,6 +34,10 @@ void martlet_begin_writing(int descriptor) {
     (void)sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WRITE);
 }
 
+int martlet_punch_hole(int descriptor, off_t offset, off_t length) {
+    return fallocate(descriptor, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, length);
+}
+
 int martlet_set_direct(int descriptor, bool is_direct) {
     return fcntl(descriptor, F_SETFL, is_direct ? O_DIRECT : 0);
 }

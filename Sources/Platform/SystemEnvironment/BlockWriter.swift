@@ -2,7 +2,7 @@ internal import Glibc
 internal import MartletBytes
 internal import MartletCPosix
 
-/// Writes a log's file in whole blocks, and long pieces past the system's cache (ADR 21).
+/// Writes a log's file in whole blocks, past the system's cache (ADR 21).
 ///
 /// A piece begins and ends within a block. The writer keeps the block in which the last one ended, and
 /// fills that in which this one ends with zeros: so neither it nor the system has to read one.
@@ -13,7 +13,7 @@ final class BlockWriter {
     private static let blockBytes = Limits.directBlockBytes
 
     /// Where pieces are put together, as the disk takes them only from aligned memory.
-    private var room = BlockWriter.makeRoom(Limits.directBytesMin + 2 * Limits.directBlockBytes)
+    private var room = BlockWriter.makeRoom(Limits.longPieceBytes + 2 * Limits.directBlockBytes)
 
     /// The file that was written to last.
     private var file: File?
@@ -50,9 +50,8 @@ final class BlockWriter {
             var writer = VectorWriter(descriptor: descriptor, offset: offset)
             return writer.write(slices)
         }
-        let isLong = count >= Limits.directBytesMin
-        if isLong { enlargeRoom() }
-        return fetchBlock(of: offset) && copyAndWrite(slices, at: offset, directly: isLong)
+        if count >= Limits.longPieceBytes { enlargeRoom() }
+        return fetchBlock(of: offset) && copyAndWrite(slices, at: offset)
     }
 
     /// The file's size; nil if that cannot be had.
@@ -85,12 +84,12 @@ final class BlockWriter {
         let start = Self.roundedDown(offset)
         guard let file, offset > start, file.keptBlock != start else { return true }
         self.file?.keptBlock = nil
-        return transfer(Self.blockBytes, directly: false) { done in
+        return transfer(Self.blockBytes) { done in
             pread(file.descriptor, room[done...].start, Self.blockBytes - done, start + done)
         }
     }
 
-    private func copyAndWrite(_ slices: [ByteSlice], at offset: Int, directly: Bool) -> Bool {
+    private func copyAndWrite(_ slices: [ByteSlice], at offset: Int) -> Bool {
         var start = Self.roundedDown(offset)
         var filled = offset - start
         // After a failure the block is read anew.
@@ -99,7 +98,7 @@ final class BlockWriter {
             var copied = 0
             while copied < slice.count {
                 if filled == room.count {
-                    guard writeRoom(filled, at: start, directly: directly) else { return false }
+                    guard writeRoom(filled, at: start) else { return false }
                     start += filled
                     filled = 0
                 }
@@ -111,7 +110,7 @@ final class BlockWriter {
         }
         let (last, end) = (Self.roundedDown(filled), Self.roundedUp(filled))
         room[filled..<end].initializeMemory(as: UInt8.self, repeating: 0)
-        guard writeRoom(end, at: start, directly: directly) else { return false }
+        guard writeRoom(end, at: start) else { return false }
         guard last < end else { return true }
         if last > 0 { copy(UnsafeRawBufferPointer(room)[last..<end], to: 0) }
         file?.keptBlock = start + last
@@ -123,16 +122,16 @@ final class BlockWriter {
             .copyMemory(from: UnsafeRawBufferPointer(rebasing: bytes))
     }
 
-    private func writeRoom(_ count: Int, at offset: Int, directly: Bool) -> Bool {
+    private func writeRoom(_ count: Int, at offset: Int) -> Bool {
         guard let descriptor = file?.descriptor else { return false }
-        return transfer(count, directly: directly) { done in
+        return transfer(count) { done in
             pwrite(descriptor, room[done...].start, count - done, offset + done)
         }
     }
 
     /// Calls until `count` bytes are done; through the cache if the file system will not have it otherwise.
-    private func transfer(_ count: Int, directly: Bool, _ call: (_ done: Int) -> Int) -> Bool {
-        guard setDirect(directly) else { return false }
+    private func transfer(_ count: Int, _ call: (_ done: Int) -> Int) -> Bool {
+        guard setDirect(true) else { return false }
         var done = 0
         while done < count {
             let length = call(done)

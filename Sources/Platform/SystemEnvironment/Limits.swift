@@ -12,14 +12,26 @@ enum Limits {
     /// A log is written in multiples of this: a page, and a multiple of the usual disks' sectors.
     static let directBlockBytes = 4 << 10
 
-    /// From so many bytes on, a piece of a log goes past the system's cache; shorter ones gain nothing by it.
-    static let directBytesMin = 32 << 10
+    /// From this size on, a piece of a log is assembled in the large buffer.
+    static let longPieceBytes = 32 << 10
 
-    /// What one such call writes at most: a huge page, which the system hands to the disk in one piece.
+    /// What one direct write takes at most: a huge page, which the system hands to the disk in one piece.
     static let directBytesPerWrite = 2 << 20
 
     /// A file leaves the system's cache in multiples of this, which is one of every size of pages.
     static let uncachedBytesStep = 64 << 10
+
+    /// A shorter background write is left to its sync, because the next one may change the same page.
+    static let earlyWritebackBytesMin = 16 << 10
+
+    /// The part of a file that one call frees; a device that discards blocks is busy meanwhile.
+    static let freedBytesPerCall = 8 << 20
+
+    /// Deleted journal files that wait for another thread to free their blocks.
+    static let deletedFilesOpenMax = 16
+
+    /// With more free space than this, nothing needs the space of those files at once.
+    static let ampleFreeBytes = 2 << 30
 
     /// From so many files and directories on, the whole file system is synced instead.
     static let syncsTogetherMin = 8

@@ -2,6 +2,7 @@ public import MartletBytes
 internal import MartletCPosix
 public import MartletEnvironment
 internal import Glibc
+internal import MartletModel
 internal import Synchronization
 
 /// The real disk, below one data directory.
@@ -32,10 +33,29 @@ public final class SystemDisk: Disk {
         }
     }
 
+    /// How the calls share the device with those of the node's other threads (ADR 76).
+    public enum IOClass: Sendable {
+        /// Every call runs at once.
+        case foreground
+
+        /// A journal's calls run at once, except that `offload` frees the blocks of deleted files.
+        case commit(offload: @Sendable (@escaping @Sendable () -> Void) -> Void)
+
+        /// While clients wait for small commits, writes are synced in slices, and the thread pauses.
+        case background(DiskScheduler)
+    }
+
     private let floor: SpaceFloor?
+    private let ioClass: IOClass
+    private let clock = SystemClock()
+    private var pacer = BackgroundPacer()
+
+    /// Failed syncs of slices, by file: the kernel reports each only once, but `sync` must fail too.
+    private var syncFailures: [Int: DiskError] = [:]
 
     /// A `write` that would go below `floor` fails as if the disk were full.
-    public init(root: String, floor: SpaceFloor? = nil) {
+    public init(root: String, floor: SpaceFloor? = nil, as ioClass: IOClass = .foreground) {
+        self.ioClass = ioClass
         self.root = root
         self.floor = floor
     }
@@ -142,6 +162,7 @@ public final class SystemDisk: Disk {
 
     public func close(_ file: FileID) {
         names[file.number] = nil
+        syncFailures[file.number] = nil
         guard let descriptor = descriptors.removeValue(forKey: file.number) else { return }
         blockWriter?.leave(descriptor)
         Glibc.close(descriptor)
@@ -161,6 +182,7 @@ public final class SystemDisk: Disk {
         let descriptor = try plainDescriptor(file)
         // Or the count would be written to the empty array that all threads share.
         guard count > 0 else { return [] }
+        let start = clock.now
         var failed = false
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { buffer, filled in
             while filled < count {
@@ -180,6 +202,7 @@ public final class SystemDisk: Disk {
             }
         }
         guard !failed else { throw failure(name(file)) }
+        pace(after: bytes.count, since: start)
         return bytes
     }
 
@@ -207,7 +230,53 @@ public final class SystemDisk: Disk {
     ) throws(DiskError) {
         try checkFloor(writing: slices, to: file)
         var writer = VectorWriter(descriptor: try plainDescriptor(file), offset: offset)
-        guard writer.write(slices) else { throw failure(name(file)) }
+        var rest = slices[...]
+        while !rest.isEmpty, let demand {
+            let piece = rest.removeBytes(upTo: pacer.sliceByteCount(under: demand))
+            let (start, count) = (clock.now, piece.reduce(0) { $0 + $1.count })
+            guard writer.write(piece) else { throw failure(name(file)) }
+            try drain(file, afterWriting: count, under: demand)
+            pace(after: count, since: start)
+        }
+        guard writer.write(Array(rest)) else { throw failure(name(file)) }
+    }
+
+    /// Nil unless this thread has to yield to commits.
+    private var demand: DiskScheduler.Demand? {
+        if case .background(let scheduler) = ioClass {
+            scheduler.demand(at: clock.now)
+        } else {
+            nil
+        }
+    }
+
+    /// Keeps less than a slice in the caches of the kernel and the device, which a commit's sync empties.
+    private func drain(
+        _ file: FileID,
+        afterWriting count: Int,
+        under demand: DiskScheduler.Demand
+    ) throws(DiskError) {
+        let descriptor = try descriptor(file)
+        guard pacer.needsSync(afterWriting: count, under: demand) else {
+            // The slice may end in another file.
+            if count >= Limits.earlyWritebackBytesMin { martlet_begin_writing(descriptor) }
+            return
+        }
+        let start = clock.now
+        guard fdatasync(descriptor) == 0 else {
+            // Never `full`, after which the caller would go on using the file.
+            let reason = String(cString: strerror(errno))
+            syncFailures[file.number] = .failed(path: name(file), reason: reason)
+            throw .failed(path: name(file), reason: reason)
+        }
+        pacer.didSync(in: clock.now.number - start.number, under: demand)
+    }
+
+    private func pace(after byteCount: Int, since start: Instant) {
+        guard let demand else { return }
+        let spent = clock.now.number - start.number
+        let nanoseconds = pacer.pause(after: byteCount, in: spent, under: demand)
+        if nanoseconds > 0 { usleep(UInt32(nanoseconds / 1_000)) }
     }
 
     private func checkFloor(writing slices: [ByteSlice], to file: FileID) throws(DiskError) {
@@ -270,7 +339,30 @@ public final class SystemDisk: Disk {
         guard ftruncate(try plainDescriptor(file), size) == 0 else { throw failure(name(file)) }
     }
 
+    public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
+        let descriptor = try plainDescriptor(file)
+        let step = Limits.freedBytesPerCall
+        var offset = range.lowerBound
+        while offset < range.upperBound {
+            let (start, end) = (clock.now, min(range.upperBound, (offset / step + 1) * step))
+            guard martlet_punch_hole(descriptor, offset, end - offset) == 0 else {
+                if errno == EINTR { continue }
+                if errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL { return false }
+                throw failure(name(file))
+            }
+            pace(after: end - offset, since: start)
+            offset = end
+        }
+        return true
+    }
+
+    public func prefetch(_ file: FileID, in range: Range<Int>) {
+        guard !range.isEmpty, let descriptor = descriptors[file.number] else { return }
+        posix_fadvise(descriptor, range.lowerBound, range.count, POSIX_FADV_WILLNEED)
+    }
+
     public func sync(_ file: FileID) throws(DiskError) {
+        if let failure = syncFailures[file.number] { throw failure }
         guard fdatasync(try descriptor(file)) == 0 else { throw failure(name(file)) }
     }
 
@@ -286,7 +378,7 @@ public final class SystemDisk: Disk {
     /// Each sync of its own waits for a commit of the file system and for the disk's cache; this does so
     /// once. It also writes what others have not synced there, so a few are synced by themselves.
     public func sync(_ files: [FileID], _ directories: [String]) throws(DiskError) {
-        if files.count + directories.count >= Limits.syncsTogetherMin {
+        if syncFailures.isEmpty, files.count + directories.count >= Limits.syncsTogetherMin {
             let isNew = rootDescriptor < 0
             openRoot()
             if isSyncfsReliable {
@@ -308,8 +400,36 @@ public final class SystemDisk: Disk {
     }
 
     public func delete(_ path: String) throws(DiskError) {
+        var status = stat()
+        let size = demand != nil && stat(absolute(path), &status) == 0 ? Int(status.st_size) : 0
+        let start = clock.now
+        let release = holdBlocks(of: path)
+        defer { release?() }
         guard unlink(absolute(path)) == 0 else { throw failure(path) }
+        pace(after: size, since: start)
     }
+
+    /// Keeps a journal's file open, and returns what has another thread close it.
+    ///
+    /// The last close of a deleted file frees its blocks, which can take a millisecond per megabyte. That is
+    /// not put off on a nearly full disk, where the caller may need the space at once.
+    private func holdBlocks(of path: String) -> (() -> Void)? {
+        var space = statvfs()
+        guard case .commit(let offload) = ioClass, statvfs(root, &space) == 0,
+            space.f_bavail * space.f_frsize > Limits.ampleFreeBytes,
+            Self.heldCount.load(ordering: .relaxed) < Limits.deletedFilesOpenMax,
+            case let descriptor = martlet_open(absolute(path), O_RDONLY, 0), descriptor >= 0
+        else { return nil }
+        Self.heldCount.add(1, ordering: .relaxed)
+        return {
+            offload {
+                Glibc.close(descriptor)
+                SystemDisk.heldCount.subtract(1, ordering: .relaxed)
+            }
+        }
+    }
+
+    private static let heldCount = Atomic(0)
 
     public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {
         guard rmdir(absolute(path)) == 0 || errno == ENOENT || errno == ENOTEMPTY else {
@@ -343,5 +463,22 @@ public final class SystemDisk: Disk {
         case ENOSPC, EDQUOT: .full(path: path)
         default: .failed(path: path, reason: String(cString: strerror(errno)))
         }
+    }
+}
+
+extension ArraySlice<ByteSlice> {
+    /// Removes the first `byteCount` bytes, or all if there are fewer, and returns them.
+    fileprivate mutating func removeBytes(upTo byteCount: Int) -> [ByteSlice] {
+        var taken: [ByteSlice] = []
+        var room = byteCount
+        while room > 0, let slice = first {
+            guard slice.count <= room else {
+                self[startIndex] = slice[room..<slice.count]
+                return taken + [slice[0..<room]]
+            }
+            taken.append(removeFirst())
+            room -= slice.count
+        }
+        return taken
     }
 }

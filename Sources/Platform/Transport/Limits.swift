@@ -37,6 +37,11 @@ public enum Limits {
     /// How long a refusal is not told again: a misconfigured peer dials every second.
     static let refusalRepeatSeconds: Int64 = 60
 
+    /// Refusals after a lost connection that start a failover.
+    ///
+    /// The peer's last frames may cancel the first. More would only wake groups behind a firewall.
+    static let refusalsReportedMax = 3
+
     /// The first pause before a peer is dialled again; doubled each time.
     static let redialMillisecondsMin: Int64 = 50
 

@@ -7,6 +7,9 @@ public enum PeerFact: Sendable, Equatable {
 
     case disconnected(from: NodeID, String)
 
+    /// A peer that was connected until just now refuses connections, so its process has probably died.
+    case portClosed(at: NodeID)
+
     /// A ping's answer has come; how long after the ping, in nanoseconds.
     case roundTrip(to: NodeID, UInt64)
 

@@ -3,6 +3,7 @@
 import base64
 import json
 import random
+import signal
 import time
 
 import grpc
@@ -144,7 +145,9 @@ def test_elections_and_leases_follow_the_election_timeout(cluster):
     client = cluster.etcd(next(node for node in cluster.nodes if node is not leader))
     assert client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=1)).TTL == 5
     began = time.monotonic()
-    leader.kill()
+    # A killed leader's port would refuse connections, which starts an election at once.
+    leader.process.send_signal(signal.SIGSTOP)
     wait_until(lambda: client.put(b"after", b"v"), "a write after the election", ignore=grpc.RpcError)
+    leader.kill()
     # A lower bound only: with the default timing, an election takes at most a second.
     assert time.monotonic() - began > 2

@@ -113,6 +113,27 @@ import Testing
         #expect(cluster[node].shard.isJournalConfirmed)
     }
 
+    /// Nodes 5 to 8 stand for members that were lost for good after node 4 was admitted.
+    @Test func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters() {
+        let lives = (1...8).map { NodeLife(incarnation: Incarnation($0 * 11), batch: 5) }
+        let cluster = TestCluster(nodes: 3, spares: 5, lives: lives)
+        for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
+        cluster.tick(4 * patience)
+        let members = (1...4).map { MemberRecord(id: NodeID($0), peerURLs: ["http://n\($0):1"]) }
+        cluster[1].shard.propose(.membersFounded(Array(members.prefix(3))))
+        cluster.tick(patience)
+        cluster[1].shard.propose(.memberAdded(members[3]))
+        cluster.tick(patience)
+        let leader = cluster[1].shard.status(.control)?.leader
+        cluster[4].isCutOff = false
+        cluster[4].isDeafTo = Set(cluster.nodes.filter { $0 != leader })
+        cluster.tick(4 * patience)
+        #expect(!cluster[4].shard.isJournalConfirmed, "the leader alone is no majority")
+        cluster[4].isDeafTo = []
+        cluster.tick(4 * patience)
+        #expect(cluster[4].shard.metadata?.member(NodeID(4)) != nil)
+    }
+
     /// What a node has said before is said again late: it is no answer to this start.
     @Test func anAnswerToAnEarlierStartProvesNothing() {
         let node = follower()

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletController
+import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
@@ -24,6 +25,25 @@ struct TenantShareTests {
         }
         #expect(paused == [true, false])
         #expect(codes == [KafkaErrorCode.none, .none])
+    }
+
+    @Test func onlyTheTenantThatFillsAJournalsQueueIsPaused() throws {
+        let names = ["hog", "other"]
+        let broker = Broker(tenants: names)
+        try broker.create("t", as: "hog/admin")
+        let group = try #require(broker.shard.metadata?.lastGroup)
+        for storage in broker.node.storage { storage.appendsLeft = 0 }
+        let body = ByteSlice(String(repeating: "x", count: 4 << 20))
+        for _ in 0..<10 {
+            broker.owner(of: group).propose(.append, body: body, to: group, for: .none)
+            broker.node.settle()
+        }
+        for front in broker.fronts { front.flush() }
+        let holders = try names.map { BudgetHolder.tenant(try broker.tenant($0)) }
+        for front in broker.fronts {
+            let paused = holders.map { front.appender.shouldPauseProducers(of: $0) }
+            #expect(paused == [true, false])
+        }
     }
 
     @Test func anAdminIsAnsweredWhileItsTenantFillsTheAuditQueue() throws {

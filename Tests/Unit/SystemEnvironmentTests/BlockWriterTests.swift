@@ -9,7 +9,7 @@ import Testing
 /// `SystemDisk.append`, against an array.
 @Suite struct BlockWriterTests {
     private static let block = Limits.directBlockBytes
-    private static let long = Limits.directBytesMin
+    private static let long = Limits.longPieceBytes
     private static let room = Limits.directBytesPerWrite
 
     /// A file that is used again, and so is full of other bytes than zeros.
@@ -127,7 +127,7 @@ import Testing
     }
 
     /// As far as the file system of the tests allows it.
-    @Test func onlyLongPiecesGoPastTheCache() throws {
+    @Test func allPiecesGoPastTheCache() throws {
         try withDirectory { root in
             let descriptor = martlet_open("\(root)/f", O_RDWR | O_CREAT, 0o600)
             defer { close(descriptor) }
@@ -138,12 +138,10 @@ import Testing
             let cached = fcntl(descriptor, F_GETFL)
             let writer = BlockWriter()
             var position = 0
-            for (count, flags) in [
-                (Self.long, direct), (Self.long - 1, cached), (Self.long, direct),
-            ] {
+            for count in [1, Self.long, Self.long - 1] {
                 let piece = ByteSlice([UInt8](repeating: 1, count: count))
                 #expect(writer.write([piece], to: descriptor, at: position))
-                #expect(fcntl(descriptor, F_GETFL) == flags)
+                #expect(fcntl(descriptor, F_GETFL) == direct)
                 position += count
             }
             writer.leave(descriptor)

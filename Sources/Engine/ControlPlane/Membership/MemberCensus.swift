@@ -100,7 +100,7 @@ public final class MemberCensus {
         var references = nodeReferences
         if let control = cluster.controlReplica { references.add(control) }
         var nodes = image.isFounded ? image.members.map(\.id) : initialPeers
-        nodes += references.configured + references.leaders
+        nodes += references.configured + references.leaders + cluster.local.announcedVoters
         // A joining node may learn of a removal from the removed member itself, before its groups name it.
         if references.isIncomplete { nodes += cluster.peers }
         let own = engine.context.node

@@ -109,9 +109,7 @@ public final class DiskVerifier {
         rollbackGuard.confirmIfPossible(
             at: context.tick,
             voters: votersToAsk,
-            members: cluster.image.votingMembers.filter {
-                !cluster.image.controlVoters.contains($0)
-            },
+            members: membersToAwait,
             own: context.node,
             patience: context.settings.raft.electionTicks
         )
@@ -122,8 +120,15 @@ public final class DiskVerifier {
 
     /// The nodes that may have relied on this one.
     private var votersToAsk: [NodeID] {
+        guard cluster.local.announcedVoters.isEmpty else { return cluster.local.announcedVoters }
         let voters = cluster.controlConfiguration.voters
         return voters.isEmpty ? cluster.peers : voters.map { NodeID($0.number) }
+    }
+
+    /// The nodes that may vote with this one in other groups; with outdated metadata, any peer may.
+    private var membersToAwait: [NodeID] {
+        guard cluster.local.announcedVoters.isEmpty else { return cluster.peers }
+        return cluster.image.votingMembers.filter { !cluster.image.controlVoters.contains($0) }
     }
 
     private func updateMessenger() {

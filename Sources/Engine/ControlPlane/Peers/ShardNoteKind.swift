@@ -20,6 +20,9 @@ enum ShardNoteKind: UInt8 {
 
     case groupLoads = 0xda
 
+    /// The voters of the control group, for a node whose log does not name them yet.
+    case controlVoters = 0xdf
+
     case inSyncReplicas = 0xff
 
     init?(of note: ByteSlice) {

@@ -78,24 +78,24 @@ struct JournalQueue {
         at slot: Int,
         _ knownChecksum: (ByteSlice) -> UInt32?
     ) {
-        if let state = persist.hardState {
-            batch.states.append(
-                JournalGroupState(
-                    group: group,
-                    state: JournalState(
-                        term: state.term,
-                        votedFor: state.votedFor?.number ?? 0,
-                        commitIndex: state.commitIndex
-                    )
-                )
-            )
-        }
+        if let state = persist.hardState { gather(state, of: group) }
         gather(persist.entries, of: group, knownChecksum)
         gatheredReceipts.append(
             Receipt(slot: slot, receipt: persist.receipt, messages: persist.messages)
         )
         if gatheredReceipts.count >= ReplicationLimits.receiptsGatheredMax { forgetMessages() }
     }
+
+    mutating func gather(_ state: HardState, of group: GroupID) {
+        let stored = JournalState(
+            term: state.term,
+            votedFor: state.votedFor?.number ?? 0,
+            commitIndex: state.commitIndex
+        )
+        batch.states.append(JournalGroupState(group: group, state: stored))
+    }
+
+    var gatheredEntries: [JournalEntry] { batch.entries }
 
     /// They replace whatever the journal has of the group from the first of them on.
     mutating func gather(

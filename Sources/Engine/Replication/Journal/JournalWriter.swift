@@ -1,17 +1,25 @@
+internal import DequeModule
 internal import MartletBytes
+internal import MartletEnvironment
 public import MartletJournal
-internal import MartletModel
+public import MartletModel
 internal import MartletRaftCore
 
 /// Group commit: collects what all replicas must persist, and keeps one append in flight.
 ///
 /// While a sync is in progress the next batch accumulates, so the cost of durability does not grow with
-/// the number of groups.
+/// the number of groups. Partitions' records may wait for a later batch, so that they do not delay other
+/// groups' commits (`AppendPlanner`).
 public final class JournalWriter {
     private let context: ReplicationContext
     private var queue = JournalQueue()
+    private var backlog = BulkBacklog()
+    private var planner = AppendPlanner()
     private var lag = DiskLag()
     private var commits = UnrecordedCommits()
+
+    /// The bulk bytes that the next batch has taken without their waiting in `backlog`.
+    private var directBytes = 0
 
     /// The latest snapshot index of each replica that the next batch marks, and that the current one does.
     private var queuedMarks: [(replica: Replica, index: LogIndex)] = []
@@ -24,10 +32,26 @@ public final class JournalWriter {
     /// Proposals are rejected until one succeeds.
     public var isFull: Bool { queue.isFull }
 
-    /// The payload bytes that wait for the next append.
-    public var queuedBytes: Int { queue.gatheredBytes }
+    /// The payload bytes that wait for an append.
+    public var queuedBytes: Int { queue.gatheredBytes + backlog.byteCount }
 
-    var hasWork: Bool { queue.canAppend }
+    /// Each group's part of `queuedBytes`, counted anew with each call.
+    public var queuedBytesByGroup: [GroupID: Int] {
+        queue.gatheredEntries.reduce(into: backlog.bytesByGroup) {
+            $0[$1.group, default: 0] += $1.payload.count
+        }
+    }
+
+    /// Whether any shard of the node has just written to a keyspace or the metadata.
+    public var isCoordinationActive: Bool { planner.isCoordinationActive(at: context.now) }
+
+    var hasWork: Bool { queue.canAppend || !backlog.isEmpty && !queue.isBusy }
+
+    /// Makes this journal yield to the coordination writes of all journals that share `activity`.
+    public func share(_ activity: CoordinationActivity) { planner.activity = activity }
+
+    /// Sets the range within which the bulk bytes of one append adapt.
+    public func boundBulk(to bounds: ClosedRange<Int>) { planner.slice = BulkSlice(bounds: bounds) }
 
     /// Whether the disk is full, hangs, or is much slower than the other nodes' disks.
     var isSlow: Bool {
@@ -61,17 +85,65 @@ public final class JournalWriter {
 
     func add(_ persist: Persist, of replica: Replica) {
         if let state = persist.hardState { replica.recordedCommit = state.commitIndex }
+        guard replica.bulkMachine == nil else {
+            return add(BulkBacklog.Write(persist, of: replica.id, at: replica.slot))
+        }
+        // Coordinators' commits accompany every stream, which would otherwise always be sliced.
+        if replica.traits.isReadOnFollowers { planner.hasCoordination = true }
         queue.gather(persist, of: replica.id, at: replica.slot, context.settings.knownChecksum)
     }
 
+    private func add(_ write: BulkBacklog.Write) {
+        let limit = planner.directByteCount(hasBacklog: !backlog.isEmpty, at: context.now)
+        let fits = write.byteCount == 0 || directBytes + write.byteCount <= limit
+        if let term = backlog.lastTerm(of: write.group) {
+            // A new leader's entries end a failover, and may replace those that wait.
+            guard term == write.persist.receipt.lastTerm else {
+                gatherBacklog(of: write.group)
+                return gather(write)
+            }
+        } else if fits {
+            directBytes += write.byteCount
+            return gather(write)
+        }
+        // A state that waited could overwrite a later one from `commits`.
+        var write = write
+        if let state = write.persist.hardState.take() { queue.gather(state, of: write.group) }
+        backlog.append(write)
+        // Only the queue can merge the receipts that pile up on a stalled disk.
+        if backlog.count >= ReplicationLimits.receiptsGatheredMax { gatherBacklog(upTo: .max) }
+    }
+
+    private func gather(_ write: BulkBacklog.Write) {
+        queue.gather(write.persist, of: write.group, at: write.slot, context.settings.knownChecksum)
+    }
+
+    private func gatherBacklog(upTo byteCount: Int) {
+        var room = byteCount
+        while room > 0, let write = backlog.next() {
+            gather(write)
+            room -= write.byteCount
+        }
+    }
+
+    /// Keeps the group's waiting entries from being written after a record that changes its log.
+    private func gatherBacklog(of group: GroupID) { backlog.remove(group).forEach(gather) }
+
     /// Writes entries again; they replace the group's entries in the journal from the first of them on.
     func rewrite(_ entries: [Entry], of group: GroupID) {
+        if !entries.isEmpty { gatherBacklog(of: group) }
         queue.gather(entries, of: group, context.settings.knownChecksum)
     }
 
-    func add(_ cut: JournalCut, _ state: JournalState) { queue.gather(cut, state) }
+    func add(_ cut: JournalCut, _ state: JournalState) {
+        gatherBacklog(of: cut.group)
+        queue.gather(cut, state)
+    }
 
-    func add(_ standing: JournalStanding) { queue.gather(standing) }
+    func add(_ standing: JournalStanding) {
+        gatherBacklog(of: standing.group)
+        queue.gather(standing)
+    }
 
     /// Marks a durable snapshot.
     ///
@@ -89,13 +161,21 @@ public final class JournalWriter {
     }
 
     func dropEntries(of group: GroupID, upTo index: LogIndex) {
+        gatherBacklog(of: group)
         queue.dropEntries(of: group, upTo: index)
     }
 
-    func forget(_ replica: Replica) { queue.forget(replica.id, at: replica.slot) }
+    func forget(_ replica: Replica) {
+        backlog.remove(replica.id)
+        queue.forget(replica.id, at: replica.slot)
+    }
 
     /// Notes that other nodes have committed something that this disk has not synced.
-    func noteOvertaken() { lag.noteOvertaken(at: context.now) }
+    func noteOvertaken(_ replica: Replica) {
+        // Records that were held back for other commits say nothing about the disk.
+        if replica.bulkMachine != nil, !backlog.isEmpty, isCoordinationActive { return }
+        lag.noteOvertaken(at: context.now)
+    }
 
     func tick() {
         queue.gather(commits: commits.take(), isUrgent: false)
@@ -105,10 +185,16 @@ public final class JournalWriter {
     /// Starts the next append, if there is one and none is in flight.
     func flush() {
         let isRetry = queue.isBusy
+        if !isRetry, !backlog.isEmpty {
+            gatherBacklog(upTo: planner.allowance(forBacklogOf: backlog.byteCount, at: context.now))
+        }
+        let byteCount = queue.gatheredBytes
         guard !context.isStopped, let batch = queue.beginAppend(at: context.tick) else { return }
         if !isRetry {
             precondition(writingMarks.isEmpty, "the previous append has not finished")
             swap(&queuedMarks, &writingMarks)
+            directBytes = 0
+            planner.beginAppend(byteCount: byteCount, at: context.now)
         }
         lag.beginAppend(at: context.now)
         context.output.submit(.append(batch))
@@ -116,6 +202,7 @@ public final class JournalWriter {
 
     /// The append in flight is durable: passes each write to `acknowledge`, then releases marked entries.
     func didAppend(acknowledge: (Replica, JournalQueue.Receipt) -> Void) {
+        planner.endAppend(at: context.now)
         if isFull { context.report(.storageHasSpaceAgain) }
         lag.endAppend(at: context.now)
         for receipt in queue.finishAppend() {

@@ -149,6 +149,9 @@ public final class ProposalPipeline {
         replica.appliedTerm = max(replica.appliedTerm, term)
         for lost in replica.proposals.lost(before: term) {
             receiveReturn(of: lost.sequence, lost.payload, in: replica)
+            // The new leader is known, so there is no reason to wait for the next tick.
+            replica.forwarding.heldBackUntil = .zero
+            context.replicas.touch(replica)
         }
     }
 
@@ -263,7 +266,7 @@ extension ProposalPipeline {
         }
         guard let payload = restamped(proposal.payload, in: replica) else { return }
         switch replica.raft.propose(payload, kind: .command) {
-        case .accepted: return
+        case .accepted: replica.raft.noteAwaited(by: ReplicaID(origin.number))
         case .tooManyUncommittedBytes:
             let reason = ProposalRefusal.tooManyUncommittedBytes
             peers.send(.proposalRefused(id, sequence: sequence, reason: reason), to: origin)

@@ -15,7 +15,7 @@ extension PeerFact {
             LogRecord(.warn, "peer connection failed", [.text("reason", reason)])
         case .removed(let peer):
             LogRecord(.error, "this node was removed from the cluster", [.node("peer", peer)])
-        case .roundTrip: nil
+        case .roundTrip, .portClosed: nil
         }
     }
 }

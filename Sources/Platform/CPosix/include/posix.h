@@ -22,6 +22,9 @@ void martlet_kernel_version(int *major, int *minor);
 /* Has the disk write what is cached of the file, and does not wait for it. */
 void martlet_begin_writing(int descriptor);
 
+/* Frees the blocks of a range, which then reads as zeros; the file keeps its size. */
+int martlet_punch_hole(int descriptor, off_t offset, off_t length);
+
 /* Whether reads and writes of the descriptor go past the system's cache (O_DIRECT). */
 int martlet_set_direct(int descriptor, bool is_direct);
 

@@ -4,6 +4,7 @@ internal import MartletGroups
 internal import MartletJournal
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletSegments
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 
@@ -15,6 +16,8 @@ struct StorageThreads: Sendable {
     private let shard: ShardID
     private let concurrentSaves: Int
     private let watermarks: JournalWatermarks?
+    private let scheduler: DiskScheduler
+    private let clock = SystemClock()
 
     /// Nil if the shard's files are not encrypted.
     let cipher: DataCipher?
@@ -29,6 +32,7 @@ struct StorageThreads: Sendable {
         self.shard = shard
         concurrentSaves = Descriptors.budget.withShards(plan.shardCount).concurrentSaves
         watermarks = plan.watermarks
+        scheduler = plan.scheduler
         cipher = plan.cipher
         self.journal = journal
         self.snapshots = snapshots
@@ -41,10 +45,13 @@ struct StorageThreads: Sendable {
             guard let thread else { return }
             let start = thread.writtenByteCount
             for job in jobs {
-                guard let completion = run(job, on: thread, for: mailbox) else { continue }
-                mailbox.post(.storage(completion))
+                if case .append(let batch) = job, !batch.isEmpty {
+                    append(batch, on: thread, for: mailbox)
+                } else if let completion = thread.run(job) {
+                    mailbox.post(.storage(completion))
+                }
             }
-            watermarks?.record(thread.durableBatchNumber, of: shard, at: SystemClock().now)
+            watermarks?.record(thread.durableBatchNumber, of: shard, at: clock.now)
             // Nobody waits now: the file that the journal will roll to can be made ready. Behind much that
             // was written more is to come, and gains little by it.
             guard thread.writtenByteCount - start < Self.bytesWrittenInHaste else { return }
@@ -56,9 +63,9 @@ struct StorageThreads: Sendable {
         for part in SnapshotJob.parted(jobs).flatMap(split) {
             snapshots.submit { thread in
                 guard let thread else { return }
-                let start = SystemClock().now
+                let start = clock.now
                 let completions = thread.run(part)
-                let spent = SystemClock().now.number - start.number
+                let spent = clock.now.number - start.number
                 for completion in completions {
                     if case .snapshotSaved = completion {
                         mailbox.post(.snapshotTiming(nanoseconds: spent))
@@ -76,35 +83,35 @@ struct StorageThreads: Sendable {
         }
     }
 
-    /// Runs the job; what an append took is told before its completion.
-    private func run(
-        _ job: JournalJob,
+    /// Writes and syncs the batch; its timing and its completion share one wake-up of the shard.
+    private func append(
+        _ batch: JournalBatch,
         on thread: JournalThread<SystemDisk>,
         for mailbox: ShardMailbox
-    ) -> StorageCompletion? {
-        guard case .append(let batch) = job, !batch.isEmpty else { return thread.run(job) }
-        let clock = SystemClock()
-        let start = clock.now
+    ) {
+        let (start, bytesBefore) = (clock.now, thread.writtenByteCount)
         syncs.beginWrite(at: start)
-        if let failure = thread.begin(job) {
+        if let failure = thread.begin(.append(batch)) {
             syncs.endWrite(syncNanoseconds: nil, at: start)
-            return failure
+            return mailbox.post(.storage(failure))
         }
         let written = clock.now
-        let completion = thread.finish(job)
+        let completion = thread.finish(.append(batch))
         let synced = clock.now
-        syncs.endWrite(syncNanoseconds: synced.number - written.number, at: synced)
-        mailbox.post(
-            .appendTiming(
-                AppendTiming(
-                    entryCount: batch.entries.count,
-                    writtenBytes: thread.writtenByteCount,
-                    writeNanoseconds: written.number - start.number,
-                    syncNanoseconds: synced.number - written.number
-                )
-            )
+        let byteCount = Int(thread.writtenByteCount - bytesBefore)
+        // A direct write waits for the disk, and without a write cache that is all of a sync's latency.
+        let syncStart = byteCount <= DiskScheduler.smallCommitBytes ? start : written
+        let timing = AppendTiming(
+            entryCount: batch.entries.count,
+            writtenBytes: thread.writtenByteCount,
+            writeNanoseconds: written.number - start.number,
+            syncNanoseconds: synced.number - syncStart.number
         )
-        return completion
+        mailbox.post(.appendTiming(timing))
+        if let completion { mailbox.post(.storage(completion)) }
+        syncs.endWrite(syncNanoseconds: synced.number - syncStart.number, at: synced)
+        let spent = synced.number - start.number
+        scheduler.noteCommit(byteCount: byteCount, nanoseconds: spent, at: synced)
     }
 
     /// Nobody has written for a while: from now on damage to the last batch is known as damage.

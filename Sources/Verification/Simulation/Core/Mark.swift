@@ -13,7 +13,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case diedBeforeTurnsWork, diedAmidFrames, diedAfterFrames, diedAfterAnswers
 
     // What strikes links.
-    case partitioned, besieged, clogged
+    case partitioned, besieged, clogged, deadPortRefused, livePortRefused
     case frameLost, frameDuplicated, frameReplayedLate, frameDelayedLong, frameOverflowed
     case frameGarbled, chunkGarbled, noteDelayed
     case frameReadByteByByte, frameStalled, framesCoalesced, resetWithinFrame, leftHalfOpen
@@ -75,7 +75,7 @@ public enum Mark: Int, CaseIterable, Sendable {
 
     // What Kafka's clients meet.
     case recordsAcknowledged, recordsKnownAlready, recordsOutOfOrder, recordsDeleted
-    case recordsReadFromDisk, partitionsBatched
+    case recordsReadFromDisk, partitionsBatched, referencedFileTrimmed
     case readerWentBack, producerFenced, transactionCommitted, transactionAborted
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked

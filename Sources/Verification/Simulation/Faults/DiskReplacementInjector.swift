@@ -136,7 +136,9 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         guard host.budget.mayDamage(node), !node.hasReplacedDisk, node.isRunning else {
             return false
         }
-        let witnesses = host.cluster.nodes.filter { $0 !== node && !$0.hasReplacedDisk }
+        let witnesses = host.cluster.nodes.filter {
+            $0 !== node && $0.isAdmitted && !$0.hasReplacedDisk
+        }
         let isDetectable = witnesses.allSatisfy { witness in
             !witness.mayStop
                 && watermarks.areOlder {

@@ -73,7 +73,7 @@ final class FaultBudget: SimulationComponent {
         let unavailable = lost + network.isolatedNodes
         let left = cluster.awakeNodes.filter { node in !unavailable.contains { $0 === node } }
         guard let image = cluster.leaderMetadata, image.votingMembers != image.controlVoters else {
-            return left.count > cluster.nodes.count / 2
+            return left.count > cluster.nodes.count(where: \.isAdmitted) / 2
         }
         return left.count { image.controlVoters.contains($0.id) } > image.controlVoters.count / 2
     }

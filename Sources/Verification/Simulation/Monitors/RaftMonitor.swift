@@ -144,7 +144,9 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             // The end of a move is proposed within a turn and reaches the journal with the next.
             let mayHaveProposed = group == .control && options.servesKafka && host.shard.hasWork
             // A shard whose storage has failed starts no further append.
-            let wroteAll = !host.observed.wasAppending && !mayHaveProposed && !host.shard.isStopped
+            let wroteAll =
+                !host.observed.wasAppending && !mayHaveProposed && !host.shard.isStopped
+                && host.shard.engine.journal.queuedBytesByGroup[group] == nil
             let node = host.node.id
             let lastIndex =
                 host.shard.engine.replicas[group].flatMap {

@@ -121,6 +121,7 @@ final class NodeHost: SimulationComponent {
         guard !node.isRunning, !node.isLeftBroken || isFaulty, !node.isDecommissioned else {
             return
         }
+        guard admit(node) else { return start(node, after: 100_000_000) }
         node.boots += 1
         node.starts += 1
         considerUpgrade(node)
@@ -142,6 +143,14 @@ final class NodeHost: SimulationComponent {
         schedule(after: faultRandom.between(UInt64(0)...50_000_000)) {
             self.continueCrashLoop(node, process)
         }
+    }
+
+    /// Like `martlet start --join`, a spare waits until a member lists it, and keeps that list.
+    private func admit(_ node: SimulatedNode) -> Bool {
+        guard !node.isAdmitted else { return true }
+        let image = cluster.awakeNodes.compactMap(\.metadata).first { $0.member(node.id) != nil }
+        node.membersAtAdmission = image?.members.map(\.id) ?? []
+        return node.isAdmitted
     }
 
     private func continueCrashLoop(_ node: SimulatedNode, _ process: NodeProcess) {

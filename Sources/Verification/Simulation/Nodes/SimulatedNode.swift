@@ -21,6 +21,8 @@ final class SimulatedNode {
     var starts: UInt64 = 0
     /// The identity of the data directory.
     var incarnation: Incarnation
+    /// The peers in the node's settings; empty for a spare that has not been added yet.
+    var membersAtAdmission: [NodeID]
     var process: NodeProcess?
     var pausedUntil: UInt64 = 0
     /// Whether events that waited during a pause keep their order.
@@ -44,6 +46,8 @@ final class SimulatedNode {
         self.index = index
         id = NodeID(UInt64(index) + 1)
         incarnation = Incarnation(id.number)
+        membersAtAdmission =
+            index < options.founders ? (1...options.founders).map { NodeID(UInt64($0)) } : []
         level = index < options.founders ? options.level : .newest
         volumes = (0..<options.shardCount(ofNode: index)).map { shard in
             let number = index + 100 * shard
@@ -59,6 +63,8 @@ final class SimulatedNode {
             partsPerMillion: random.between(options.clockRates)
         )
     }
+
+    var isAdmitted: Bool { !membersAtAdmission.isEmpty }
 
     var isRunning: Bool { process != nil }
 

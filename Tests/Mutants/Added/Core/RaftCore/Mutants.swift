@@ -14,6 +14,9 @@ public enum RaftMutant: Int, CaseIterable, Sendable {
     /// A vote is given to a candidate whose log is behind.
     case noUpToDateCheck
 
+    /// A leader that refuses connections is believed dead, and its successor does without its vote.
+    case refusalCountsAsVote
+
     /// An entry of an earlier term is committed by counting (figure 8).
     case commitsOldTermEntry
 

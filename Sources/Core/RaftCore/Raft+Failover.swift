@@ -1,0 +1,57 @@
+public import MartletModel
+
+// Failover without the election timeout (ADR 77).
+//
+// A refused connection suggests that the leader's process has died, but a firewall or proxy can
+// refuse for a live one. It therefore only starts a pre-vote early. Voters that still hear the
+// leader ignore that, and no safety rule depends on when an election starts.
+//
+// All survivors see the refusal at about the same time, so no random timeout separates them.
+// They agree on an order instead, and each yields to the pre-candidates that rank above it.
+extension Raft {
+    /// Starts a pre-vote if this replica follows `peer` and may lead; returns whether it did.
+    ///
+    /// `tieBreaker` must be the same on all replicas of the group. It orders those with equal logs,
+    /// so that groups with different values spread their leaders over the survivors.
+    public mutating func failOver(from peer: ReplicaID, tieBreaker: UInt64) -> Bool {
+        guard leader == peer, !isLeader, mayLead else { return false }
+        wake()
+        campaign(.preVote)
+        if campaign?.isPreVote == true { campaign?.tieBreaker = tieBreaker }
+        return true
+    }
+
+    /// Settles a failover's race with another pre-candidate; returns true if this replica stays in it.
+    ///
+    /// The winner repeats its own request, which the other ignored if it still trusted the leader.
+    /// If the winner cannot reach a quorum, ordinary elections follow after the timeout.
+    mutating func prevails(over rival: ReplicaID, _ request: RequestVote, in term: Term) -> Bool {
+        guard let tieBreaker = campaign?.tieBreaker, request.isPreVote, term == state.term.next
+        else { return false }
+        func rank(of replica: ReplicaID) -> UInt64 {
+            var random = SeededRandom(seed: replica.number ^ (tieBreaker << 32))
+            return random.next()
+        }
+        let own = (log.lastTerm, log.lastIndex, rank(of: replica))
+        guard own > (request.lastTerm, request.lastIndex, rank(of: rival)) else {
+            becomeFollower(of: nil)
+            return false
+        }
+        var repeated = request
+        (repeated.lastTerm, repeated.lastIndex) = (log.lastTerm, log.lastIndex)
+        messages.append(
+            Message(source: replica, target: rival, term: term, body: .requestVote(repeated))
+        )
+        return true
+    }
+
+    /// Wakes a quiescent follower's leader, with a repeated acknowledgement, if `message` challenges it.
+    ///
+    /// The challenger may be unable to reach the leader. That would stay quiescent, and this replica
+    /// would take its silence for a failure.
+    mutating func wakeLeader(ifChallengedBy message: Message) {
+        guard case .requestVote = message.body, let leader, !isLeader, leader != message.source
+        else { return }
+        say(.appendReply(.accepted(matchIndex: commitIndex)), to: leader)
+    }
+}

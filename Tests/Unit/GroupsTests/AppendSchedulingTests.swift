@@ -1,0 +1,33 @@
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
+import Testing
+
+@Suite struct AppendSchedulingTests {
+    @Test func aPutAndAQuietPartitionOvertakeABacklog() throws {
+        let cluster = TestCluster(nodes: 1)
+        cluster.createTopic(partitions: 2, replicas: 1, at: 1)
+        let node = cluster[1]
+        let groups = node.shard.engine.replicas.map(\.id).sorted().suffix(2)
+        let (busy, quiet) = try (#require(groups.first), #require(groups.last))
+        node.shard.engine.journal.boundBulk(to: 1_000...1_000)
+        node.isDiskHanging = true
+        cluster.put("k", "v", at: 1, as: 1)
+        cluster.settle()
+        for _ in 0..<5 { cluster.produce(1, to: busy, at: 1) }
+        cluster.produce(1, to: quiet, at: 1)
+        cluster.put("k", "w", at: 1, as: 2)
+        cluster.settle()
+        (node.isDiskHanging, node.appended) = (false, [])
+        cluster.finishAppend(at: 1)
+        cluster.settle()
+        let appends = node.appended.map { $0.entries.map(\.group) }
+        let expected: [[GroupID]] = [
+            [.defaultKeyspace], [busy, quiet], [busy, busy], [busy, busy],
+        ]
+        #expect(appends == expected)
+        #expect(node.streamCompletions.count == 6)
+    }
+}
