@@ -19,7 +19,11 @@ struct NodeRegistration {
 
     init(_ settings: RuntimeSettings) {
         founders = settings.founders
-        peerURLs = settings.initialMembers.first { $0.id == settings.record.id }?.peerURLs ?? []
+        // A node that has joined has another ID than the one that its settings derive from its name.
+        let own = settings.initialMembers.first {
+            $0.id == settings.record.id || $0.name == settings.record.name
+        }
+        peerURLs = own?.peerURLs ?? []
         record = settings.record
     }
 
@@ -43,18 +47,17 @@ struct NodeRegistration {
         ticksUntilDue = Self.ticksBetweenProposals
         proposeFounders(to: shard)
         guard !isOutdated(in: image) else { return firstReport(of: .outdated) }
-        if leader != nil, let level = shard.controlPlane.upgrade.levelToRegister {
+        // The registration comes second, because it replaces the evidence of a changed address.
+        let hasMoved = hasLeftRecordedAddress(in: image)
+        if leader != nil, !shard.controlPlane.cluster.isReplaying {
+            proposeAddress(to: shard, image, hasMoved: hasMoved)
+        }
+        if leader != nil, !hasMoved, let level = shard.controlPlane.upgrade.levelToRegister {
             var record = record
             record.level = min(record.level, level)
             if image.node(record.id)?.describesAs(record) != true {
                 shard.propose(.nodeRegistered(record))
             }
-        }
-        // A node that founded its cluster without a peer address has been restarted with one.
-        if leader != nil, !peerURLs.isEmpty, image.member(record.id)?.peerURLs.isEmpty == true,
-            !shard.controlPlane.cluster.isReplaying
-        {
-            shard.propose(.memberUpdated(record.id, peerURLs: peerURLs))
         }
         if leader == record.id, image.keyspace(named: KeyspaceName.ofDefault) == nil {
             shard.propose(.keyspaceCreated(KeyspaceName.ofDefault))
@@ -69,6 +72,32 @@ struct NodeRegistration {
     /// that all nodes can be rolled back from a bad version.
     func isOutdated(in image: MetadataImage) -> Bool {
         image.node(record.id) == nil && !image.takes(record.level, of: record.id)
+    }
+
+    /// Whether the member's address is the one that it listened on before, and the settings name another.
+    ///
+    /// Any other recorded address, such as a proxy's, is an operator's choice and stays.
+    private func hasLeftRecordedAddress(in image: MetadataImage) -> Bool {
+        guard let former = image.node(record.id)?.peerAddress, former != record.peerAddress,
+            let recorded = image.member(record.id)?.peerURLs.first.flatMap(PeerURL.init),
+            let configured = peerURLs.first.flatMap(PeerURL.init)
+        else { return false }
+        return recorded == PeerURL("http://\(former)") && configured != recorded
+            && configured == PeerURL("http://\(record.peerAddress)")
+            && configured.host != "0.0.0.0" && configured.host != "::"
+    }
+
+    /// Records a new address, or the first of a node that founded its cluster without one.
+    private func proposeAddress(to shard: Shard, _ image: MetadataImage, hasMoved: Bool) {
+        guard hasMoved || !peerURLs.isEmpty && image.member(record.id)?.peerURLs.isEmpty == true
+        else { return }
+        // Members that have swapped addresses each give up their own first.
+        let isTaken = image.members.contains {
+            $0.id != record.id && $0.peerURLs.contains(where: peerURLs.contains)
+        }
+        if hasMoved || !isTaken {
+            shard.propose(.memberUpdated(record.id, peerURLs: isTaken ? [] : peerURLs))
+        }
     }
 
     private mutating func firstReport(of event: RuntimeEvent) -> RuntimeEvent? {

@@ -37,17 +37,19 @@ public struct Setting: Sendable, Hashable {
 
     /// Martlet's own settings, in the order of the help text.
     public static let all: [Setting] = [
-        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
+        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, peerAddresses, rack,
+        region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
         adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
-        oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
-        oidcGroupsClaim,
-        encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
+        oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcTokenFile, oidcUserClaim,
+        oidcTenantClaim, oidcGroupsClaim,
+        encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA, vaultNamespace,
+        vaultAuth, vaultAuthMount, vaultRole, vaultSecretFile,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
-        objectStoreCredentials,
+        objectStoreCredentials, objectStoreAuth,
         dnsDomain, resolveDomains,
         backupStore, backupInterval, backupKeep, backupOldKeyFile,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
@@ -96,6 +98,12 @@ public struct Setting: Sendable, Hashable {
         "peer-advertised",
         "host:port",
         "With --join: the address that this node was added with, if it is not --peer."
+    )
+    static let peerAddresses = Setting(
+        "peer-addresses",
+        "name=host:port,...",
+        arity: .list,
+        "Where to look for members that do not answer at their recorded peer addresses."
     )
     static let rack = Setting(
         "rack",
@@ -364,7 +372,7 @@ public struct Setting: Sendable, Hashable {
         "shards",
         "count",
         "The number of shards, each using one core. It can only be increased. "
-            + "A new data directory gets one per core, up to 8."
+            + "A new data directory gets three per four cores, up to 8."
     )
     static let memory = Setting(
         "memory",

@@ -85,6 +85,7 @@ final class ServerObserver: ShardObserver {
             if case .diskRefused(let reason) = fact { onEnd(.diskRefused(reason)) }
             if case .outdated = fact { onEnd(.outdated) }
         case .peer(let fact):
+            if let warning = housekeeping?.peers.observe(fact) { log.tell(warning) }
             if let record = fact.record { log.tell(record) }
             if case .removed = fact { onEnd(.removed) }
         case .diskPressureChanged(let pressure, let availableBytes):

@@ -6,6 +6,7 @@ struct MembershipPlan {
     private(set) var peerAdvertised: Address?
     private(set) var peerTLS: PeerTLSFiles?
     private(set) var members: [NodeConfiguration.Member] = []
+    private(set) var peerAddresses: [NodeConfiguration.Member] = []
     private(set) var join: [Address] = []
     private(set) var joinsByTLS = false
     private(set) var etcdBootstrap: NodeConfiguration.EtcdBootstrap?
@@ -23,13 +24,16 @@ struct MembershipPlan {
         name = (settings[.name] ?? settings.defaultValue(.name))?.text ?? ""
         let directory = settings[.dataDirectory] ?? settings.defaultValue(.dataDirectory)
         dataDirectory = try directory.map(settings.path) ?? ""
-        peerTLS = try Self.peerTLS(settings)
+        peerTLS = try PeerTLSFiles(settings)
         peer = try settings[.peer]?.address()
         peerAdvertised = try settings[.peerAdvertised].map { (value) throws(CLIError) in
             try Address.advertised(value, port: 2380)
         }
         try readPeerURLs()
         try readMembers()
+        for item in settings.items(.peerAddresses) {
+            peerAddresses.append(try member(item, isURL: false, after: peerAddresses))
+        }
         try readJoin()
         guard settings.style == .etcd else { return }
         let state: InitialState = try settings[EtcdSettings.initialState]?.word() ?? .new
@@ -42,7 +46,8 @@ struct MembershipPlan {
 
     private static func checkContradictions(_ settings: Settings) throws(CLIError) {
         let clustered: [Setting] = [
-            .peer, .peerAdvertised, .cluster, .join, .name, .peerCertificate, .peerKey, .peerCA,
+            .peer, .peerAdvertised, .peerAddresses, .cluster, .join, .name, .peerCertificate,
+            .peerKey, .peerCA,
             EtcdSettings.listenPeers, EtcdSettings.advertisePeers, EtcdSettings.initialCluster,
         ]
         if settings.style == .development, let value = clustered.compactMap({ settings[$0] }).first
@@ -88,32 +93,6 @@ struct MembershipPlan {
         )
     }
 
-    private static func peerTLS(_ settings: Settings) throws(CLIError) -> PeerTLSFiles? {
-        let verifiesMemberID = try settings[.peerVerifyMemberID]?.boolean() ?? false
-        if let certificate = settings[.peerCertificate], let key = settings[.peerKey],
-            let authority = settings[.peerCA]
-        {
-            return PeerTLSFiles(
-                certificate: try settings.path(certificate),
-                key: try settings.path(key),
-                authority: try settings.path(authority),
-                verifiesMemberID: verifiesMemberID
-            )
-        }
-        let missing = [Setting.peerCertificate, .peerKey, .peerCA].filter { settings[$0] == nil }
-        let isRequired = try settings[EtcdSettings.peerCertificateAuth]?.boolean() ?? false
-        guard missing.count < 3 || isRequired || verifiesMemberID else { return nil }
-        throw incompletePeerTLS("missing \(missing.map(\.flag).joined(separator: " and "))")
-    }
-
-    private static func incompletePeerTLS(_ failure: String) -> CLIError {
-        CLIError(
-            failure: failure,
-            cause: "TLS between nodes is mutual, so it needs a certificate, a key and a CA file",
-            fix: "--peer-cert-file n1.pem --peer-key-file n1.key --peer-ca-file ca.pem"
-        )
-    }
-
     /// A node has one peer listener.
     ///
     /// Of several URLs it uses the first that other hosts can reach.
@@ -140,11 +119,13 @@ struct MembershipPlan {
     private func peerURL(_ value: SettingValue) throws(CLIError) -> EtcdURL {
         let url = try EtcdURL(value)
         if url.isSecure, peerTLS == nil {
-            throw Self.incompletePeerTLS("\(url) in \(value.label) requires peer certificates")
+            throw PeerTLSFiles.incomplete("\(url) in \(value.label) requires peer certificates")
         }
-        if !url.isSecure, peerTLS != nil {
+        if !url.isSecure, let peerTLS {
+            let source =
+                peerTLS.selfSigned == nil ? Setting.peerCertificate : EtcdSettings.peerAutoTLS
             throw CLIError(
-                failure: "\(url) in \(value.label) contradicts --peer-cert-file",
+                failure: "\(url) in \(value.label) contradicts \(source.flag)",
                 cause: "http:// means plain text, and a peer certificate means TLS",
                 fix: "use https:// in all peer URLs, or remove the peer certificate settings"
             )
@@ -159,7 +140,9 @@ struct MembershipPlan {
             peer = peer ?? peerAdvertised
             return
         }
-        for item in settings.items(setting) { try addMember(item, isURL: setting != .cluster) }
+        for item in settings.items(setting) {
+            members.append(try member(item, isURL: setting != .cluster, after: members))
+        }
         members.sort { $0.name < $1.name }
         guard let own = members.first(where: { $0.name == name })?.peer else {
             throw CLIError(
@@ -176,7 +159,11 @@ struct MembershipPlan {
         peer = peer ?? own
     }
 
-    private mutating func addMember(_ item: SettingValue, isURL: Bool) throws(CLIError) {
+    private func member(
+        _ item: SettingValue,
+        isURL: Bool,
+        after members: [NodeConfiguration.Member]
+    ) throws(CLIError) -> NodeConfiguration.Member {
         let pair = item.text.split(separator: "=", maxSplits: 1).map(\.trimmed)
         guard pair.count == 2,
             let address = isURL ? try peerURL(item.with(text: pair[1])).address : Address(pair[1])
@@ -196,7 +183,7 @@ struct MembershipPlan {
                 fix: "list each node once"
             )
         }
-        members.append(NodeConfiguration.Member(name: pair[0], peer: address))
+        return NodeConfiguration.Member(name: pair[0], peer: address)
     }
 
     private mutating func readJoin() throws(CLIError) {
@@ -215,7 +202,7 @@ struct MembershipPlan {
             join.append(try item.with(text: Address.authority(item.text[...])).address())
         }
         if joinsByTLS, peerTLS == nil {
-            throw Self.incompletePeerTLS("\(label) with https:// requires peer certificates")
+            throw PeerTLSFiles.incomplete("\(label) with https:// requires peer certificates")
         }
     }
 }

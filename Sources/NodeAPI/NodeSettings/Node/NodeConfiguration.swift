@@ -13,6 +13,8 @@ public struct NodeConfiguration: Sendable {
     /// The URLs that MemberList reports for this node.
     public var clientURLs: [String]
     public var tlsRestrictions = TLSRestrictions()
+    public var clientCertificateRules = CertificateRules()
+    public var tokens = TokenSettings()
     public var adminAPI = AdminAPISettings()
     public var dns = DNSSettings()
 
@@ -40,6 +42,9 @@ public struct NodeConfiguration: Sendable {
     /// The address that other nodes dial, if it is known to differ from `peer`.
     public var peerAdvertised: Address?
 
+    /// The addresses to try for members that do not answer at their recorded ones.
+    public var peerAddresses: [Member] = []
+
     /// Nil if nodes connect in plain text.
     public var peerTLS: PeerTLSFiles?
 
@@ -54,6 +59,12 @@ public struct NodeConfiguration: Sendable {
 
     /// Set if membership comes from etcd's `--initial-*` settings, which apply only to the first start.
     public var etcdBootstrap: EtcdBootstrap?
+
+    /// Set if the initial members are looked up in DNS.
+    public var discovery: SRVDiscovery?
+
+    /// The ID that this node has as a founder, if `discovery` determined it.
+    var discoveredID: NodeID?
 
     /// The cluster's answer to a joining node, from now or from `node.json`.
     public var admission: JoinedMembership?
@@ -194,7 +205,7 @@ public struct NodeConfiguration: Sendable {
         listeners.filter { $0.service == service }
     }
 
-    public var id: NodeID { admission?.node ?? Member(name: name, peer: nil).id }
+    public var id: NodeID { admission?.node ?? discoveredID ?? Member(name: name, peer: nil).id }
 
     /// The other nodes that are known at the start.
     public var firstPeers: [PeerEntry] {
@@ -278,7 +289,7 @@ extension NodeConfiguration.Member {
             + (peer?.description ?? "")
     }
 
-    fileprivate static func list(_ text: String) -> [Self]? {
+    static func list(_ text: String) -> [Self]? {
         var members: [Self] = []
         for item in text.split(separator: ",") {
             guard let equals = item.lastIndex(of: "=") else { return nil }

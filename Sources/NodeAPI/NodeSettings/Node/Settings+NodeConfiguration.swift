@@ -20,6 +20,7 @@ extension Settings {
             log: try LogSettings(self[.logLevel], self[.logFormat])
         )
         node.clientURLs = plan.clientURLs
+        node.peerAddresses = membership.peerAddresses
         node.peerAdvertised = membership.peerAdvertised
         node.peerTLS = membership.peerTLS
         node.join = membership.join
@@ -53,11 +54,28 @@ extension Settings {
             try self[.xdsCertificateLifetime]?.nanoseconds(atLeast: "4s", example: "1h")
         node.metricsNamesMax = try self[.metricsMaxNames]?.integer(in: 0...100_000, example: 5_000)
         node.hasPublicMetricNames = try self[.metricsPublicNames]?.boolean() ?? false
+        try readEtcdSettings(into: &node)
         try readLimits(into: &node)
         try readMemory(into: &node, available: available)
         try readTiming(into: &node)
         try readTracing(into: &node)
         return node
+    }
+
+    private func readEtcdSettings(into node: inout NodeConfiguration) throws(CLIError) {
+        let verifiesClients = node.listeners.contains { $0.tls?.clientAuthority != nil }
+        node.clientCertificateRules = try CertificateRules(
+            self,
+            forPeers: false,
+            hasAuthority: verifiesClients
+        )
+        node.tokens = try TokenSettings(self)
+        node.warnings += node.tokens.warnings
+        node.discovery = try SRVDiscovery(
+            self,
+            usesTLS: node.peerTLS != nil,
+            hasPeerAddress: node.peer != nil
+        )
     }
 
     private func region() throws(CLIError) -> String {

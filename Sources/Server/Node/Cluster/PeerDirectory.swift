@@ -2,14 +2,33 @@ internal import MartletNodeSettings
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletPeerWire
+internal import MartletTelemetry
 internal import MartletTransport
 
-/// Keeps connections to whom the shard talks to, at the addresses that the members have now.
+/// Tells the transport where to dial the shard's peers.
+///
+/// A member's recorded address comes first. It cannot be changed without a quorum, so the addresses in
+/// this node's settings take turns with it while the member is not connected.
 final class PeerDirectory {
-    private let own: NodeID
+    /// One peer's addresses, which are never empty, and the attempt to connect.
+    private struct Search {
+        let addresses: [PeerAddress]
+        var attempt = 0
+        var ticks = 0
+
+        var current: PeerAddress { addresses[attempt % addresses.count] }
+
+        /// Two seconds, and ten in every third round for the sake of slow name lookups.
+        var ticksMax: Int { attempt / addresses.count % 3 == 2 ? 200 : 40 }
+    }
+
+    private let named: [NodeConfiguration.Member]
     private let firstPeers: [PeerEntry]
     private let transport: PeerTransport?
     private var shown: [PeerAddress] = []
+    private var searches: [Search] = []
+    private var connected: Set<NodeID> = []
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
     private var source: (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID])?
@@ -26,7 +45,7 @@ final class PeerDirectory {
         noteJoiners: @escaping (String) -> Void
     ) {
         self.noteJoiners = configuration.foundsAlone ? noteJoiners : nil
-        own = configuration.id
+        named = configuration.peerAddresses
         firstPeers = configuration.firstPeers
         self.transport = transport
         shown = firstPeers.map {
@@ -37,16 +56,52 @@ final class PeerDirectory {
     /// Updates the transport if the shard's peers or their addresses have changed.
     func passTick(of shard: Shard) {
         let current = (shard.metadataVersion, shard.peers, shard.removedNodes)
-        if let source, source == current { return }
+        let hasAdvanced = advanceSearches()
+        if let source, source == current, !hasAdvanced { return }
         let formerRemoved = source?.removedNodes ?? []
         source = current
         transport?.screenPeers(of: shard)
-        let image = shard.metadata ?? MetadataImage()
-        let peers = shard.peers.compactMap { address(of: $0, image) }
+        searches = shard.peers.map { addresses(of: $0, on: shard) }.filter { !$0.isEmpty }.map {
+            list in
+            searches.first { $0.addresses == list } ?? Search(addresses: list)
+        }
+        let peers = searches.map(\.current)
         guard peers != shown || shard.removedNodes != formerRemoved else { return }
         if peers != shown { note(peers) }
+        for peer in shown where !peers.contains(peer) { connected.remove(peer.node) }
         shown = peers
         transport?.connect(to: peers, removed: shard.removedNodes)
+    }
+
+    /// Follows the connections; returns a warning if a member was not found at its recorded address.
+    func observe(_ event: PeerFact) -> LogRecord? {
+        if case .disconnected(let node, _) = event { connected.remove(node) }
+        guard case .connected(let node) = event else { return nil }
+        connected.insert(node)
+        guard let search = searches.first(where: { $0.current.node == node }),
+            search.current != search.addresses[0]
+        else { return nil }
+        let address = Address(host: search.current.host, port: search.current.port)
+        let fix =
+            "unless 'etcdctl member list' shows it shortly, record it with 'etcdctl member update'"
+        return LogRecord(
+            .warn,
+            "a member answered at another address than its recorded one",
+            [.text("peer", node.hex), .text("address", "\(address)"), .text("fix", fix)]
+        )
+    }
+
+    /// Returns whether any peer is to be dialled at its next address.
+    private func advanceSearches() -> Bool {
+        var hasAdvanced = false
+        for index in searches.indices where searches[index].addresses.count > 1 {
+            let search = searches[index]
+            searches[index].ticks = connected.contains(search.current.node) ? 0 : search.ticks + 1
+            guard searches[index].ticks >= search.ticksMax else { continue }
+            searches[index] = Search(addresses: search.addresses, attempt: search.attempt + 1)
+            hasAdvanced = true
+        }
+        return hasAdvanced
     }
 
     private func note(_ peers: [PeerAddress]) {
@@ -56,15 +111,16 @@ final class PeerDirectory {
         noteJoiners?(JoinedMembership.text(of: joiners))
     }
 
-    /// What the members say goes before what was known at the start.
-    private func address(of node: NodeID, _ image: MetadataImage) -> PeerAddress? {
-        let urls = image.member(node)?.peerURLs.compactMap(PeerURL.init) ?? []
-        if let url = urls.first {
-            return PeerAddress(node: node, host: url.host, port: url.port)
-        }
-        if let peer = firstPeers.first(where: { $0.node == node }) {
-            return PeerAddress(node: node, host: peer.address.host, port: peer.address.port)
-        }
-        return shown.first { $0.node == node }
+    private func addresses(of node: NodeID, on shard: Shard) -> [PeerAddress] {
+        let member = shard.metadata?.member(node) ?? shard.controlPlane.voters.voter(node)
+        let url = member?.peerURLs.compactMap(PeerURL.init).first
+        let recorded = url.map { Address(host: $0.host, port: $0.port) }
+        let name = shard.metadata?.node(node).map { ExactName($0.name) }
+        let configured =
+            named.first { ExactName($0.name) == name }?.peer
+            ?? firstPeers.first { $0.node == node }?.address
+        let known = [recorded, configured == recorded ? nil : configured].compactMap(\.self)
+        guard !known.isEmpty else { return shown.filter { $0.node == node } }
+        return known.map { PeerAddress(node: node, host: $0.host, port: $0.port) }
     }
 }
