@@ -77,7 +77,7 @@ extension Keyspace {
         // A replacement is authorized before it is proposed.
         case .importKeyspace, .restoreKeyspace, .replaceKeyspace: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess,
-            .mirrorTxn:
+            .mirrorTxn, .mirrorImport:
             break
         }
         let permit = try permit(for: login)
@@ -89,7 +89,7 @@ extension Keyspace {
             case .deleteRange(let request): try rights.check(request)
             case .txn(let request): try rights.check(request)
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
-            case .compact, .changeAccess, .mirrorTxn: try permit.checkAll()
+            case .compact, .changeAccess, .mirrorTxn, .mirrorImport: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
                 .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace:
                 return

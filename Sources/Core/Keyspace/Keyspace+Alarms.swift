@@ -42,7 +42,8 @@ extension Keyspace {
         case .leaseGrant:
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace { throw .noSpace }
-        case .importKeyspace(let request), .restoreKeyspace(let request):
+        case .importKeyspace(let request), .restoreKeyspace(let request),
+            .mirrorImport(let request):
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
         case .deleteRange, .compact, .expireHistory, .leaseRevoke, .replaceKeyspace:

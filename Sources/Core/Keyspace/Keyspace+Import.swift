@@ -30,6 +30,14 @@ public enum ImportError: Error, Sendable, Equatable {
     case invalid(String)
 }
 
+extension ImportKeyspaceRequest {
+    /// What the request adds to a keyspace or to its import.
+    public var addedItems: ImportChunk {
+        if case .chunk(let chunk) = step { return chunk }
+        return ImportChunk(leases: mirror?.leases ?? [], versions: mirror?.versions ?? [])
+    }
+}
+
 // An import fills a second keyspace inside the replicated state, which replaces the first in one command.
 extension Keyspace {
     /// Whether the keyspace is empty and waits for the end of an import.
@@ -64,7 +72,7 @@ extension Keyspace {
 
     /// About how many bytes a step would add to `byteCount`.
     public static func cost(of request: ImportKeyspaceRequest) -> Int {
-        guard case .chunk(let chunk) = request.step else { return 0 }
+        let chunk = request.addedItems
         return chunk.versions.reduce(chunk.leases.count * Limits.leaseOverheadBytes) {
             $0 + $1.key.count + $1.value.count + Limits.versionOverheadBytes
         }
@@ -116,12 +124,12 @@ extension Keyspace {
         return importResponse
     }
 
-    private mutating func abortImport() {
+    mutating func abortImport() {
         importState = formerImportID.map { .finished(id: $0) }
         formerImportID = nil
     }
 
-    private mutating func applyStep(
+    mutating func applyStep(
         _ request: ImportKeyspaceRequest,
         from origin: ImportOrigin
     ) throws(KeyspaceError) -> ImportKeyspaceResponse {
@@ -133,19 +141,12 @@ extension Keyspace {
         return importResponse
     }
 
-    private var importResponse: ImportKeyspaceResponse {
-        ImportKeyspaceResponse(
-            revision: revision.number,
-            compactRevision: compactRevision.number,
-            keyCount: Int64(keyCount),
-            leaseCount: Int64(leaseCount)
-        )
-    }
-
     /// Rejects every change of the empty keyspace, which the end of the import would discard.
     func rejectDuringImport(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
-        case .importKeyspace, .restoreKeyspace, .replaceKeyspace, .alarm, .advanceTime: return
+        case .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport, .alarm,
+            .advanceTime:
+            return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
             .expireLeases, .expireHistory, .changeAccess, .mirrorTxn:
             throw .importing(.inProgress)
@@ -200,8 +201,13 @@ extension Keyspace {
         }
         var imported = try pending.finished(at: time)
         var bump = finish.revisionBump
-        // Watchers wait for the next revision. Compacting beyond it makes them list the keys again.
-        if !isUntouched { bump = max(bump, 1, revision.number + 2 - imported.revision.number) }
+        if followsRevisions {
+            guard imported.revision >= revision else { throw .invalid("it is older than the copy") }
+            (imported.revisionMirror, imported.isMirror) = (revisionMirror, true)
+        } else if !isUntouched {
+            // Watchers wait for the next revision. Compacting beyond it makes them list the keys again.
+            bump = max(bump, 1, revision.number + 2 - imported.revision.number)
+        }
         if bump != 0 { try imported.bumpRevision(by: bump, from: origin) }
         // Open sessions hold login numbers, which could mean other users in the snapshot's table.
         if access != AccessTable() { imported.access = access }

@@ -39,6 +39,13 @@ extension Keyspace {
         return LeaseKeepAliveResponse(header: header, id: request.id, ttl: lease.timeToLive)
     }
 
+    /// Gives every lease its full TTL from now on.
+    mutating func restartLeases() {
+        for lease in leaseRecords {
+            leaseTable.extend(lease.id, to: time.adding(seconds: lease.timeToLive))
+        }
+    }
+
     public var leaseCount: Int { leaseTable.leases.count }
 
     /// Revokes the listed leases that have expired, each in its own revision, unless a CORRUPT
@@ -111,7 +118,7 @@ extension Keyspace {
         var response = LeaseTimeToLiveResponse(
             header: header,
             id: id.number,
-            ttl: time.wholeSeconds(until: lease.deadline),
+            ttl: followsRevisions ? lease.timeToLive : time.wholeSeconds(until: lease.deadline),
             grantedTTL: lease.timeToLive
         )
         if isListingKeys {
@@ -139,5 +146,7 @@ extension Keyspace {
     }
 
     /// When the next lease ends.
-    public var nextExpiry: GroupTime? { leaseTable.expiries.first?.key.deadline }
+    public var nextExpiry: GroupTime? {
+        followsRevisions ? nil : leaseTable.expiries.first?.key.deadline
+    }
 }

@@ -28,9 +28,11 @@ extension Keyspace {
     func rejectInMirror(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
         case .put, .deleteRange, .txn: throw .readOnly
-        case .mirrorTxn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .expireLeases,
-            .expireHistory, .advanceTime, .alarm, .changeAccess, .importKeyspace, .restoreKeyspace,
-            .replaceKeyspace:
+        case .mirrorTxn, .leaseGrant, .leaseRevoke, .expireLeases, .importKeyspace,
+            .restoreKeyspace:
+            if followsRevisions { throw .readOnly }
+        case .compact, .leaseKeepAlive, .expireHistory, .advanceTime, .alarm, .changeAccess,
+            .replaceKeyspace, .mirrorImport:
             return
         }
     }

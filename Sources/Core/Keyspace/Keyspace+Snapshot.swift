@@ -86,6 +86,11 @@ extension Keyspace {
         let last = history.log.last?.key ?? ChangePosition()
         guard record.isPlausible, record.position > last, record.position.revision <= revision
         else { throw .malformedSnapshot }
+        add(record)
+    }
+
+    /// Appends a plausible record that follows all others.
+    mutating func add(_ record: SnapshotRecord) {
         // A snapshot is read in large chunks; no version may keep a whole one alive.
         let key = record.key.compacted
         let replaced = history.add(key) { record.keyVersion(of: key, $1) }

@@ -43,6 +43,9 @@ public struct Keyspace: Sendable {
     /// Whether only a mirror may change keys.
     public internal(set) var isMirror = false
 
+    /// Nil unless a mirror that keeps revisions has written the keyspace.
+    public internal(set) var revisionMirror: RevisionMirror?
+
     var history = KeyHistory()
     var leaseTable = LeaseTable()
 
@@ -104,6 +107,7 @@ public struct Keyspace: Sendable {
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
         case .importKeyspace(let request): .imported(try applyImport(request, from: .client))
         case .restoreKeyspace(let request): .imported(try applyImport(request, from: .restore))
+        case .mirrorImport(let request): .imported(try applyMirrorImport(request))
         case .replaceKeyspace(let request): .imported(try applyReplacement(request))
         }
     }

@@ -30,11 +30,14 @@ public enum KeyspaceCommand: Sendable {
     case changeAccess(AccessChange)
 
     /// One step of filling an untouched keyspace from a snapshot.
-    case importKeyspace(ImportKeyspaceRequest)
+    indirect case importKeyspace(ImportKeyspaceRequest)
 
     /// A step of an import with the limits of `ImportOrigin.restore`.
-    case restoreKeyspace(ImportKeyspaceRequest)
+    indirect case restoreKeyspace(ImportKeyspaceRequest)
 
     /// A step of a restore over a keyspace that may be in use; an abort with an ID ends only that import.
-    case replaceKeyspace(ImportKeyspaceRequest)
+    indirect case replaceKeyspace(ImportKeyspaceRequest)
+
+    /// A change by a mirror that keeps its source's revisions.
+    indirect case mirrorImport(ImportKeyspaceRequest)
 }

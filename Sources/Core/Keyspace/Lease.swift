@@ -4,7 +4,7 @@ internal import MartletModel
 /// A lease and its attached keys, which are deleted when it ends.
 struct Lease: TreeValue {
     /// Granted time to live in seconds.
-    let timeToLive: Int64
+    var timeToLive: Int64
 
     /// The group's time at which it may be revoked.
     var deadline: GroupTime

@@ -19,6 +19,12 @@ struct LeaseTable: Sendable {
         byteCount += Limits.leaseOverheadBytes
     }
 
+    /// Changes a lease's TTL, or adds a lease whose clock has not started.
+    mutating func set(_ id: LeaseID, timeToLive: Int64) {
+        guard contains(id) else { return add(id, Lease(timeToLive: timeToLive, deadline: .zero)) }
+        leases.modify(id) { $0.timeToLive = timeToLive }
+    }
+
     mutating func remove(_ id: LeaseID) -> Lease? {
         guard let lease = leases.remove(id) else { return nil }
         expiries.remove(LeaseExpiry(deadline: lease.deadline, id: id))

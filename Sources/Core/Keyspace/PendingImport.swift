@@ -62,9 +62,7 @@ public struct PendingImport: Sendable {
         var keyspace = content
         keyspace.time = time
         keyspace.addMissingLeases()
-        for lease in keyspace.leaseRecords {
-            keyspace.leaseTable.extend(lease.id, to: time.adding(seconds: lease.timeToLive))
-        }
+        keyspace.restartLeases()
         // The snapshot may hold versions that its compaction had not removed yet.
         keyspace.sweepPosition = ChangePosition()
         return keyspace
@@ -73,8 +71,11 @@ public struct PendingImport: Sendable {
     private mutating func add(_ lease: ImportedLease) throws(ImportError) {
         // Earlier versions would be attached to it only on replicas that load a snapshot.
         guard content.history.log.last == nil else { throw .invalid("a lease follows the keys") }
-        let seconds = min(max(lease.ttl, Limits.leaseTTLSecondsMin), Limits.leaseTTLSecondsMax)
-        let record = LeaseRecord(id: LeaseID(lease.id), timeToLive: seconds, deadline: .zero)
+        let record = LeaseRecord(
+            id: LeaseID(lease.id),
+            timeToLive: lease.boundedTTL,
+            deadline: .zero
+        )
         guard (try? content.restore([record])) != nil else {
             throw .invalid("lease ID \(lease.id) is zero or repeated")
         }
@@ -101,8 +102,12 @@ public struct PendingImport: Sendable {
     }
 }
 
+extension ImportedLease {
+    var boundedTTL: Int64 { min(max(ttl, Limits.leaseTTLSecondsMin), Limits.leaseTTLSecondsMax) }
+}
+
 extension SnapshotRecord {
-    fileprivate init(_ imported: ImportedVersion) {
+    init(_ imported: ImportedVersion) {
         self.init(
             position: ChangePosition(revision: Revision(imported.revision), sub: imported.sub),
             key: imported.key,

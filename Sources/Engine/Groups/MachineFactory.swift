@@ -33,6 +33,7 @@ struct MachineFactory {
         catalog.add([.changeShare, .coordinateShareGroup], since: .services)
         catalog.add([.importHighRecords, .changeHighShare, .restoreKeyspace], since: .fencing)
         catalog.add([.replaceKeyspace], since: .recovery)
+        catalog.add([.mirrorImport], since: .isolation)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

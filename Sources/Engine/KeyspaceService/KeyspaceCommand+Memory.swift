@@ -17,7 +17,8 @@ extension KeyspaceCommand {
     static func growthBound(of kind: CommandKind, byteCount: Int) -> Int {
         switch kind {
         case .put, .leaseGrant, .changeAccess: byteCount + itemBytes
-        case .txn, .largeTxn, .mirrorTxn, .importKeyspace, .restoreKeyspace, .replaceKeyspace:
+        case .txn, .largeTxn, .mirrorTxn, .importKeyspace, .restoreKeyspace, .replaceKeyspace,
+            .mirrorImport:
             byteCount + byteCount / encodedItemBytesMin * itemBytes
         default: 0
         }
@@ -30,7 +31,7 @@ extension KeyspaceCommand {
         case .txn(let request), .mirrorTxn(let request): Keyspace.cost(of: request)
         case .leaseGrant: Self.itemBytes
         case .importKeyspace(let request), .restoreKeyspace(let request),
-            .replaceKeyspace(let request):
+            .replaceKeyspace(let request), .mirrorImport(let request):
             Keyspace.cost(of: request)
         case .changeAccess(let request):
             switch request.change {

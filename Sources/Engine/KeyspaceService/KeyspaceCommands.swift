@@ -44,6 +44,9 @@ extension CommandKind {
 
     /// A `txn` of any size that writes a mirror's checkpoint.
     public static let mirrorTxn = CommandKind(22)
+
+    /// A change by a mirror that keeps its source's revisions.
+    public static let mirrorImport = CommandKind(25)
 }
 
 extension KeyspaceCommand {
@@ -67,6 +70,7 @@ extension KeyspaceCommand {
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
         case .restoreKeyspace: self = .restoreKeyspace(try ImportKeyspaceRequest(decoding: body))
         case .replaceKeyspace: self = .replaceKeyspace(try ImportKeyspaceRequest(decoding: body))
+        case .mirrorImport: self = .mirrorImport(try ImportKeyspaceRequest(decoding: body))
         default: throw .malformed("not a keyspace command")
         }
     }

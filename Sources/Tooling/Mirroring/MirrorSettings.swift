@@ -21,6 +21,9 @@ public struct MirrorSettings: Sendable {
     /// Whether a keyspace's copy is overwritten although a restore of its source cannot be ruled out.
     public var resyncsKeyspaces = false
 
+    /// Whether new copies of keyspaces get the source's revisions, history and leases.
+    public var keepsRevisions = false
+
     /// The region of a target that cannot enforce placement itself, as Kafka and etcd cannot.
     public var targetRegion: String?
 

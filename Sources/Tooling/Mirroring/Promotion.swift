@@ -41,13 +41,32 @@ public struct Promotion {
             }
             promoted.append(
                 try await port.withEtcd(keyspace: copy.name) { client in
-                    try await Self.repeating {
+                    try await copyLatestLeases(of: copy, to: client, warn)
+                    return try await Self.repeating {
                         try await Self.promote(keyspace: copy, on: client, acceptsIncomplete)
                     }
                 }
             )
         }
         return promoted
+    }
+
+    /// A lease without keys is in no revision, so a copy that has caught up may still lack it.
+    private func copyLatestLeases(
+        of copy: MirrorReport.Copy,
+        to client: EtcdClient,
+        _ warn: (String) -> Void
+    ) async throws {
+        guard copy.state == .mirrored, copy.recordedAt == nil, let port = settings.source.etcd,
+            case .copy(let target) = try await KeyspaceTarget.inspect(client), target.keepsRevisions
+        else { return }
+        do {
+            try await port.withEtcd(keyspace: target.checkpoint.name) {
+                try await LeaseCopier(source: $0).reconcile(client)
+            }
+        } catch {
+            warn("keyspace '\(copy.name)' may lack recent leases without keys: \(explain(error))")
+        }
     }
 
     /// The topics that lose their time limit for the sake of unread records; a failover goes on if that is unknown.
@@ -181,8 +200,8 @@ public struct Promotion {
             }
             return target
         }
-        guard try await current() != nil else { return result }
-        try await KeyspaceTarget.interruptMirror(client)
+        guard let found = try await current() else { return result }
+        if !found.keepsRevisions { try await KeyspaceTarget.interruptMirror(client) }
         guard var target = try await current() else { return result }
         try await target.promote()
         result.positions = [

@@ -35,7 +35,7 @@ extension NaiveKeyspace {
             isGrowth = (request.success + request.failure).contains(where: puts)
         case .deleteRange, .compact, .expireHistory, .leaseRevoke: break
         case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess, .importKeyspace,
-            .restoreKeyspace, .replaceKeyspace:
+            .restoreKeyspace, .replaceKeyspace, .mirrorImport:
             isChange = false
         }
         if isChange, isRaised(.corrupt) { throw .corrupt }

@@ -114,7 +114,8 @@ struct NaiveKeyspace {
             }
             return .none
         // Users have tests of their own, and no command here is anybody's.
-        case .changeAccess, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorTxn:
+        case .changeAccess, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport,
+            .mirrorTxn:
             return .none
         case .advanceTime: return .none
         case .alarm(let request): return .alarm(alarm(request))

@@ -20,6 +20,52 @@ struct MirrorKeyspaceTests {
         return try #require(assembler.keyspace)
     }
 
+    @Test func aCopyWithRevisionsTakesOnlyItsMirrorsNextRevision() throws {
+        func command(_ update: MirrorUpdate) -> KeyspaceCommand {
+            .mirrorImport(ImportKeyspaceRequest(mirror: update))
+        }
+        func append(
+            _ revisions: [Int64],
+            after expected: ByteSlice,
+            lease: Int64 = 7
+        ) -> KeyspaceCommand {
+            let versions = revisions.map {
+                ImportedVersion(
+                    revision: $0,
+                    key: "k",
+                    createRevision: 2,
+                    version: $0 - 1,
+                    lease: lease
+                )
+            }
+            return command(
+                MirrorUpdate(
+                    expectedCheckpoint: expected,
+                    checkpoint: "b",
+                    leases: [ImportedLease(id: 7, ttl: 5)],
+                    versions: versions
+                )
+            )
+        }
+        let expiry = KeyspaceCommand.expireLeases([LeaseID(7)])
+        // Each command, its time in seconds, and the revision after it.
+        let steps: [(KeyspaceCommand, Int64, Int64)] = [
+            (command(MirrorUpdate(checkpoint: "a")), 0, 1), (append([2, 3], after: "a"), 0, 3),
+            (append([4], after: "a"), 0, 3), (append([4, 6], after: "b"), 0, 3),
+            (append([4], after: "b", lease: 8), 0, 3), (.put(PutRequest(key: "k")), 0, 3),
+            (.leaseRevoke(LeaseRevokeRequest(id: 7)), 0, 3), (expiry, 100, 3),
+            (command(MirrorUpdate(endedLeases: [ImportedLease(id: 7)])), 100, 3),
+            (command(MirrorUpdate(promote: true)), 100, 3), (append([4], after: "b"), 100, 3),
+            (expiry, 104, 3), (expiry, 105, 4),
+        ]
+        var keyspace = Keyspace()
+        for (step, seconds, revision) in steps {
+            _ = keyspace.apply(step, at: GroupTime(seconds * 1_000))
+            keyspace = try copy(of: keyspace, forThisCluster: true)
+            #expect(keyspace.revision.number == revision, "\(step)")
+        }
+    }
+
     @Test func aMirrorIsReadOnlyUntilItsCheckpointIsDeleted() throws {
         let claim = TxnRequest(success: [RequestOp(request: .requestPut(PutRequest(key: key)))])
         let release = TxnRequest(success: [

@@ -16,10 +16,47 @@ public struct ImportKeyspaceRequest: Sendable, Equatable {
     /// Chosen at random by the client, and the same in all steps; not 0, except to abort.
     public var id: UInt64
     public var step: Step?
+    /// Set by a mirror that keeps revisions, whose steps replace its copy; it needs no step.
+    public var mirror: MirrorUpdate?
 
-    public init(id: UInt64 = 0, step: Step? = nil) {
+    public init(id: UInt64 = 0, step: Step? = nil, mirror: MirrorUpdate? = nil) {
         self.id = id
         self.step = step
+        self.mirror = mirror
+    }
+}
+
+/// An atomic change of a copy that keeps its source's revisions.
+///
+/// Without any field or step, it only reads the checkpoint.
+public struct MirrorUpdate: Sendable, Equatable {
+    /// The stored checkpoint, which steps, versions and a new checkpoint require; empty at first.
+    public var expectedCheckpoint: ByteSlice
+    /// The mirror's new state, if it is not empty; of an import's steps, only the last stores it.
+    public var checkpoint: ByteSlice
+    /// Leases to add or update.
+    public var leases: [ImportedLease]
+    /// Leases to remove, unless they have keys.
+    public var endedLeases: [ImportedLease]
+    /// The whole revisions that follow the copy's.
+    public var versions: [ImportedVersion]
+    /// Ends the mirror and starts the leases' clocks.
+    public var promote: Bool
+
+    public init(
+        expectedCheckpoint: ByteSlice = .empty,
+        checkpoint: ByteSlice = .empty,
+        leases: [ImportedLease] = [],
+        endedLeases: [ImportedLease] = [],
+        versions: [ImportedVersion] = [],
+        promote: Bool = false
+    ) {
+        self.expectedCheckpoint = expectedCheckpoint
+        self.checkpoint = checkpoint
+        self.leases = leases
+        self.endedLeases = endedLeases
+        self.versions = versions
+        self.promote = promote
     }
 }
 
@@ -30,17 +67,24 @@ public struct ImportKeyspaceResponse: Sendable, Equatable {
     public var compactRevision: Int64
     public var keyCount: Int64
     public var leaseCount: Int64
+    /// Empty unless a mirror that keeps revisions has written the keyspace.
+    public var mirrorCheckpoint: ByteSlice
+    public var isPromoted: Bool
 
     public init(
         revision: Int64 = 0,
         compactRevision: Int64 = 0,
         keyCount: Int64 = 0,
-        leaseCount: Int64 = 0
+        leaseCount: Int64 = 0,
+        mirrorCheckpoint: ByteSlice = .empty,
+        isPromoted: Bool = false
     ) {
         self.revision = revision
         self.compactRevision = compactRevision
         self.keyCount = keyCount
         self.leaseCount = leaseCount
+        self.mirrorCheckpoint = mirrorCheckpoint
+        self.isPromoted = isPromoted
     }
 }
 

@@ -26,6 +26,9 @@ struct MirrorRun: AsyncParsableCommand {
     @Flag(help: "Overwrite a keyspace's copy even if a restore of its source cannot be ruled out.")
     var resyncKeyspaces = false
 
+    @Flag(help: "Copy keyspaces with their revisions and history, as Kubernetes requires.")
+    var keepRevisions = false
+
     @Option(
         help: ArgumentHelp(
             "The region of a Kafka or etcd target, for data that is restricted to regions.",
@@ -53,6 +56,9 @@ struct MirrorRun: AsyncParsableCommand {
         guard !options.topics.isEmpty || !options.keyspaces.isEmpty else {
             throw ValidationError("Select what to copy with --topics, --keyspaces or both.")
         }
+        guard !keepRevisions || !options.keyspaces.isEmpty else {
+            throw ValidationError("--keep-revisions needs --keyspaces.")
+        }
         guard (0.1...3_600).contains(refreshInterval) else {
             throw ValidationError("--refresh-interval takes a number of seconds from 0.1 to 3600.")
         }
@@ -69,6 +75,7 @@ struct MirrorRun: AsyncParsableCommand {
         settings.translatesOffsets = translateOffsets
         settings.skipsLostRecords = skipLostRecords
         settings.resyncsKeyspaces = resyncKeyspaces
+        settings.keepsRevisions = keepRevisions
         settings.targetRegion = targetRegion
         settings.refreshInterval = .milliseconds(Int(refreshInterval * 1_000))
         // Every write is atomic on the target, so there is nothing to finish.

@@ -18,6 +18,7 @@ struct KeyspaceChunks: Sendable {
     private var access: ArraySlice<AccessRecord>
     private var leases: ArraySlice<LeaseRecord>
     private var isMirrorFlagDue: Bool
+    private var revisionMirror: RevisionMirror?
     private var stage = Stage.header
 
     private enum Stage {
@@ -34,6 +35,7 @@ struct KeyspaceChunks: Sendable {
     /// signs tokens.
     init(_ keyspace: Keyspace, forThisCluster: Bool) {
         self.keyspace = keyspace
+        revisionMirror = forThisCluster ? keyspace.revisionMirror : nil
         importState = forThisCluster ? keyspace.importState : nil
         formerImportID = forThisCluster ? keyspace.formerImportID : nil
         isMirrorFlagDue = forThisCluster && keyspace.isMirror
@@ -54,6 +56,12 @@ struct KeyspaceChunks: Sendable {
             isMirrorFlagDue = false
             chunk.byte(SnapshotChunkKind.keyspaceMirror.rawValue)
         case .alarms:
+            if let mirror = revisionMirror.take() {
+                chunk.byte(SnapshotChunkKind.keyspaceMirror.rawValue)
+                chunk.byte(mirror.isPromoted ? 1 : 0)
+                chunk.lengthPrefixed(mirror.checkpoint)
+                break
+            }
             stage = .access
             guard !alarms.isEmpty else { return next() }
             chunk.byte(SnapshotChunkKind.keyspaceAlarms.rawValue)
@@ -144,7 +152,7 @@ enum SnapshotChunkKind: UInt8 {
     /// further chunks are its content.
     case keyspaceImport = 0x20
 
-    /// Empty; only while the keyspace is a mirror's read-only target.
+    /// An empty one marks a mirror's read-only target; any other holds a `RevisionMirror`.
     case keyspaceMirror = 0x21
 
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
@@ -199,8 +207,15 @@ struct KeyspaceAssembler {
             try change { (keyspace) throws(KeyspaceError) in
                 for record in records { try keyspace.restore(record) }
             }
+        case .keyspaceMirror where !reader.isAtEnd:
+            let isPromoted = try reader.byte() != 0
+            let mirror = RevisionMirror(
+                checkpoint: try reader.lengthPrefixed(),
+                isPromoted: isPromoted
+            )
+            guard reader.isAtEnd else { throw .malformed("trailing bytes after the checkpoint") }
+            try change { (keyspace) throws(KeyspaceError) in keyspace.restore(mirror) }
         case .keyspaceMirror:
-            guard reader.isAtEnd else { throw .malformed("trailing bytes after the mirror flag") }
             try change { (keyspace) throws(KeyspaceError) in keyspace.restoreAsMirror() }
         case .keyspaceLeases:
             let leases = try KeyspaceCodec.leases(from: &reader)

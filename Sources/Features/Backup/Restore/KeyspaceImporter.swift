@@ -56,6 +56,9 @@ public final class KeyspaceImporter {
     /// How long one step is repeated while the cluster is unavailable or throttles the caller.
     private static let patience = Duration.seconds(60)
 
+    /// Accompanies the following steps, if the import replaces a mirror's copy.
+    public var mirror: MirrorUpdate?
+
     private let name: String
     private let options: Options
     private let connect: () async throws -> EtcdClient
@@ -133,7 +136,7 @@ public final class KeyspaceImporter {
     }
 
     private func begin(_ header: ImportBegin) async throws {
-        let request = ImportKeyspaceRequest(id: id, step: .begin(header))
+        let request = ImportKeyspaceRequest(id: id, step: .begin(header), mirror: mirror)
         let (name, policy) = (name, options.policy)
         var isCreated = false
         // A node may not know a keyspace yet that another has just created.
@@ -141,7 +144,9 @@ public final class KeyspaceImporter {
             do throws(ClientError) {
                 _ = try await client.importStep(request, into: name)
             } catch {
-                guard case .refused(5, _) = error, !isCreated else { throw error }
+                guard case .refused(5, _) = error, !isCreated, request.mirror == nil else {
+                    throw error
+                }
                 try await client.createKeyspaceIfMissing(name, policy)
                 isCreated = true
                 _ = try await client.importStep(request, into: name)
@@ -163,7 +168,7 @@ public final class KeyspaceImporter {
     }
 
     private func send(_ step: ImportKeyspaceRequest.Step) async throws -> ImportKeyspaceResponse {
-        let (request, name) = (ImportKeyspaceRequest(id: id, step: step), name)
+        let (request, name) = (ImportKeyspaceRequest(id: id, step: step, mirror: mirror), name)
         return try await retrying { try await $0.importStep(request, into: name) }
     }
 

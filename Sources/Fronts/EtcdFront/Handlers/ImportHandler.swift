@@ -23,9 +23,12 @@ final class ImportHandler: CallHandler {
         guard var request: ImportKeyspaceRequest = calls.decode(call, message),
             let keyspace = calls.requireMachine(call)?.keyspace
         else { return }
+        if request.step == nil, request.mirror == MirrorUpdate() {
+            return calls.requestRead(call, of: call.group)
+        }
         let name = context.shard.metadata?.keyspace(of: call.group)?.name ?? KeyspaceName.ofDefault
         let owner = context.access.tenancy.owner(of: name)
-        if let step = request.step?.auditedName {
+        if let step = request.mirror?.auditedName ?? request.step?.auditedName {
             let isOwn = owner?.id == call.request.identity.tenant
             let resource = isOwn ? calls.auditor.keyspace(call.group) : "keyspace \(name)"
             guard calls.beginChange(call, of: "\(resource) (\(step))") else { return }
@@ -44,13 +47,19 @@ final class ImportHandler: CallHandler {
             message = request.encoded
         }
         let kind = kind(of: request, by: call.request.identity, in: keyspace)
+        let login = kind == .mirrorImport ? call.login : .none
         // A chunk may exceed `--max-request-bytes` by its framing, as it may hold the largest value.
-        context.shard.propose(kind, body: message, to: call.group, for: call.waiter)
+        context.shard.propose(kind, body: message, to: call.group, by: login, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
         context.requestTurn()
     }
 
     func complete(_ call: Call, _ result: CompletionResult) {
+        if case .readable = result, calls.requireRoot(call, in: call.group),
+            let machine = calls.machine(call)
+        {
+            return calls.reply(call, machine.keyspace.importResponse)
+        }
         guard case .applied(.success(.imported(let response))) = result else {
             return calls.fail(call, ifFailed: result)
         }
@@ -62,6 +71,7 @@ final class ImportHandler: CallHandler {
         by identity: Identity,
         in keyspace: Keyspace
     ) -> CommandKind {
+        if request.mirror != nil { return .mirrorImport }
         let level = context.shard.controlPlane.cluster.commonLevel
         if level >= .recovery {
             if identity == .replacement { return .replaceKeyspace }
@@ -80,28 +90,43 @@ final class ImportHandler: CallHandler {
     ) throws(KeyspaceError) {
         // The end of an import may be repeated without a login, as it may have enabled authentication.
         let identity = call.request.identity
+        if request.mirror != nil { try keyspace.authorizeAll(by: call.login) }
         guard
-            keyspace.isUntouched || keyspace.hasFinishedImport(request.id)
+            request.mirror != nil || keyspace.isUntouched || keyspace.hasFinishedImport(request.id)
                 || identity == .replacement
         else {
             try keyspace.authorizeAll(by: call.login)
             if case .abort = request.step, keyspace.isBeingReplaced { return }
             throw .importing(.notEmpty)
         }
-        guard case .chunk(let chunk) = request.step else { return }
+        let chunk = request.addedItems
         let itemCount = chunk.leases.count + chunk.access.count + chunk.versions.count
-        guard itemCount <= Limits.importChunkItemsMax else { throw .requestTooLarge }
-        if case .running(let pending) = keyspace.importState, chunk.sequence < pending.chunkCount {
+        guard itemCount + (request.mirror?.endedLeases.count ?? 0) <= Limits.importChunkItemsMax
+        else { throw .requestTooLarge }
+        guard itemCount > 0 else { return }
+        let isStaged = request.step != nil
+        if isStaged, case .running(let pending) = keyspace.importState,
+            chunk.sequence < pending.chunkCount
+        {
             return
         }
         // No alarm is raised: the import cannot finish, and aborting it frees the space.
-        let size = keyspace.importedByteCount + Keyspace.cost(of: request)
+        let size =
+            (isStaged ? keyspace.importedByteCount : keyspace.byteCount)
+            + Keyspace.cost(of: request)
         // A keyspace may have been backed up above its quota, which must still protect the node's memory.
         let counted = identity.isBackup ? size / 2 : size
         if let quota = context.shard.quotaBytes, counted > quota { throw .noSpace }
         guard !identity.isBackup, let owner, let limit = owner.quotas[.storageBytes] else { return }
         let isFull = context.quotas.isStorageExceeded(for: Identity(tenant: owner.id, user: nil))
         if isFull || size > limit { throw .noSpace }
+    }
+}
+
+extension MirrorUpdate {
+    fileprivate var auditedName: String? {
+        if promote { return "promote mirror" }
+        return expectedCheckpoint.isEmpty && !checkpoint.isEmpty ? "begin mirror" : nil
     }
 }
 

@@ -34,8 +34,9 @@ public enum SystemValueCheck {
             case .proclaim: return [try ProclaimRequest(decoding: message).value]
             case .txn: return values(in: try TxnRequest(decoding: message, allowing: operationsMax))
             case .importKeyspace:
-                let step = try ImportKeyspaceRequest(decoding: message).step
-                return if case .chunk(let chunk) = step { chunk.versions.map(\.value) } else { [] }
+                let request = try ImportKeyspaceRequest(decoding: message)
+                if case .chunk(let chunk) = request.step { return chunk.versions.map(\.value) }
+                return request.mirror?.versions.map(\.value) ?? []
             default: return []
             }
         } catch {

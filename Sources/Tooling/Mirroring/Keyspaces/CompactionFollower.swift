@@ -11,6 +11,7 @@ struct CompactionFollower {
     let target: EtcdClient
     let monitor: MirrorMonitor
     let name: String
+    let keepsRevisions: Bool
 
     /// The target revision before which history is known to be gone.
     var compacted: Int64 = 1
@@ -47,6 +48,7 @@ struct CompactionFollower {
 
     /// Whether either side has compacted the states before a revision of the target.
     private func mayCompact(at revision: Int64) async throws -> Bool {
+        if keepsRevisions { return try await source.hasCompacted(revision - 1) }
         let stored: KeyValue?
         do {
             stored = try await target.range(

@@ -44,7 +44,8 @@ struct HistoryCheck {
 
     /// Adds one key, which either side may lack.
     mutating func add(_ original: KeyValue?, _ copy: KeyValue?) {
-        let isEqual = original?.value == copy?.value
+        let isEqual =
+            checkpoint.keepsRevisions == true ? original == copy : original?.value == copy?.value
         if !isEqual, copy != nil { keysAtRisk += 1 }
         guard isWhole, let original, original.createRevision <= checkpoint.revision
         else { return }
@@ -66,6 +67,8 @@ struct HistoryCheck {
         acceptsUnknown: Bool
     ) async throws {
         let checkpoint = target.checkpoint
+        // Such a copy has no keys until its first snapshot is complete.
+        if target.keepsRevisions, !checkpoint.isWhole { return }
         let isReadable = try await !source.hasCompacted(checkpoint.newestRevision)
         // An interrupted resync equals no state of the source, so the source is compared with itself.
         if isReadable, checkpoint.phase == .copying, let digest = checkpoint.sourceDigest {

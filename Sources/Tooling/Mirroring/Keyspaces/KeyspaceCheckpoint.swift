@@ -68,6 +68,9 @@ struct KeyspaceCheckpoint: StoredJSON, Equatable {
     /// While a full copy replaces earlier keys, the digest of the source at `sourceRevision`.
     var sourceDigest: String?
 
+    /// True if the copy has the source's revisions; the checkpoint is then stored outside its keys.
+    var keepsRevisions: Bool?
+
     /// The latest source revision of which the copy may have a part.
     var newestRevision: Int64 {
         switch phase {

@@ -13,6 +13,11 @@ struct KeyspaceCopier: Sendable {
 
     private var subject: MirrorMonitor.Subject { MirrorMonitor.Subject(.keyspace, targetName) }
 
+    /// The services recognize a copy of their keyspace by its checkpoint key, and need no revisions.
+    private var keepsRevisions: Bool {
+        settings.keepsRevisions && !targetName.hasPrefix("__martlet")
+    }
+
     func run() async {
         var backoff = RetryPacer()
         while !Task.isCancelled {
@@ -78,6 +83,11 @@ struct KeyspaceCopier: Sendable {
     ) async throws -> KeyspaceTarget {
         switch try await usableContent(client) {
         case .copy(var target):
+            guard target.keepsRevisions || !keepsRevisions else {
+                throw MirrorError.blocked(
+                    "the copy was started without --keep-revisions: copy to a new keyspace"
+                )
+            }
             let head = try await described.verify(target.checkpoint, on: source)
             try await HistoryCheck.run(
                 source,
@@ -90,9 +100,10 @@ struct KeyspaceCopier: Sendable {
                 source: source,
                 target: client,
                 monitor: monitor,
-                name: targetName
+                name: targetName,
+                keepsRevisions: target.keepsRevisions
             )
-            await compaction.advance()
+            if target.checkpoint.isWhole || !target.keepsRevisions { await compaction.advance() }
             let current = labelled(target.checkpoint, described)
             if current != target.checkpoint { try await target.write([], current) }
             return target
@@ -103,12 +114,41 @@ struct KeyspaceCopier: Sendable {
             {
                 throw MirrorError.blocked("the source and the target are the same keyspace")
             }
+            var checkpoint = KeyspaceCheckpoint(source: identity, name: sourceName)
+            if keepsRevisions {
+                try await Self.checkRevisionsCanBeKept(from: source, on: client, at: revision)
+                checkpoint.keepsRevisions = true
+            }
             return try await KeyspaceTarget.claim(
                 client,
                 at: revision,
-                as: labelled(KeyspaceCheckpoint(source: identity, name: sourceName), described)
+                as: labelled(checkpoint, described)
             )
         case .promoted, .unrelated: throw CheckpointConflict()
+        }
+    }
+
+    private static func checkRevisionsCanBeKept(
+        from source: EtcdClient,
+        on target: EtcdClient,
+        at revision: Int64
+    ) async throws {
+        do {
+            try await target.updateMirror(MirrorUpdate())
+        } catch {
+            guard case .refused(let code, _)? = error as? ClientError, [3, 6, 12].contains(code)
+            else { throw error }
+            throw MirrorError.blocked(
+                "--keep-revisions needs a target that runs this version of Martlet"
+            )
+        }
+        guard revision == 1 else {
+            throw MirrorError.blocked("the target has revisions of its own: copy to a new keyspace")
+        }
+        guard try await source.range(RangeRequest(key: MirrorKeys.checkpoint)).kvs.isEmpty else {
+            throw MirrorError.blocked(
+                "the source is a copy that does not keep revisions: promote it first"
+            )
         }
     }
 
@@ -204,15 +244,28 @@ struct KeyspaceCopier: Sendable {
                     var current = try? await KeyspaceDescription.all(on: source)[sourceName]
                     if current == nil { current = try await enforceResidency() }
                     try described.requireSame(as: current)
-                    try await FullCopy.run(&writer, at: head)
+                    if target.keepsRevisions {
+                        monitor.observe(sourceEnd: head, of: subject)
+                        let copy = SnapshotCopy(
+                            source: source,
+                            isEtcd: described.summary == nil,
+                            port: ports.target,
+                            name: targetName
+                        )
+                        try await copy.run(into: &writer.target)
+                    } else {
+                        try await FullCopy.run(&writer, at: head)
+                    }
                 }
                 try await follow(source, described, &writer)
             } catch {
-                guard error.isCompaction else { throw error }
-                monitor.note(
-                    subject,
-                    "the source has compacted revisions that were not copied: comparing all keys"
-                )
+                guard error.isCompaction || error is SnapshotCopy.Needed else { throw error }
+                let cause =
+                    error.isCompaction
+                    ? "the source has compacted revisions that were not copied"
+                    : "a revision is too large for one request"
+                let remedy = target.keepsRevisions ? "copying a snapshot" : "comparing all keys"
+                monitor.note(subject, "\(cause): \(remedy)")
                 // A write that was cancelled with the watch may have been applied.
                 guard case .copy(let current) = try await usableContent(target.client) else {
                     throw CheckpointConflict()
@@ -228,7 +281,10 @@ struct KeyspaceCopier: Sendable {
         _ described: KeyspaceDescription,
         _ writer: inout KeyspaceWriter
     ) async throws {
-        let feed = RevisionFeed(after: writer.target.checkpoint.revision)
+        let feed = RevisionFeed(
+            after: writer.target.checkpoint.revision,
+            keepsRevisions: writer.target.keepsRevisions
+        )
         let (initial, monitor, subject) = (writer.target, monitor, subject)
         let start = writer
         monitor.observe(copied: initial.checkpoint.revision, of: subject)
@@ -274,11 +330,13 @@ struct KeyspaceCopier: Sendable {
         _ initial: KeyspaceTarget
     ) async throws {
         var checkedAt = ContinuousClock.now
+        var leasesDueAt = checkedAt
         var compaction = CompactionFollower(
             source: source,
             target: initial.client,
             monitor: monitor,
-            name: targetName
+            name: targetName,
+            keepsRevisions: initial.keepsRevisions
         )
         while true {
             let known = feed.latest
@@ -288,6 +346,10 @@ struct KeyspaceCopier: Sendable {
             monitor.observe(sourceEnd: revision, of: subject)
             _ = try await usableContent(initial.client)
             await compaction.advance()
+            if initial.keepsRevisions, ContinuousClock.now >= leasesDueAt {
+                try await LeaseCopier(source: source).reconcile(initial.client)
+                leasesDueAt = .now + settings.refreshInterval
+            }
             // It logs in to both clusters, so it is done less often.
             if ContinuousClock.now - checkedAt > settings.refreshInterval * 6 {
                 try described.requireSame(as: await enforceResidency())

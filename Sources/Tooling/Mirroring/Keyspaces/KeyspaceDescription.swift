@@ -73,6 +73,12 @@ struct KeyspaceDescription: Sendable {
 }
 
 extension Error {
+    var isOversizedRequest: Bool {
+        ["request is too large", "too many operations", "larger than max"].contains(
+            where: isEtcdRejection
+        )
+    }
+
     var isCompaction: Bool {
         self is RevisionFeed.Compacted || isEtcdRejection("has been compacted")
     }
@@ -80,6 +86,10 @@ extension Error {
 
 extension MirrorError {
     static let keyspaceMissing = MirrorError.blocked("the source has no such keyspace")
+
+    static let checkpointUnreadable = MirrorError.blocked(
+        "the checkpoint was changed, or is from a newer version of Martlet"
+    )
 
     static let keyspaceNotEmpty = MirrorError.blocked(
         "the target has keys and is not a mirror: copy to another keyspace with --keyspaces SOURCE=TARGET"

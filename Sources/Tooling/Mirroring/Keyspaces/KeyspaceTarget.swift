@@ -25,7 +25,52 @@ struct KeyspaceTarget {
     /// The target's revision in its last response.
     private(set) var revision: Int64
 
+    /// The checkpoint as a copy that keeps revisions has stored it.
+    private(set) var storedCheckpoint = ByteSlice.empty
+
+    var keepsRevisions: Bool { checkpoint.keepsRevisions == true }
+
     static func inspect(_ client: EtcdClient) async throws -> Content {
+        let content: Content
+        do {
+            content = try await inspectKeys(client)
+        } catch {
+            guard error.isEtcdRejection("import"), let copy = try await inspectRevisions(client)
+            else { throw error }
+            return copy
+        }
+        if case .copy = content { return content }
+        return try await inspectRevisions(client) ?? content
+    }
+
+    /// Nil unless a mirror that keeps revisions has written the keyspace.
+    private static func inspectRevisions(_ client: EtcdClient) async throws -> Content? {
+        let state: ImportKeyspaceResponse
+        do {
+            state = try await client.updateMirror(MirrorUpdate())
+        } catch {
+            // These come from etcd, from older versions, and for a login that could not have written one.
+            guard case .refused(let code, _)? = error as? ClientError,
+                [3, 6, 7, 9, 12].contains(code)
+            else { throw error }
+            return nil
+        }
+        guard !state.mirrorCheckpoint.isEmpty else { return nil }
+        let checkpoint = KeyspaceCheckpoint(decoding: state.mirrorCheckpoint)
+        if state.isPromoted { return .promoted(checkpoint) }
+        guard let checkpoint else { throw MirrorError.checkpointUnreadable }
+        return .copy(
+            KeyspaceTarget(
+                client: client,
+                checkpoint: checkpoint,
+                writtenAt: 0,
+                revision: state.revision,
+                storedCheckpoint: state.mirrorCheckpoint
+            )
+        )
+    }
+
+    private static func inspectKeys(_ client: EtcdClient) async throws -> Content {
         let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey].map {
             RequestOp(request: .requestRange(RangeRequest(key: $0)))
         }
@@ -38,9 +83,7 @@ struct KeyspaceTarget {
         }
         if let stored = found[0] {
             guard let checkpoint = KeyspaceCheckpoint(decoding: stored.value) else {
-                throw MirrorError.blocked(
-                    "the checkpoint was changed, or is from a newer version of Martlet"
-                )
+                throw MirrorError.checkpointUnreadable
             }
             return .copy(
                 KeyspaceTarget(
@@ -81,7 +124,9 @@ struct KeyspaceTarget {
 
     /// Throws if another client has written to the copy, which only etcd allows.
     func checkUntouched() throws {
-        guard revision == checkpoint.targetRevision else { throw MirrorError.keyspaceWritten }
+        guard keepsRevisions || revision == checkpoint.targetRevision else {
+            throw MirrorError.keyspaceWritten
+        }
     }
 
     /// Applies the operations and the checkpoint atomically.
@@ -90,6 +135,10 @@ struct KeyspaceTarget {
         _ next: KeyspaceCheckpoint,
         if condition: Compare? = nil
     ) async throws {
+        guard !keepsRevisions else {
+            precondition(operations.isEmpty, "an operation would create a revision of its own")
+            return try await update(MirrorUpdate(), next)
+        }
         var next = next
         next.targetRevision = revision + 1
         // Nested lists hold far more operations than the limit of one list.
@@ -99,6 +148,21 @@ struct KeyspaceTarget {
         try await transact([.put(MirrorKeys.checkpoint, try next.encoded)] + lists, if: condition)
         checkpoint = next
         if next.phase != .promoting { try checkUntouched() }
+    }
+
+    /// Changes a copy that keeps revisions, and its checkpoint, atomically.
+    mutating func update(_ update: MirrorUpdate, _ next: KeyspaceCheckpoint) async throws {
+        var update = update
+        (update.expectedCheckpoint, update.checkpoint) = (storedCheckpoint, try next.encoded)
+        try adopt(await client.updateMirror(update))
+    }
+
+    /// Takes the state that a change of a copy that keeps revisions has left.
+    mutating func adopt(_ state: ImportKeyspaceResponse) throws {
+        guard let stored = KeyspaceCheckpoint(decoding: state.mirrorCheckpoint) else {
+            throw MirrorError.checkpointUnreadable
+        }
+        (checkpoint, storedCheckpoint, revision) = (stored, state.mirrorCheckpoint, state.revision)
     }
 
     /// Makes the mirror's next write fail, without a comparison that a busy mirror would always win.
@@ -122,6 +186,9 @@ struct KeyspaceTarget {
 
     /// Fences the mirror, attaches the keys to their leases, and makes the keyspace writable.
     mutating func promote() async throws {
+        guard !keepsRevisions else {
+            return try adopt(await client.updateMirror(MirrorUpdate(promote: true)))
+        }
         var last = checkpoint
         last.phase = .promoting
         try await write([], last)
@@ -190,6 +257,16 @@ struct CheckpointConflict: Error, CustomStringConvertible {
 }
 
 extension EtcdClient {
+    @discardableResult
+    func updateMirror(_ update: MirrorUpdate) async throws -> ImportKeyspaceResponse {
+        do throws(ClientError) {
+            return try await call(.importKeyspace, ImportKeyspaceRequest(mirror: update))
+        } catch {
+            if case .refused(10, _) = error { throw CheckpointConflict() }
+            throw error
+        }
+    }
+
     func range(_ request: RangeRequest) async throws -> RangeResponse {
         try await call(.range, request)
     }

@@ -11,6 +11,8 @@ struct KeyChange: Sendable, Equatable {
     /// Nil if the key was deleted.
     let value: ByteSlice?
     var lease: Int64 = 0
+    var createRevision: Int64 = 0
+    var version: Int64 = 0
 
     /// With its lease marker.
     var operationCount: Int { value == nil || lease != 0 ? 2 : 1 }
@@ -26,6 +28,21 @@ struct SourceRevision: Sendable, Equatable {
 
     var operationCount: Int { changes.reduce(0) { $0 + $1.operationCount } }
     var byteCount: Int { changes.reduce(64) { $0 + $1.byteCount } }
+
+    var versions: [ImportedVersion] {
+        changes.enumerated().map { sub, change in
+            ImportedVersion(
+                revision: number,
+                sub: Int64(sub),
+                key: change.key,
+                isTombstone: change.value == nil,
+                value: change.value ?? .empty,
+                createRevision: change.createRevision,
+                version: change.version,
+                lease: change.lease
+            )
+        }
+    }
 }
 
 /// Turns a source's changes into transactions on the target.
@@ -68,7 +85,10 @@ struct KeyspaceWriter {
         // A transaction may write a key only once.
         let latest = Dictionary(revisions.flatMap(\.changes).map { ($0.key, $0) }) { $1 }
         let changes = latest.values.sorted { $0.key < $1.key }
-        if try await writeIfItFits(changes[...], next) { return }
+        let fits =
+            try await target.keepsRevisions
+            ? appendIfItFits(revisions, next) : writeIfItFits(changes[...], next)
+        if fits { return }
         guard revisions.count == 1 else {
             try await apply(revisions.prefix(revisions.count / 2), sourceRevision: sourceRevision)
             return try await apply(
@@ -76,6 +96,7 @@ struct KeyspaceWriter {
                 sourceRevision: sourceRevision
             )
         }
+        if target.keepsRevisions { throw SnapshotCopy.Needed() }
         if let ranges = try await rangeDeletions(for: changes) {
             try await target.write(ranges, next)
             return monitor.count(records: changes.count, bytes: 0, of: subject)
@@ -108,6 +129,23 @@ struct KeyspaceWriter {
         try await writeInParts(changes.dropFirst(changes.count / 2), checkpoint)
     }
 
+    private mutating func appendIfItFits(
+        _ revisions: ArraySlice<SourceRevision>,
+        _ checkpoint: KeyspaceCheckpoint
+    ) async throws -> Bool {
+        let versions = revisions.flatMap(\.versions)
+        let leases = try await LeaseCopier(source: source).leases(Set(versions.map(\.lease)))
+        do {
+            try await target.update(MirrorUpdate(leases: leases, versions: versions), checkpoint)
+        } catch {
+            guard error.isOversizedRequest else { throw error }
+            return false
+        }
+        let bytes = versions.reduce(0) { $0 + $1.key.count + $1.value.count }
+        monitor.count(records: versions.count, bytes: bytes, of: subject)
+        return true
+    }
+
     private mutating func writeIfItFits(
         _ changes: ArraySlice<KeyChange>,
         _ checkpoint: KeyspaceCheckpoint
@@ -130,8 +168,7 @@ struct KeyspaceWriter {
         do {
             try await target.write(operations, checkpoint)
         } catch {
-            let limits = ["request is too large", "too many operations", "larger than max"]
-            guard limits.contains(where: error.isEtcdRejection) else { throw error }
+            guard error.isOversizedRequest else { throw error }
             return false
         }
         let bytes = changes.reduce(0) { $0 + $1.key.count + ($1.value?.count ?? 0) }
@@ -159,18 +196,11 @@ struct KeyspaceWriter {
         return operations
     }
 
-    /// A lease that has expired meanwhile gets the shortest TTL; the deletion of its keys follows.
     private mutating func learnLeases(of changes: ArraySlice<KeyChange>) async throws {
         if leaseSeconds.count > Limits.cachedLeasesMax { leaseSeconds = [:] }
-        let unknown = Array(Set(changes.map(\.lease)).filter { $0 != 0 && leaseSeconds[$0] == nil })
-        let seconds = try await unknown.concurrentMap(limit: Limits.concurrentCallsMax) {
-            [source] id -> Int64 in
-            let response: LeaseTimeToLiveResponse = try await source.call(
-                .leaseTimeToLive,
-                LeaseTimeToLiveRequest(id: id)
-            )
-            return max(1, response.grantedTTL)
+        let unknown = Set(changes.map(\.lease)).filter { leaseSeconds[$0] == nil }
+        for lease in try await LeaseCopier(source: source).leases(unknown) {
+            leaseSeconds[lease.id] = lease.ttl
         }
-        leaseSeconds.merge(zip(unknown, seconds)) { $1 }
     }
 }

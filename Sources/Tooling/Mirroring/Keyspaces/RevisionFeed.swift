@@ -21,9 +21,12 @@ final class RevisionFeed: Sendable {
 
     private let continuation: AsyncStream<Void>.Continuation
     private let start: Int64
+    private let keepsRevisions: Bool
     private let state: Mutex<State>
 
-    init(after revision: Int64) {
+    /// Unless it `keepsRevisions`, the keys of an earlier mirror into the source are left out.
+    init(after revision: Int64, keepsRevisions: Bool = false) {
+        self.keepsRevisions = keepsRevisions
         start = revision
         state = Mutex(State(latest: revision))
         (arrivals, continuation) = AsyncStream.makeStream(
@@ -85,13 +88,15 @@ final class RevisionFeed: Sendable {
             if revisions.last?.number != pair.modRevision {
                 revisions.append(SourceRevision(number: pair.modRevision))
             }
-            guard !pair.key.isMirrorKey else { continue }
+            guard keepsRevisions || !pair.key.isMirrorKey else { continue }
             let isPut = event.type == .put
             revisions[revisions.count - 1].changes.append(
                 KeyChange(
                     key: pair.key,
                     value: isPut ? pair.value : nil,
-                    lease: isPut ? pair.lease : 0
+                    lease: isPut ? pair.lease : 0,
+                    createRevision: pair.createRevision,
+                    version: pair.version
                 )
             )
         }

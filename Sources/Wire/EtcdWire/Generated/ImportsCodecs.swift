@@ -46,6 +46,7 @@ extension ImportKeyspaceRequest: WireMessage, MergingMessage {
                 }
                 try reader.read(&value)
                 step = .abort(value)
+            case 50: try reader.read(&mirror)
             default: try reader.skip(tag)
             }
         }
@@ -65,6 +66,7 @@ extension ImportKeyspaceRequest: WireMessage, MergingMessage {
             length += WireLength.present(1, value)
         case nil: break
         }
+        length += WireLength.field(1, mirror)
         return length
     }
 
@@ -77,6 +79,49 @@ extension ImportKeyspaceRequest: WireMessage, MergingMessage {
         case .abort(let value)?: writer.present(42, value)
         case nil: break
         }
+        writer.field(50, mirror)
+    }
+}
+
+extension MirrorUpdate: WireMessage, MergingMessage {
+    static var blank: MirrorUpdate { MirrorUpdate() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&expectedCheckpoint)
+            case 18: try reader.read(&checkpoint)
+            case 26: try reader.read(&leases)
+            case 34: try reader.read(&endedLeases)
+            case 42: try reader.read(&versions)
+            case 48: try reader.read(&promote)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, expectedCheckpoint)
+        length += WireLength.field(1, checkpoint)
+        length += WireLength.field(1, leases)
+        length += WireLength.field(1, endedLeases)
+        length += WireLength.field(1, versions)
+        length += WireLength.field(1, promote)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, expectedCheckpoint)
+        writer.field(18, checkpoint)
+        writer.field(26, leases)
+        writer.field(34, endedLeases)
+        writer.field(42, versions)
+        writer.field(48, promote)
     }
 }
 
@@ -94,6 +139,8 @@ extension ImportKeyspaceResponse: WireMessage, MergingMessage {
             case 16: try reader.read(&compactRevision)
             case 24: try reader.read(&keyCount)
             case 32: try reader.read(&leaseCount)
+            case 42: try reader.read(&mirrorCheckpoint)
+            case 48: try reader.read(&isPromoted)
             default: try reader.skip(tag)
             }
         }
@@ -105,6 +152,8 @@ extension ImportKeyspaceResponse: WireMessage, MergingMessage {
         length += WireLength.field(1, compactRevision)
         length += WireLength.field(1, keyCount)
         length += WireLength.field(1, leaseCount)
+        length += WireLength.field(1, mirrorCheckpoint)
+        length += WireLength.field(1, isPromoted)
         return length
     }
 
@@ -113,6 +162,8 @@ extension ImportKeyspaceResponse: WireMessage, MergingMessage {
         writer.field(16, compactRevision)
         writer.field(24, keyCount)
         writer.field(32, leaseCount)
+        writer.field(42, mirrorCheckpoint)
+        writer.field(48, isPromoted)
     }
 }
 

@@ -1,0 +1,65 @@
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletEtcdSnapshot
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletKeyspaceWire
+
+/// Replaces a copy that keeps revisions with a snapshot of its source, which becomes visible at once.
+struct SnapshotCopy {
+    /// A revision does not fit into one request, and a part of one must never be visible.
+    struct Needed: Error {}
+
+    let source: EtcdClient
+    let isEtcd: Bool
+    let port: ClusterAddress.Port
+    let name: String
+
+    func run(into target: inout KeyspaceTarget) async throws {
+        var checkpoint = target.checkpoint
+        let stored = target.storedCheckpoint
+        let connect = { [port] in
+            try await EtcdClient.connect(to: port.endpoints.shuffled(), port.access())
+        }
+        let state = try await KeyspaceImporter.run(into: name, connect: connect) { importer in
+            importer.mirror = MirrorUpdate(expectedCheckpoint: stored)
+            try await forEachItem { item in
+                switch item {
+                case .header(let header): checkpoint.revision = header.revision
+                case .version(let version) where !version.isTombstone:
+                    checkpoint.lastPut = version.revision
+                case .version, .lease: break
+                // No watch reports changes of users, so a copy would revive revoked permissions.
+                case .access: return
+                }
+                try await importer.add(item)
+            }
+            checkpoint.phase = .following
+            (checkpoint.sourceRevision, checkpoint.time) = (checkpoint.revision, wallTime())
+            importer.mirror?.checkpoint = try checkpoint.encoded
+        }
+        try target.adopt(state)
+    }
+
+    private func forEachItem(_ receive: (SnapshotItem) async throws -> Void) async throws {
+        guard isEtcd else {
+            var decoder = KeyspaceFileDecoder()
+            try await download { for item in try decoder.append($0) { try await receive(item) } }
+            return try decoder.finish()
+        }
+        // The pages of etcd's database are in no order.
+        let file = try ScratchFile()
+        try await download { try file.append($0) }
+        var snapshot = try EtcdSnapshot(byteCount: file.byteCount, read: file.read)
+        guard snapshot.hasDigest else { throw ClientError.invalidResponse("incomplete snapshot") }
+        while let item = try snapshot.next() { try await receive(item) }
+    }
+
+    private func download(_ receive: (ByteSlice) async throws -> Void) async throws {
+        try await source.stream(.snapshot, SnapshotRequest()) { (response: SnapshotResponse) in
+            try await receive(response.blob)
+        }
+        try Task.checkCancellation()
+    }
+}
