@@ -15,7 +15,7 @@ sys.dont_write_bytecode = True
 
 import etcd3.etcdrpc as rpc  # noqa: E402
 
-from cluster import MARTLET, Cluster  # noqa: E402
+from cluster import MARTLET, Cluster, etcd_binary, wait_until  # noqa: E402, F401
 from frames import message  # noqa: E402
 from raw import Stubs  # noqa: E402
 

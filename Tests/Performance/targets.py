@@ -1,252 +1,162 @@
-"""The runtime's targets: latency beside bulk traffic, CPU against etcd and an older binary, and shards.
+"""Measures the speed targets beside etcd and Apache Kafka: `make bench WHAT=targets`.
 
-Each part takes about a minute and can be run alone with `--only`. Configurations take turns within a
-part, and the medians of the rounds are reported. See docs/performance.md.
+One system works at a time, in rotating order. Every round is kept in targets.json, and targets.svg shows the
+medians. CPU is that of the server processes, so it leaves out the kernel's writeback of unsynced pages.
 """
 
 import argparse
 import json
+import os
+import shutil
 import statistics
 import subprocess
-import sys
 import time
-from contextlib import contextmanager
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent))
+import target_keys
+import target_streams
+from bench import REPORTS, machine
+from chart import chart, figure
+from load import MARTLET, etcd_binary
+from streams import rotated
 
-from bench import write  # noqa: E402
-from load import (  # noqa: E402
-    LINEARIZABLE,
-    MARTLET,
-    PUT,
-    Subject,
-    bench,
-    bench_outcome,
-    clients_cpu_seconds,
-    median,
-    start_bench,
-)
-from streams import by_martlet, martlet, rotated, settle  # noqa: E402
+# Each part's measurement, and the peers that it applies to.
+PARTS = {
+    "produce": (target_streams.produce, ["kafka", "kafka-synced"]),
+    "tail": (target_streams.tail, ["kafka"]),
+    "saturated": (target_keys.saturated, ["etcd"]),
+    "paced": (target_keys.paced, ["etcd"]),
+    "shards": (target_keys.reads_on_one_node, ["one-shard"]),
+    "beside": (target_streams.puts_beside_producer, []),
+    "failover": (target_keys.failover, ["etcd"]),
+}
+
+# The title, the unit and the target: a multiple of a peer's median, or a value if there is no peer.
+ROWS = {
+    "produce_rate": ("Produce 1 KiB to 12 partitions", "MB/s", 1, "kafka"),
+    "produce_cpu": ("CPU for producing", "s/GB", 0.5, "kafka"),
+    "disk_bytes": ("Disk bytes per replica and record byte", "×", 1.15, None),
+    "produce_p99": ("Produce p99 at 500/s after bulk writes", "ms", 1, "kafka"),
+    "put_cpu": ("CPU per put at saturation", "µs", 0.1, "etcd"),
+    "read_cpu": ("CPU per linearizable read", "µs", 0.1, "etcd"),
+    "paced_cpu": ("CPU per put at 2,000/s", "µs", 0.5, "etcd"),
+    "paced_p50": ("Put p50 at 2,000/s", "ms", 0.5, "etcd"),
+    "shard_read_cpu": ("Read CPU on one node", "µs", 1.05, "one-shard"),
+    "beside_ratio": ("Put p50 beside a producer, against alone", "×", 2, None),
+    "failover": ("Writes resume after the leader dies", "s", 0.2, None),
+}
 
 
-def in_turn(names, options):
-    for turn in range(options.rounds):
-        yield from rotated(list(names), turn)
+def summary(name, rounds):
+    """One row of the results; `met` is None if the target's peer was not measured."""
+    title, unit, factor, peer = ROWS[name]
+    medians = {system: statistics.median(values) for system, values in rounds.items()}
+    better = "higher" if name == "produce_rate" else "lower"
+    target = met = None
+    if peer is None or peer in medians:
+        target = factor * medians.get(peer, 1)
+        met = medians["martlet"] >= target if better == "higher" else medians["martlet"] <= target
+        if name == "produce_p99":
+            met = all(ours < theirs for ours, theirs in zip(rounds["martlet"], rounds[peer], strict=True))
+    return {"title": title, "unit": unit, "better": better, "medians": medians, "target": target, "met": met}
 
 
-def at_rate(subject, rate, seconds):
-    """Puts on a fixed schedule; latency counts from the scheduled time."""
-    return bench(
-        subject, PUT, "--connections", 9, "--outstanding", 500, "--rate", rate, "--duration", seconds
+def parse_options():
+    def pids(text):
+        return [int(word) for word in text.replace(",", " ").split()]
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    add, variable = parser.add_argument, lambda name: os.environ.get(name) or None
+    add("--only", action="append", choices=list(PARTS), help="a part; repeatable")
+    add("--rounds", type=int, default=3)
+    add("--seconds", type=int, default=6, help="the length of one run")
+    add("--etcd", default=variable("ETCD"), help="an etcd binary; by default $ETCD, or that of the tests")
+    add("--kafka", default=variable("KAFKA"), help="HOST:PORT of one of three local brokers, or $KAFKA")
+    add("--kafka-pids", type=pids, default=variable("KAFKA_PIDS"), help="their process IDs, or $KAFKA_PIDS")
+    add("--warm-up", type=int, default=180, help="the seconds of load for Kafka's JIT compiler")
+    # Kafka works on one request of a connection at a time, so few connections would hold it back.
+    add(
+        "--bulk",
+        type=int,
+        nargs=2,
+        default=[12, 256],
+        metavar=("CONNECTIONS", "BATCH_RECORDS"),
+        help="the producer's load",
     )
-
-
-def create_topic(cluster, partitions):
-    martlet(cluster, "topic", "create", "bench", "--partitions", partitions)
-    settle(cluster, 3)
-
-
-@contextmanager
-def producer(cluster, seconds, *flags):
-    """Runs `martlet bench stream` beside the block, and then fills the yielded dictionary with its report."""
-    brokers = ",".join(node.kafka for node in cluster.nodes)
-    words = [MARTLET, "bench", "stream", "bench", "--endpoints", brokers, "--timeout", 60, "-o", "json"]
-    words += ["--duration", seconds, *flags]
-    process = subprocess.Popen(
-        list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    add("--older", default=variable("OLDER"), help="another Martlet binary to measure, or $OLDER")
+    add(
+        "--clients",
+        choices=["all", "leader", "followers"],
+        default="all",
+        help="the nodes that get key requests",
     )
-    report = {}
-    try:
-        yield report
-        output, errors = process.communicate(timeout=seconds + 120)
-    finally:
-        process.kill()
-        process.wait()
-    if process.returncode != 0:
-        raise RuntimeError(f"martlet bench stream failed: {errors}{output}")
-    report.update(json.loads(output))
-
-
-def beside_producer(options):
-    lines = [
-        "### Puts beside a saturating producer",
-        "",
-        "500 puts/s on three nodes; the producer writes 1 KiB records to 12 partitions. Target: 2× the p50.",
-        "",
-        "| shards | p50 / p99 alone, ms | p50 / p99 beside, ms | p50 ratio | producer MB/s |",
-        "|---" * 5 + "|",
-    ]
-    for shards in (1, 2, 3):
-        alone, beside, rates = [], [], []
-        with Subject("martlet", 3, ["--shards", str(shards)]) as subject:
-            create_topic(subject.cluster, 12)
-            at_rate(subject, 500, 1)
-            for _ in range(options.rounds):
-                alone.append(at_rate(subject, 500, options.seconds))
-                with producer(subject.cluster, options.seconds + 2, "--connections", 3) as report:
-                    # The producer needs a moment to connect and fill the queues.
-                    time.sleep(1)
-                    beside.append(at_rate(subject, 500, options.seconds))
-                rates.append(report["records"] * 1024 / report["seconds"] / 1e6)
-                settle(subject.cluster, 5)
-        cells = [f"{median(runs, 'p50'):.2f} / {median(runs, 'p99'):.1f}" for runs in (alone, beside)]
-        ratio = median(beside, "p50") / median(alone, "p50")
-        lines.append(f"| {shards} | {' | '.join(cells)} | {ratio:.1f}× | {statistics.median(rates):.0f} |")
-    return lines
-
-
-def against_etcd(options):
-    results = {"etcd": [], "martlet": []}
-    for system in in_turn(results, options):
-        with Subject(system, 3) as subject:
-            at_rate(subject, 2000, 1)
-            results[system].append(at_rate(subject, 2000, 2 * options.seconds))
-    lines = [
-        "### CPU per put against etcd",
-        "",
-        "2,000 puts/s on three nodes. Target: 0.5×.",
-        "",
-        "| system | puts/s | p50 ms | CPU µs per put | against etcd |",
-        "|---" * 5 + "|",
-    ]
-    for system, runs in results.items():
-        ratio = median(runs, "cpu") / median(results["etcd"], "cpu")
-        lines.append(
-            f"| {system} | {median(runs, 'rate'):,.0f} | {median(runs, 'p50'):.2f}"
-            f" | {median(runs, 'cpu'):.0f} | {ratio:.2f}× |"
-        )
-    return lines
-
-
-def costs(binary, flags, seconds):
-    """The CPU that three saturated nodes use for each kind of work."""
-    load = ["--connections", 9, "--outstanding", 10, "--duration"]
-    with Subject("martlet", 3, flags, binary) as subject:
-        bench(subject, PUT, *load, 1)
-        found = {
-            "µs per put": bench(subject, PUT, *load, seconds).cpu,
-            "µs per linearizable read": bench(subject, LINEARIZABLE, *load, seconds).cpu,
-        }
-        create_topic(subject.cluster, 1)
-        by_martlet(subject.cluster, 1024, 1)
-        found["s per GB produced"] = by_martlet(subject.cluster, 1024, seconds).cpu
-    return found
-
-
-def against_older(options):
-    title = ["### CPU against an older binary", ""]
-    if not options.older:
-        return [*title, "Skipped: name a release build with `--older` or `make bench OLDER=…`."]
-    builds = {"older": (options.older.resolve(), []), "current": (MARTLET, ["--shards", "1"])}
-    results = {name: [] for name in builds}
-    for name in in_turn(builds, options):
-        results[name].append(costs(*builds[name], options.seconds))
-    lines = [
-        *title,
-        "Three saturated nodes with one shard each. Target: within 10%.",
-        "",
-        "| CPU | older | current | change |",
-        "|---" * 4 + "|",
-    ]
-    for work in results["older"][0]:
-        old, new = (statistics.median(run[work] for run in results[name]) for name in builds)
-        lines.append(f"| {work} | {old:.2f} | {new:.2f} | {100 * (new / old - 1):+.0f}% |")
-    return lines
-
-
-KEYSPACES = [f"k{number}" for number in range(4)]
-
-
-def small_batches(cluster, seconds):
-    flags = ["--connections", 4, "--outstanding", 64, "--batch-records", 1, "--record-bytes", 100]
-    with producer(cluster, seconds, *flags) as report:
-        pass
-    return report["records"]
-
-
-def keyspace_puts(cluster, seconds):
-    flags = ["--connections", 2, "--outstanding", 50, "--key-space", 1000, "--duration", seconds]
-    runs = [start_bench(cluster.endpoints, "put", "--keyspace", name, *flags) for name in KEYSPACES]
-    return sum(bench_outcome(run)["answered"] for run in runs)
-
-
-SHARD_LOADS = {"one-record batches, 64 partitions": small_batches, "puts, 4 keyspaces": keyspace_puts}
-
-
-def shard_run(cluster, shards, load, seconds):
-    """Requests/s, server µs per request, and the shares of a core of the generator and of each shard."""
-    node = cluster.nodes[0]
-
-    def cpu():
-        threads = [node.metric(f'martlet_per_shard_cpu_seconds_total{{shard="{n}"}}') for n in range(shards)]
-        return [node.cpu_seconds, clients_cpu_seconds(), *threads]
-
-    before, began = cpu(), time.monotonic()
-    requests = load(cluster, seconds)
-    elapsed = time.monotonic() - began
-    server, *others = (after - start for after, start in zip(cpu(), before, strict=True))
-    return [requests / seconds, server / requests * 1e6, *(100 * used / elapsed for used in others)]
-
-
-def two_shards(options):
-    results = {(name, shards): [] for name in SHARD_LOADS for shards in (1, 2)}
-    for shards in in_turn((1, 2), options):
-        with Subject("martlet", 1, ["--shards", str(shards)]) as subject:
-            cluster = subject.cluster
-            create_topic(cluster, 64)
-            for name in KEYSPACES:
-                words = [str(MARTLET), "keyspace", "create", name, "--endpoints", cluster.endpoints[0]]
-                subprocess.run(words, check=True, capture_output=True, timeout=60)
-            for name, load in SHARD_LOADS.items():
-                load(cluster, 1)
-                results[name, shards].append(shard_run(cluster, shards, load, options.seconds))
-    lines = [
-        "### Two shards against one",
-        "",
-        "One node. Target: 1.5× the throughput, given a core for each shard. The added CPU per request is the"
-        " cost of hops between shards and of a second journal.",
-        "",
-        "| load | shards | requests/s | against one | server CPU µs | generator, % of a core"
-        " | each shard thread, % of a core |",
-        "|---" * 7 + "|",
-    ]
-    for (name, shards), runs in results.items():
-        rate, cost, generator, *threads = map(statistics.median, zip(*runs, strict=True))
-        ratio = rate / statistics.median(run[0] for run in results[name, 1])
-        lines.append(
-            f"| {name} | {shards} | {rate:,.0f} | {ratio:.2f}× | {cost:.1f} | {generator:.0f}"
-            f" | {' / '.join(f'{share:.0f}' for share in threads)} |"
-        )
-    return lines
-
-
-PARTS = {"beside": beside_producer, "etcd": against_etcd, "older": against_older, "shards": two_shards}
+    add("--output", type=Path, default=REPORTS, help="the folder for the results")
+    options = parser.parse_args()
+    if min(options.rounds, options.seconds) < 1:
+        parser.error("--rounds and --seconds must be at least 1")
+    if bool(options.kafka) != bool(options.kafka_pids):
+        parser.error("--kafka and --kafka-pids are needed together")
+    for pid in options.kafka_pids or []:
+        if not os.access(f"/proc/{pid}/io", os.R_OK):
+            parser.error(f"--kafka-pids: {pid} is not a process of this user")
+    options.binaries = {}
+    for system, name in {
+        "martlet": MARTLET,
+        "etcd": options.etcd or etcd_binary("etcd"),
+        "older": options.older,
+    }.items():
+        if name:
+            path = shutil.which(name) or parser.error(f"{name} is not a program")
+            options.binaries[system] = os.path.abspath(path)
+    return options
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--quick", action="store_true", help="one short round, nothing written")
-    parser.add_argument("--only", action="append", choices=list(PARTS), help="a part; nothing written")
-    parser.add_argument("--older", type=Path, help="a release build to compare CPU with")
-    parser.add_argument("--rounds", type=int, default=2, help="how often everything is measured")
-    parser.add_argument("--seconds", type=int, default=3, help="the length of one run")
-    options = parser.parse_args()
-    if options.older and not options.older.is_file():
-        parser.error(f"--older: {options.older} is not a file")
-    if options.quick:
-        options.rounds = options.seconds = 1
-    sections = []
-    for name in options.only or PARTS:
-        began = time.monotonic()
-        sections.append(PARTS[name](options))
-        print("\n".join(sections[-1]), flush=True)
-        print(f"{name}: {time.monotonic() - began:.0f} s", flush=True)
-    if not options.quick and not options.only:
-        write("targets", sections, options.rounds)
-    return 0
+    options, began = parse_options(), time.monotonic()
+    # Empty selects the default count; the harness would ask for two.
+    os.environ.setdefault("MARTLET_SHARDS", "")
+    versions = {
+        system: subprocess.check_output([path, "--version"], text=True).splitlines()[0]
+        for system, path in options.binaries.items()
+    }
+    print(machine(), *versions.values(), sep="\n", flush=True)
+    rounds, rows = {}, {}
+    settings = {name: getattr(options, name) for name in ("seconds", "clients", "bulk", "warm_up")}
+    results = {
+        "machine": machine(),
+        "versions": versions,
+        "settings": settings,
+        "rows": rows,
+        "rounds": rounds,
+    }
+    options.output.mkdir(parents=True, exist_ok=True)
+    parts = [PARTS[name] for name in PARTS if name in (options.only or PARTS)]
+    if options.kafka and any("kafka" in peers for _, peers in parts):
+        target_streams.warm_kafka(options)
+    for measure, peers in parts:
+        systems = ["martlet", *(peer for peer in peers if options.kafka or not peer.startswith("kafka"))]
+        systems += ["older"] if options.older else []
+        for turn in range(options.rounds):
+            for system in rotated(systems, turn):
+                # Otherwise this run's syncs would wait for the previous run's pages.
+                os.sync()
+                found = measure(system, options)
+                print(
+                    f"{system:13}", *(f"{name}={figure(value)}" for name, value in found.items()), flush=True
+                )
+                for name, value in found.items():
+                    rounds.setdefault(name, {}).setdefault(system, []).append(value)
+        rows |= {name: summary(name, rounds[name]) for name in ROWS if "martlet" in rounds.get(name, {})}
+        (options.output / "targets.json").write_text(json.dumps(results, indent=2) + "\n")
+        (options.output / "targets.svg").write_text(chart(list(rows.values())), encoding="utf-8")
+    print("\n| work | medians | target |\n|---|---|---|")
+    for row in rows.values():
+        medians = ", ".join(f"{system} {figure(value)}" for system, value in row["medians"].items())
+        verdict = "met" if row["met"] else "**missed**"
+        target = "no peer" if row["met"] is None else f"{figure(row['target'])}: {verdict}"
+        print(f"| {row['title']}, {row['unit']} | {medians} | {target} |")
+    print(f"\n{time.monotonic() - began:.0f} s; targets.json and targets.svg are in {options.output}")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()
