@@ -3,6 +3,7 @@ import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
 import MartletStreams
 import Testing
 
@@ -50,6 +51,7 @@ extension Broker {
         }
         for isEnabled in [false, true] {
             try broker.configure(["log.cleaner.enable": "\(isEnabled)"])
+            broker.node.clock.milliseconds += 21_000
             broker.pass(milliseconds: 21_000)
             let ends = try cases.indices.map {
                 try broker.partition(of: "t\($0)").compaction.end.number

@@ -16,7 +16,10 @@ import Testing
         broker = Broker(disk: try BrokerDisk())
         try broker.create(
             "latest",
-            ["cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.1"]
+            [
+                "cleanup.policy": "compact", "segment.bytes": "14",
+                "min.cleanable.dirty.ratio": "0.1",
+            ]
         )
         client = Client(broker)
     }

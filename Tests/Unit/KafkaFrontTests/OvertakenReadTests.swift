@@ -13,7 +13,7 @@ import Testing
     @Test func aCompactionDoesNotRevealAbortedRecordsToAQueue() throws {
         let broker = Broker(recordMemoryBytes: 64 << 10, disk: try BrokerDisk())
         broker.shard.propose(.coordinatorsFounded)
-        try broker.create("orders", ["segment.ms": "100"])
+        try broker.create("orders", ["segment.bytes": "14"])
         let client = Client(broker)
         var producer = Transactor()
         try producer.begin(client)
