@@ -159,6 +159,15 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "value ->> 'ms' < timestamp AND timestamp > unixepoch('2026-01-01') * 1000 FROM w",
         "timestamp > '2026-01-01' FROM (SELECT time timestamp FROM w)",
         "timestamp = '2026-01-01' FROM (SELECT date(timestamp / 1000, 'unixepoch') timestamp FROM w)",
+        "t = '2026-01-01 12:00' FROM (SELECT max(time) AS t FROM w)",
+        "time > 5 FROM (SELECT timestamp time FROM w)",
+        "(" * 90 + "time" + ")" * 90 + " > '2' FROM w WHERE time > '' AND time >= '2026'",
+        "timestamp / 1000 > strftime('%s', '2026-01-01') FROM w",
+        "'2025-01-01' < time = 1 AND +time > '2025-01-01' AND coalesce(time, 0) != 0 FROM w",
+        "time > '[\"2025-01-01\"]' ->> -1 AND time IS NOT NULL FROM w",
+        "count(*) FROM w a JOIN w b ON a.timestamp > b.value->>'ms' LEFT JOIN w c USING (key);",
+        "DISTINCT value->>'ms' < timestamp late FROM w ORDER BY timestamp > value->>'ms' DESC NULLS LAST",
+        "max(time) OVER (PARTITION BY key) IN ('2026-01-01 12:00', '2027') FROM w",
     ):
         assert query("SELECT " + true)["rows"] == [[1]], true
     for mixed in (
@@ -167,9 +176,28 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "(timestamp) NOT BETWEEN '2025-01-01' AND '2027-01-01'",
         "date(time) >= '2026-01-01T00:00:00Z'",
         "datetime(time) > value ->> 'at'",
+        "date(time) > value ->> 'at'",
+        "timestamp > value ->> 'at'",
+        "max(time) > value ->> 'ms'",
+        "max(time) > unixepoch() - 60",
+        "time < timestamp",
+        "[timestamp] / 1000 > '2026-01-01'",
+        "timestamp > '2026-' || '01-01'",
+        "timestamp BETWEEN 0 AND strftime('%Y-%m-%d')",
+        "coalesce(timestamp, 0) IN (1, '2026-01-01')",
+        "CASE WHEN 1 THEN CAST(timestamp AS real) END > current_date",
+        "count(*) FILTER (WHERE unixepoch(time) > '2026-01-01')",
+        "(SELECT max(timestamp) FROM w) > '2026-01-01'",
+        "(SELECT s.ts > '2026-01-01' FROM (SELECT * FROM (SELECT timestamp AS ts FROM w)) s)",
+        "(SELECT time > '2026-01-01' FROM (SELECT timestamp time FROM w))",
+        "(WITH c(at) AS (SELECT timestamp FROM w) SELECT at > '2026-01-01' FROM c)",
+        "(SELECT max(timestamp) last FROM w GROUP BY key HAVING last > '2026-01-01')",
     ):
         with pytest.raises(APIError, match="is compared with"):
-            query(f"SELECT {mixed} FROM w")
+            pytest.fail(f"{mixed}: {query(f'SELECT {mixed} FROM w')}")
+    unused = "".join(f", c{n + 1} AS (SELECT *, * FROM c{n})" for n in range(60))
+    with pytest.raises(APIError, match="too many columns"):
+        query(f"WITH c0 AS (SELECT 1){unused} SELECT time FROM w")
 
 
 def test_damaged_paths_and_statements_get_a_result_or_an_error(account):

@@ -23,7 +23,7 @@ struct Execution {
         self.session = session
         database = try Sandbox.open(limits: session.query.limits, session.channel)
         try JSONFunctions.install(in: database, session)
-        try database.defineCollation(TimeCollation.name, TimeCollation.compare)
+        try TimeCollation.install(in: database)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)
         try TableModule.register(KeyTable(isNamed: false, session), as: "keys", in: database)
@@ -34,10 +34,7 @@ struct Execution {
         // A column without an alias is named by its SQL text, which the collations would change.
         session.columns = statement.columnNames
         if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
-            case let sql = try TimeCollation.applied(
-                to: session.query,
-                readsTimestamp: database.readColumns.contains("timestamp")
-            ),
+            case let sql = try TimeCollation.applied(to: session.query),
             sql.utf8.count > session.query.sql.utf8.count
         {
             database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)

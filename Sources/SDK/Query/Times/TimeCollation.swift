@@ -6,6 +6,10 @@ internal import MartletBytes
 enum TimeCollation {
     static let name = "utc_time"
 
+    /// The SQL functions that check a value which is compared with a timestamp, or with a time.
+    static let numberCheck = "martlet_timestamp"
+    static let textCheck = "martlet_time"
+
     static let otherFormat = QueryError(
         .invalidQuery,
         "time is text such as '2026-12-30 09:15:00.250', but is compared with another format",
@@ -22,6 +26,24 @@ enum TimeCollation {
     private static let shape: ByteSlice = "0000-00-00 00:00:00.000"
     static let dateLength = 10
     private static let secondsLength = 19
+
+    static func install(in database: Database) throws {
+        try database.defineCollation(name, compare)
+        try database.defineFunction(numberCheck, argumentCount: 1) { arguments in
+            guard case .text(let text) = arguments[0] else { return arguments[0] }
+            if TimeKind(literal: text).isText { throw textForNumber }
+            // The column converts digits, such as those of `strftime('%s')`, but an expression would not.
+            if let integer = Int64(text.text) { return .integer(integer) }
+            return Double(text.text).map(SQLValue.real) ?? arguments[0]
+        }
+        try database.defineFunction(textCheck, argumentCount: 1) { arguments in
+            switch arguments[0] {
+            case .integer, .real: throw otherFormat
+            case .text(let text) where isOtherFormat(text): throw otherFormat
+            default: return arguments[0]
+            }
+        }
+    }
 
     /// Returns a negative number, zero or a positive number.
     static func compare(_ left: ByteSlice, _ right: ByteSlice) throws -> Int {
@@ -50,12 +72,12 @@ enum TimeCollation {
             || length == text.count - 1 && length < shape.count && text[length] <= UInt8(ascii: ";")
     }
 
-    /// Adds the collation to compared calls of `time`, and to literals and parameters in another format.
+    /// Adds the checks of `TimeComparisons`, and the collation to literals and parameters in another format.
     ///
     /// A column's collation does not reach an expression of it, such as `max(time)`.
-    static func applied(to query: Query, readsTimestamp: Bool) throws(QueryError) -> String {
+    static func applied(to query: Query) throws(QueryError) -> String {
         let tokens = SQLTokens.split(query.sql)
-        let collated = try TimeComparisons(tokens, readsTimestamp: readsTimestamp).collated
+        let checks = try TimeComparisons(tokens)
         let hasOtherParameter = query.parameters.contains {
             $0.sqlValue.text.map(isOtherFormat) == true
         }
@@ -63,8 +85,8 @@ enum TimeCollation {
             let isOther =
                 "?:@$".utf8.contains(token[0])
                 ? hasOtherParameter : token.literal.map(isOtherFormat) == true
-            return isOther || collated.contains(index)
-                ? "\(token.text) COLLATE \(name) " : token.text
+            let text = isOther ? "\(token.text) COLLATE \(name) " : token.text
+            return checks.prefixes[index, default: ""] + text + checks.suffixes[index, default: ""]
         }
         return marked.joined()
     }

@@ -1,0 +1,150 @@
+/// The names that the expressions of one `SELECT` can use, with their kinds.
+///
+/// It follows columns through aliases, subqueries and common table expressions.
+struct SelectScope {
+    struct Column {
+        var table = ""
+        var name: String
+        var kind: TimeKind
+        var isHidden = false
+    }
+
+    private static let clauses: Set = [
+        "select", "values", "from", "where", "group", "having", "window", "order", "limit",
+    ]
+    private static let joinTypes: Set = [
+        "natural", "left", "right", "full", "outer", "inner", "cross",
+    ]
+    private static let tablesWithoutTimes: Set = ["keys", "keyspace", "json_each", "json_tree"]
+    private static let topicColumns = TopicTable.Column.allCases.map { column in
+        let kind: TimeKind =
+            column == .time ? .timeColumn : column == .timestamp ? .timestamp : .other
+        return Column(
+            name: column.definition.name,
+            kind: kind,
+            isHidden: column.definition.isHidden
+        )
+    }
+
+    private let comparisons: TimeComparisons
+    private var tables: [String: [Column]] = [:]
+
+    /// The columns of each enclosing query, innermost last.
+    private var levels: [[Column]] = []
+
+    init(_ comparisons: TimeComparisons) { self.comparisons = comparisons }
+
+    func kind(of name: String, in table: String?) -> TimeKind {
+        guard comparisons.spend(levels.reduce(0) { $0 + $1.count }) else { return .other }
+        let found = levels.reversed().joined().first {
+            $0.name == name && $0.table == table ?? $0.table
+        }
+        return found?.kind ?? .other
+    }
+
+    /// Checks a query's expressions, and returns the columns of its result.
+    func columns(ofQuery nodes: SQLNode.List) -> [Column] {
+        var scope = self
+        let body = nodes.drop { $0.word != "select" && $0.word != "values" }
+        let definitions = nodes[..<body.startIndex].dropFirst().items.map { item in
+            item.drop { $0.word == "recursive" }
+        }
+        // A table expression can use itself or a later one, whose columns are not known yet.
+        for definition in definitions { scope.tables[definition.first?.name ?? ""] = [] }
+        for definition in definitions { scope.define(definition) }
+        let results = body.parts(["union", "intersect", "except"]).map {
+            scope.columns(ofSelect: $0.nodes)
+        }
+        var merged = results[0]
+        for other in results.dropFirst() {
+            for (index, column) in zip(merged.indices, other)
+            where merged[index].kind != column.kind {
+                let kind = TimeKind(anyOf: [merged[index].kind, column.kind])
+                merged[index].kind = kind == .dynamic ? .other : kind
+            }
+        }
+        return merged
+    }
+
+    /// Reads `name [(columns)] AS (query)`.
+    private mutating func define(_ nodes: SQLNode.List) {
+        guard let name = nodes.first?.name, let query = nodes.last else { return }
+        let names = (nodes.dropFirst().first?.children.items ?? []).compactMap { $0.first?.name }
+        let declared = names.map { Column(name: $0, kind: .other) }
+        tables[name] = declared
+        let found = columns(ofQuery: query.children)
+        if names.isEmpty {
+            tables[name] = found
+        } else if names.count == found.count {
+            tables[name] = zip(names, found).map { Column(name: $0, kind: $1.kind) }
+        }
+    }
+
+    private func columns(ofSelect nodes: SQLNode.List) -> [Column] {
+        let clauses = nodes.parts(Self.clauses)
+        var conditions = clauses.filter { $0.lead != "select" && $0.lead != "from" }.map(\.nodes)
+        let from = clauses.first { $0.lead == "from" }?.nodes ?? []
+        let sources = columns(ofSources: from, &conditions)
+        var scope = self
+        scope.levels.append(sources)
+        var results: [Column] = []
+        for item in clauses.first(where: { $0.lead == "select" })?.nodes.items ?? []
+        where comparisons.spend(sources.count) {
+            guard item.last?.word == "*" else {
+                results.append(scope.column(item))
+                continue
+            }
+            results += sources.filter {
+                !$0.isHidden && (item.count == 1 || $0.table == item.first?.name)
+            }
+        }
+        scope.levels[levels.count] += results
+        for condition in conditions { _ = comparisons.kind(of: condition, in: scope) }
+        return results
+    }
+
+    /// Reads `expression [[AS] name]`.
+    private func column(_ nodes: SQLNode.List) -> Column {
+        let before = nodes.dropLast().last?.word
+        let hasAlias =
+            before.map(TimeComparisons.expectsOperand) == false
+            && !["(", "case", "null", "isnull", "notnull"].contains(nodes.last?.word ?? "")
+        let expression = nodes.dropLast(before == "as" ? 2 : hasAlias ? 1 : 0)
+        let isNamed = expression.count < nodes.count || nodes.count == (before == "." ? 3 : 1)
+        return Column(
+            name: isNamed ? nodes.last?.name ?? "" : "",
+            kind: comparisons.kind(of: expression, in: self)
+        )
+    }
+
+    private func columns(
+        ofSources nodes: SQLNode.List,
+        _ conditions: inout [SQLNode.List]
+    ) -> [Column] {
+        var all: [Column] = []
+        for (lead, part) in nodes.parts([",", "join", "on", "using"]) {
+            var source = part
+            while source.count > 1, Self.joinTypes.contains(source.last?.word ?? "") {
+                source.removeLast()
+            }
+            if lead == "on" { conditions.append(source) }
+            guard lead != "on", lead != "using", let first = source.first else { continue }
+            let found: [Column] =
+                if first.isSubquery {
+                    columns(ofQuery: first.children)
+                } else if first.word == "(" {
+                    columns(ofSources: first.children, &conditions)
+                } else {
+                    tables[first.name]
+                        ?? (Self.tablesWithoutTimes.contains(first.name) ? [] : Self.topicColumns)
+                }
+            guard comparisons.spend(found.count) else { break }
+            let alias = source.last { $0.word != "(" }?.name
+            for var column in found {
+                column.table = alias ?? column.table
+                all.append(column)
+            }
+        }
+        return all
+    }
+}

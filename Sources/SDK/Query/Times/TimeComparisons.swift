@@ -1,0 +1,219 @@
+internal import MartletBytes
+
+/// Checks a statement's comparisons with records' times, for which SQLite would silently mix formats.
+///
+/// It infers each operand's `TimeKind`. A mismatch is an error, and an operand of unknown type is wrapped
+/// in a function that checks its values.
+final class TimeComparisons {
+    private struct Operand {
+        let kind: TimeKind
+
+        /// Empty for the rows of a subquery, which cannot be rewritten.
+        let nodes: SQLNode.List
+    }
+
+    private static let separators: Set = [
+        ",", "and", "or", "by", "order", "where", "asc", "desc", "as",
+    ]
+    private static let comparators: Set = [
+        "<", "<=", ">", ">=", "=", "==", "!=", "<>", "is", "in", "between",
+    ]
+    private static let matchers: Set = ["like", "glob", "regexp", "match", "escape"]
+    private static let arithmetic: Set = ["+", "-", "*", "/", "%", "&", "|", "~", "<<", ">>"]
+    private static let textOperators: Set = ["||", "->", "->>"]
+    private static let relations = comparators.union(matchers)
+
+    /// The text to insert before and after tokens, by their indexes.
+    private(set) var prefixes: [Int: String] = [:]
+    private(set) var suffixes: [Int: String] = [:]
+    private var rewritten: Set<ClosedRange<Int>> = []
+    private var failure: QueryError?
+
+    /// SQLite does not expand an unused table expression, in which `*` could multiply without end.
+    private var columnVisitsLeft = 500_000
+
+    /// Throws for a comparison that no rewriting can correct.
+    init(_ tokens: [ByteSlice]) throws(QueryError) {
+        try Self.rejectUnquotedDates(in: tokens)
+        _ = SelectScope(self).columns(ofQuery: try SQLNode.tree(of: tokens))
+        if let failure { throw failure }
+    }
+
+    /// Returns false, and fails the query, once too many columns have been examined.
+    func spend(_ columnCount: Int) -> Bool {
+        columnVisitsLeft -= columnCount
+        guard columnVisitsLeft < 0 else { return true }
+        failure = QueryError(.limitExceeded, "the query has too many columns and subqueries")
+        return false
+    }
+
+    /// Whether what follows the word is part of the same expression, and so no alias.
+    static func expectsOperand(_ word: String) -> Bool {
+        [relations, arithmetic, textOperators, ["and", "or", ".", "collate", "over"]].contains {
+            $0.contains(word)
+        }
+    }
+
+    /// Checks an expression or a clause, and returns its kind.
+    func kind(of nodes: SQLNode.List, in scope: SelectScope) -> TimeKind {
+        let terms = nodes.parts(Self.separators)
+        var subjectOfBetween: Operand?
+        for (_, term) in terms {
+            let sides = term.parts(Self.relations)
+            let left = Operand(
+                kind: kind(ofOperand: sides[0].nodes, scope) ?? .other,
+                nodes: sides[0].nodes
+            )
+            if terms.count == 1, sides.count == 1 { return left.kind }
+            let subject = subjectOfBetween.take()
+            if let subject { compare(subject, left) }
+            for (relation, side) in sides.dropFirst() {
+                let others = relation == "in" ? members(of: side, scope) : [operand(side, scope)]
+                // In a chain, an operand may be compared with the result of another comparison.
+                guard sides.count == 2, subject == nil, Self.comparators.contains(relation) else {
+                    continue
+                }
+                for other in others { compare(left, other) }
+                if relation == "between" { subjectOfBetween = left }
+            }
+        }
+        return .other
+    }
+
+    /// SQL reads `2026-01-05` as a subtraction, whose result looks like a year.
+    private static func rejectUnquotedDates(in tokens: [ByteSlice]) throws(QueryError) {
+        for start in tokens.indices where tokens[start].count == "2026".count {
+            let date = ByteSlice(tokens[start...].prefix(5).flatMap(\.array))
+            guard TimeCollation.matchingLength(date) == TimeCollation.dateLength else { continue }
+            throw QueryError(
+                .invalidQuery,
+                "the date \(date[0..<TimeCollation.dateLength]) needs single quotes"
+            )
+        }
+    }
+
+    private func operand(_ nodes: SQLNode.List, _ scope: SelectScope) -> Operand {
+        Operand(kind: kind(of: nodes, in: scope), nodes: nodes)
+    }
+
+    private func members(of nodes: SQLNode.List, _ scope: SelectScope) -> [Operand] {
+        guard let list = nodes.first, !list.isSubquery else {
+            return [Operand(kind: kind(of: nodes, in: scope), nodes: [])]
+        }
+        return list.children.items.map { operand($0, scope) }
+    }
+
+    /// Nil for syntax that is not understood, or has a collation of its own, and must stay as it is.
+    private func kind(ofOperand nodes: SQLNode.List, _ scope: SelectScope) -> TimeKind? {
+        let isCalculation = nodes.contains { Self.arithmetic.contains($0.word) }
+        let parts = nodes.parts(isCalculation ? Self.arithmetic : Self.textOperators)
+        guard parts.count > 1 else { return kind(ofPrimary: nodes, scope) }
+        let operands = parts.map(\.nodes).filter { !$0.isEmpty }
+        let kinds = operands.compactMap { kind(ofOperand: $0, scope) }
+        guard kinds.count == operands.count else { return nil }
+        guard isCalculation else { return .dynamic }
+        // Neither `+time` nor `value ->> -1` calculates anything.
+        if kinds.count == 1, parts[1].lead == "+" { return TimeKind(anyOf: kinds) }
+        if operands.contains(where: { Self.textOperators.contains($0.last?.word ?? "") }) {
+            return .dynamic
+        }
+        return TimeKind(calculatedFrom: kinds)
+    }
+
+    private func kind(ofPrimary nodes: SQLNode.List, _ scope: SelectScope) -> TimeKind? {
+        guard let first = nodes.first, let last = nodes.last else { return nil }
+        let (bytes, second) = (ByteSlice(first.word), nodes.dropFirst().first)
+        if ".0123456789".utf8.contains(bytes[0]),
+            nodes.count == 1 || nodes.count <= 3 && nodes.contains(where: { $0.word == "." })
+        {
+            return .number
+        }
+        guard let second else {
+            if first.isSubquery {
+                let columns = scope.columns(ofQuery: first.children)
+                guard columns.count == 1 else { return .other }
+                return columns[0].kind.isTime ? .time : columns[0].kind
+            }
+            if let text = bytes.literal { return TimeKind(literal: text) }
+            switch first.word {
+            case "(": return kind(of: first.children, in: scope)
+            case "case": return kind(ofCase: first.children, scope)
+            case "current_date", "current_timestamp": return .date(isOtherFormat: false)
+            default:
+                return "?:@$".utf8.contains(bytes[0])
+                    ? .dynamic : scope.kind(of: first.name, in: nil)
+            }
+        }
+        if nodes.count == 3, second.word == "." { return scope.kind(of: last.name, in: first.name) }
+        let modifiers = nodes.dropFirst(2).parts(["filter", "over"])
+        let isCall =
+            second.word == "(" && !second.isSubquery
+            && modifiers.allSatisfy { $0.nodes.count == ($0.lead.isEmpty ? 0 : 1) }
+        for node in nodes.dropFirst(isCall ? 2 : 0) where !node.children.isEmpty {
+            _ = kind(ofPrimary: [node], scope)
+        }
+        return isCall ? kind(ofCall: first.name, second.children, scope) : nil
+    }
+
+    private func kind(ofCall name: String, _ nodes: SQLNode.List, _ scope: SelectScope) -> TimeKind
+    {
+        if name == "cast" {
+            let source = kind(of: nodes.prefix { $0.word != "as" }, in: scope)
+            switch nodes.last?.word {
+            case "int", "integer", "bigint", "real", "float", "double", "numeric":
+                return TimeKind(calculatedFrom: [source])
+            default: return source.isText && nodes.last?.word == "text" ? source : .other
+            }
+        }
+        let arguments = nodes.items.map { operand($0, scope) }
+        if name == "min" || name == "max" {
+            for other in arguments.dropFirst() { compare(arguments[0], other) }
+        }
+        return TimeKind(
+            of: name,
+            arguments.map(\.kind),
+            words: arguments.compactMap { $0.nodes.first?.word }
+        )
+    }
+
+    private func kind(ofCase nodes: SQLNode.List, _ scope: SelectScope) -> TimeKind {
+        let parts = nodes.parts(["when", "then", "else"])
+        let subject = operand(parts[0].nodes, scope)
+        var results: [TimeKind] = []
+        for (lead, part) in parts.dropFirst() {
+            let value = operand(part, scope)
+            if lead != "when" {
+                results.append(value.kind)
+            } else if !subject.nodes.isEmpty {
+                compare(subject, value)
+            }
+        }
+        return TimeKind(anyOf: results)
+    }
+
+    private func compare(_ left: Operand, _ right: Operand) {
+        for (own, other) in [(left, right), (right, left)] {
+            if own.kind == .timestamp {
+                // SQLite orders every number before any text.
+                if other.kind.isText { failure = TimeCollation.textForNumber }
+                if other.kind == .dynamic { enclose(other, " \(TimeCollation.numberCheck)(", ")") }
+            } else if own.kind.isTime {
+                if other.kind == .number || other.kind == .date(isOtherFormat: true) {
+                    failure = TimeCollation.otherFormat
+                }
+                if other.kind == .dynamic { enclose(other, " \(TimeCollation.textCheck)(", ")") }
+                if own.kind == .time, !other.nodes.contains(where: { $0.word == "collate" }) {
+                    enclose(own, "", " COLLATE \(TimeCollation.name) ")
+                }
+            }
+        }
+    }
+
+    private func enclose(_ operand: Operand, _ prefix: String, _ suffix: String) {
+        guard let start = operand.nodes.first?.tokens.lowerBound,
+            let end = operand.nodes.last?.tokens.upperBound, rewritten.insert(start...end).inserted
+        else { return }
+        prefixes[start] = prefix + prefixes[start, default: ""]
+        suffixes[end, default: ""] += suffix
+    }
+}
