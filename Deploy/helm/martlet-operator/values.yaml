@@ -9,6 +9,9 @@ watchNamespaces: []
 # How often each resource is compared with its cluster, to undo changes that were made by other means.
 resyncSeconds: 120
 
+# Leaves the user and group IDs of the operator's and the nodes' Pods to OpenShift.
+openshift: false
+
 clusterDomain: cluster.local
 logLevel: info
 

@@ -63,6 +63,8 @@ auth:
 # The Service that clients in the Kubernetes cluster connect to.
 service:
   annotations: {}
+  # For all Services of the release, such as PreferDualStack.
+  ipFamilyPolicy: ""
 
 # Access from outside the Kubernetes cluster: one Service for first connections, and one for each Pod.
 external:
@@ -118,6 +120,9 @@ minReadySeconds: 5
 # How long a node may take to recover its data or to join, before it is restarted.
 startupTimeoutSeconds: 1800
 
+# Leaves runAsUser, runAsGroup and fsGroup to OpenShift.
+openshift: false
+
 podTemplate:
   labels: {}
   annotations: {}
@@ -125,7 +130,6 @@ podTemplate:
   nodeAffinity: {}
   tolerations: []
   priorityClassName: ""
-  # On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001

@@ -10,7 +10,9 @@ struct CertificateNames {
 
     /// Whether the certificate covers a host name or an IP literal (RFC 6125, section 6.4).
     func covers(_ host: String) -> Bool {
-        if let literal = try? SocketAddress(ipAddress: host, port: 0) {
+        // A socket that listens on `::` reports an IPv4 peer with this prefix.
+        let unmapped = host.contains(".") ? String(host.trimmingPrefix("::ffff:")) : host
+        if let literal = try? SocketAddress(ipAddress: unmapped, port: 0) {
             return addresses.contains(literal)
         }
         return hostnames.contains { Self.matches(host, pattern: $0) }

@@ -10,6 +10,7 @@ import NIOSSL
 struct Environment: Sendable {
     let client: KubernetesClient
     let domain: String
+    let isOnOpenShift: Bool
     let resync: Duration
     let logger: Logger
     let metrics = OperatorMetrics()
@@ -17,7 +18,9 @@ struct Environment: Sendable {
     /// In whole seconds, as Kubernetes stores times.
     var now: Date { Date(timeIntervalSince1970: Date().timeIntervalSince1970.rounded(.down)) }
 
-    func names(of cluster: Cluster) -> ClusterNames { ClusterNames(cluster.key, domain: domain) }
+    func names(of cluster: Cluster) -> ClusterNames {
+        ClusterNames(cluster.key, domain: domain, isOnOpenShift: isOnOpenShift)
+    }
 
     /// Logs an event and records it in Kubernetes; a failure to record it changes no decision.
     func announce(_ outcome: Outcome, about object: some KubernetesObject) async {

@@ -26,6 +26,9 @@ struct Operator: AsyncParsableCommand {
     @Option(help: "Kubernetes's DNS domain.")
     var clusterDomain = "cluster.local"
 
+    @Flag(help: "Leave the user and group IDs of the nodes' Pods to OpenShift.")
+    var openshift = false
+
     @Option(help: "The name of the Lease, in the operator's own namespace.")
     var leaseName = Marks.manager
 
@@ -35,7 +38,7 @@ struct Operator: AsyncParsableCommand {
     @Option(help: "How often each resource is compared with its cluster, to undo drift.")
     var resyncSeconds = 120
 
-    @Option(help: "The address to serve /livez, /readyz and /metrics on.")
+    @Option(help: "The address to serve /livez, /readyz and /metrics on; :: means all addresses.")
     var httpHost = "127.0.0.1"
 
     @Option(help: "Their port.")
@@ -76,6 +79,7 @@ struct Operator: AsyncParsableCommand {
             let environment = Environment(
                 client: client,
                 domain: clusterDomain,
+                isOnOpenShift: openshift,
                 resync: .seconds(resyncSeconds),
                 logger: logger
             )
@@ -90,11 +94,13 @@ struct Operator: AsyncParsableCommand {
         _ election: LeaderElection,
         _ environment: Environment
     ) async throws {
+        let hasIPv6 = access("/proc/net/if_inet6", F_OK) == 0
+        let host = httpHost == "::" && !hasIPv6 ? "0.0.0.0" : httpHost
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await Self.waitForSignal() }
             group.addTask { await manager.watch() }
             group.addTask {
-                try await ProbeServer(manager, environment).run(host: httpHost, port: Int(httpPort))
+                try await ProbeServer(manager, environment).run(host: host, port: Int(httpPort))
             }
             group.addTask {
                 // Decisions such as who manages a topic need complete caches.

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 
 import pytest
 import yaml
@@ -90,6 +91,28 @@ def test_the_cache_and_discovery_get_ports():
     ):
         assert wanted <= {(port[key], port.get("protocol", "TCP")) for port in ports}
     assert "config.resp has no port" in template("config.resp=0.0.0.0", check=False).stderr
+
+
+def test_both_charts_work_as_subcharts_on_openshift(tmp_path):
+    """The parent has conditions, aliases, global values, and a template with a common name."""
+    aliases = {"martlet": "eventBus", "martlet-operator": "bus_operator"}
+    needs = [{"name": n, "version": "*", "alias": a, "condition": f"{a}.enabled"} for n, a in aliases.items()]
+    values = {alias: {"enabled": True, "openshift": True} for alias in aliases.values()}
+    values["eventBus"]["service"] = {"ipFamilyPolicy": "PreferDualStack"}
+    shutil.copytree(CHART.parent, tmp_path / "charts")
+    (tmp_path / "templates").mkdir()
+    for name, text in {
+        "Chart.yaml": yaml.dump({"apiVersion": "v2", "name": "p", "version": "1.0.0", "dependencies": needs}),
+        "values.yaml": yaml.dump(values | {"global": {"team": "a"}}),
+        "templates/_own.tpl": '{{ define "operator.name" }}WRONG{{ end }}',
+    }.items():
+        (tmp_path / name).write_text(text)
+    text = run(program("helm"), "template", "shop", tmp_path, f"--kubeconfig={os.devnull}").stdout
+    objects = list(filter(None, yaml.safe_load_all(text)))
+    assert all(re.fullmatch("shop-[-.a-z0-9]+", item["metadata"]["name"]) for item in objects)
+    assert "--openshift" in text and not re.search("(runAsUser|runAsGroup|fsGroup):", text)
+    services = [item["spec"] for item in objects if item["kind"] == "Service"]
+    assert {service["ipFamilyPolicy"] for service in services} == {"PreferDualStack"}
 
 
 def test_scaling_restarts_no_pod():

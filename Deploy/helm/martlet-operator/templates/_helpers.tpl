@@ -1,33 +1,35 @@
-{{- define "operator.name" -}}
-{{- contains .Chart.Name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) | trunc 50 | trimSuffix "-" }}
+{{- define "martlet-operator.name" -}}
+{{- /* A parent chart's alias replaces the name, and may have capitals or underscores. */}}
+{{- $name := lower .Chart.Name | replace "_" "-" }}
+{{- contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) | trunc 50 | trimSuffix "-" }}
 {{- end }}
 
 {{- /* For objects outside the release's namespace, where releases of the same name would collide. */}}
-{{- define "operator.globalName" -}}
-{{ include "operator.name" . }}.{{ .Release.Namespace }}
+{{- define "martlet-operator.globalName" -}}
+{{ include "martlet-operator.name" . }}.{{ .Release.Namespace }}
 {{- end }}
 
-{{- define "operator.selectorLabels" -}}
+{{- define "martlet-operator.selectorLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{- define "operator.labels" -}}
-{{ include "operator.selectorLabels" . }}
+{{- define "martlet-operator.labels" -}}
+{{ include "martlet-operator.selectorLabels" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
-{{- define "operator.metadata" -}}
-name: {{ include "operator.name" . }}
+{{- define "martlet-operator.metadata" -}}
+name: {{ include "martlet-operator.name" . }}
 namespace: {{ .Release.Namespace | quote }}
 labels:
-  {{- include "operator.labels" . | nindent 2 }}
+  {{- include "martlet-operator.labels" . | nindent 2 }}
 {{- end }}
 
-{{- define "operator.subjects" -}}
+{{- define "martlet-operator.subjects" -}}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "operator.name" . }}
+    name: {{ include "martlet-operator.name" . }}
     namespace: {{ .Release.Namespace | quote }}
 {{- end }}

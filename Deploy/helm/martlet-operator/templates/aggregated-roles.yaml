@@ -2,9 +2,9 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.globalName" . }}.view
+  name: {{ include "martlet-operator.globalName" . }}.view
   labels:
-    {{- include "operator.labels" . | nindent 4 }}
+    {{- include "martlet-operator.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [martlet.dev]
@@ -14,9 +14,9 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.globalName" . }}.edit
+  name: {{ include "martlet-operator.globalName" . }}.edit
   labels:
-    {{- include "operator.labels" . | nindent 4 }}
+    {{- include "martlet-operator.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [martlet.dev]

@@ -1,27 +1,29 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  {{- include "operator.metadata" . | nindent 2 }}
+  {{- include "martlet-operator.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels:
-      {{- include "operator.selectorLabels" . | nindent 6 }}
+      {{- include "martlet-operator.selectorLabels" . | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- merge (include "operator.selectorLabels" . | fromYaml) .Values.podTemplate.labels | toYaml | nindent 8 }}
+        {{- merge (include "martlet-operator.selectorLabels" . | fromYaml) .Values.podTemplate.labels | toYaml | nindent 8 }}
       {{- with .Values.podTemplate.annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ include "operator.name" . }}
+      serviceAccountName: {{ include "martlet-operator.name" . }}
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
+        {{- if not .Values.openshift }}
         runAsUser: 10001
         runAsGroup: 10001
+        {{- end }}
         seccompProfile: {type: RuntimeDefault}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
@@ -38,7 +40,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              {{- include "operator.selectorLabels" . | nindent 14 }}
+              {{- include "martlet-operator.selectorLabels" . | nindent 14 }}
       containers:
         - name: operator
           {{- with .Values.image }}
@@ -46,8 +48,11 @@ spec:
           imagePullPolicy: {{ .pullPolicy }}
           {{- end }}
           args:
-            - --http-host=0.0.0.0
-            - --lease-name={{ include "operator.name" . }}
+            - "--http-host=::"
+            {{- if .Values.openshift }}
+            - --openshift
+            {{- end }}
+            - --lease-name={{ include "martlet-operator.name" . }}
             - --lease-seconds={{ int .Values.leaseSeconds }}
             - --resync-seconds={{ int .Values.resyncSeconds }}
             - --cluster-domain={{ .Values.clusterDomain }}

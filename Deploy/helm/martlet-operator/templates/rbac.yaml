@@ -1,14 +1,14 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "operator.metadata" . | nindent 2 }}
+  {{- include "martlet-operator.metadata" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "operator.globalName" . }}
+  name: {{ include "martlet-operator.globalName" . }}
   labels:
-    {{- include "operator.labels" . | nindent 4 }}
+    {{- include "martlet-operator.labels" . | nindent 4 }}
 rules:
   # `patch` is for finalizers.
   - apiGroups: [martlet.dev]
@@ -17,16 +17,18 @@ rules:
   - apiGroups: [martlet.dev]
     resources: [clusters/status, tenants/status, keyspaces/status, topics/status, users/status, backups/status]
     verbs: [update]
+  # With OwnerReferencesPermissionEnforcement, changing an object's owner needs `delete`. That adds no power:
+  # without the plugin, `patch` can already hand an object to the garbage collector.
   - apiGroups: [apps]
     resources: [statefulsets]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
-    verbs: [get, create, patch]
-  # Only by name: the operator cannot list or delete Secrets.
+    verbs: [get, create, patch, delete]
+  # Only by name: the operator cannot list Secrets.
   - apiGroups: [""]
     resources: [services, configmaps, secrets]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
@@ -41,38 +43,38 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ empty $namespace | ternary "ClusterRoleBinding" "RoleBinding" }}
 metadata:
-  name: {{ include "operator.globalName" $ }}
+  name: {{ include "martlet-operator.globalName" $ }}
   {{- with $namespace }}
   namespace: {{ quote . }}
   {{- end }}
   labels:
-    {{- include "operator.labels" $ | nindent 4 }}
+    {{- include "martlet-operator.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ include "operator.globalName" $ }}
-{{ include "operator.subjects" $ }}
+  name: {{ include "martlet-operator.globalName" $ }}
+{{ include "martlet-operator.subjects" $ }}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  {{- include "operator.metadata" . | nindent 2 }}
+  {{- include "martlet-operator.metadata" . | nindent 2 }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [{{ include "operator.name" . }}]
+    resourceNames: [{{ include "martlet-operator.name" . }}]
     verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  {{- include "operator.metadata" . | nindent 2 }}
+  {{- include "martlet-operator.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ include "operator.name" . }}
-{{ include "operator.subjects" . }}
+  name: {{ include "martlet-operator.name" . }}
+{{ include "martlet-operator.subjects" . }}

@@ -4,7 +4,8 @@
 
 {{- /* 45 characters leave room for suffixes, and for the revision hash in a label of each Pod. */}}
 {{- define "martlet.fullname" -}}
-{{- $name := include "martlet.name" . }}
+{{- /* A parent chart's alias replaces the name, and may have capitals or underscores. */}}
+{{- $name := include "martlet.name" . | lower | replace "_" "-" }}
 {{- $default := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) }}
 {{- .Values.fullnameOverride | default $default | trunc 45 | trimSuffix "-" }}
 {{- end }}

@@ -4,7 +4,11 @@ automountServiceAccountToken: false
 {{- /* A Service named martlet would otherwise set MARTLET_* variables. */}}
 enableServiceLinks: false
 securityContext:
-  {{- toYaml .Values.podTemplate.securityContext | nindent 2 }}
+  {{- $security := .Values.podTemplate.securityContext }}
+  {{- if .Values.openshift }}
+  {{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}
+  {{- end }}
+  {{- toYaml $security | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}

@@ -7,6 +7,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- with .Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   selector:
     {{- include "martlet.selectorLabels" . | nindent 4 }}
   ports:
@@ -20,6 +23,9 @@ metadata:
   {{- include "martlet.metadata" (list . "-headless") | nindent 2 }}
     app.kubernetes.io/component: headless
 spec:
+  {{- with .Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   clusterIP: None
   {{- /* Nodes must find each other before they can be ready. */}}
   publishNotReadyAddresses: true

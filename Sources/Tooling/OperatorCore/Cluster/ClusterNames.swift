@@ -11,7 +11,11 @@ public struct ClusterNames: Sendable {
     /// Kubernetes's DNS domain, such as `cluster.local`.
     private let domain: String
 
-    public init(_ key: ObjectKey, domain: String) {
+    /// The user and group of the Pods; nil if the platform assigns them.
+    let userID: Int?
+
+    public init(_ key: ObjectKey, domain: String, isOnOpenShift: Bool = false) {
+        userID = isOnOpenShift ? nil : 10_001
         self.key = key
         self.domain = domain
     }

@@ -65,8 +65,9 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             "maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone",
             "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector,
         ]
+        let user: JSONValue? = names.userID.map { .integer($0) }
         let security: JSONValue = [
-            "runAsNonRoot": true, "runAsUser": 10001, "runAsGroup": 10001, "fsGroup": 10001,
+            "runAsNonRoot": true, "runAsUser": user, "runAsGroup": user, "fsGroup": user,
             "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": ["type": "RuntimeDefault"],
         ]
         return [

@@ -106,6 +106,7 @@ class KubeCluster(ExitStack):
             "tls-private-key-file": serving.key,
             "service-cluster-ip-range": SERVICE_RANGE,
             "authorization-mode": "RBAC",
+            "enable-admission-plugins": "OwnerReferencesPermissionEnforcement",
             "disable-admission-plugins": "TaintNodesByCondition",
             # Copies a node's zone to its Pods' labels. On by default from Kubernetes 1.35.
             "feature-gates": "PodTopologyLabelsAdmission=true",
