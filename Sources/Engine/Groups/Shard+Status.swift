@@ -136,6 +136,7 @@ extension Shard {
         var observations = livenessObservations
         observations.groupSizes = controlPlane.observations.groupSizes
         observations.reportedSizes = controlPlane.loads.reportedSizes
+        observations.viewBytes = controlPlane.loads.viewBytes
         return observations
     }
 

@@ -45,12 +45,17 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     /// Whether an unfinished import makes the keyspace reject reads and writes.
     public var isImporting: Bool { keyspace.isImporting }
 
+    public var viewByteCount: Int { account?.view?.byteCount ?? 0 }
+
     public var time: GroupTime? { keyspace.time }
 
     public func apply(_ committed: CommittedCommand, in replica: Replica) {
         let (header, service) = (committed.header, service)
         // Watchers get the events that a compaction is about to discard.
-        if header.kind == .compact || header.kind == .expireHistory { collectWatchEvents() }
+        if header.kind == .compact || header.kind == .expireHistory {
+            collectWatchEvents()
+            account?.view?.follow(keyspace)
+        }
         // A command that does not decode is skipped, on every replica alike.
         guard var command = try? KeyspaceCommand(header.kind, decoding: committed.body) else {
             if let waiter = committed.waiter {
@@ -68,9 +73,14 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         let (wasImporting, revision) = (keyspace.isImporting, keyspace.revision)
         let result = keyspace.apply(command, at: header.time, by: header.login)
         // Watchers catch up with imported history at their own pace, as after a snapshot.
-        let isReplaced = header.kind == .replaceKeyspace && keyspace.revision != revision
+        let isReplaced =
+            (header.kind == .replaceKeyspace || header.kind == .mirrorImport)
+            && keyspace.revision != revision && command.isImportStep
         let isImported = isReplaced || wasImporting && !keyspace.isImporting
-        if isImported { watches.reset(to: keyspace) }
+        if isImported {
+            watches.reset(to: keyspace)
+            account?.view?.reset()
+        }
         if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes {
@@ -95,6 +105,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         watches.reset(to: restored)
         hasChanges = true
         account?.measureAccess(of: restored)
+        account?.view?.reset()
         return true
     }
 
@@ -164,3 +175,12 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 }
 
 extension Keyspace: MachineSnapshot {}
+
+extension KeyspaceCommand {
+    fileprivate var isImportStep: Bool {
+        switch self {
+        case .replaceKeyspace(let request), .mirrorImport(let request): request.step != nil
+        default: false
+        }
+    }
+}

@@ -2,6 +2,7 @@ public import MartletControlPlane
 internal import MartletController
 public import MartletKeyspace
 public import MartletModel
+internal import MartletRaftCore
 public import MartletReplication
 
 /// Collects the effects of a shard's keyspaces.
@@ -61,6 +62,7 @@ public final class KeyspaceService {
     ) {
         self.plane = plane
         self.memory = memory
+        plane.membership.keyMemory = memory
         // The logs of all shards get an eighth of the node's memory.
         logs = memory.map { LogTrimmer(budgetBytes: $0.limitBytes / 3 / plane.cluster.map.count) }
         self.engine = engine
@@ -101,18 +103,40 @@ public final class KeyspaceService {
     public func tickMemory() {
         logs?.tick(engine, machines)
         guard let memory, plane.cluster.isHome else { return }
-        if followedVersion != plane.cluster.version {
-            followedVersion = plane.cluster.version
-            memory.follow(plane.cluster.image)
-        }
-        guard engine.context.tick.number % Self.ticksBetweenSurveys == 0 else { return }
+        let isChanged = followedVersion != plane.cluster.version
+        let isDue = engine.context.tick.number % Self.ticksBetweenSurveys == 0
+        guard isChanged || isDue else { return }
         let image = plane.cluster.image
-        var claims: [GroupID: KeyMemory.Claim] = [:]
-        for (group, bytes) in plane.loads.reportedSizes
-        where image.keyspace(of: group)?.placed != nil {
-            claims[group] = KeyMemory.Claim(bytes, of: group, in: image)
+        if isDue {
+            var claims: [GroupID: KeyMemory.Claim] = [:]
+            for (group, load) in plane.loads.reported
+            where image.keyspace(of: group)?.placed != nil {
+                claims[group] = KeyMemory.Claim(load.bytes, of: group, in: image)
+                claims[group]?.viewBytes = load.viewBytes
+            }
+            memory.setReported(claims)
         }
-        memory.setReported(claims)
+        findBlockedCopies(in: image, memory, examinesMoves: isDue || !image.leavingMembers.isEmpty)
+        followedVersion = plane.cluster.version
+        if isChanged { memory.follow(image) }
+    }
+
+    private func findBlockedCopies(
+        in image: MetadataImage,
+        _ memory: KeyMemory,
+        examinesMoves: Bool
+    ) {
+        let joined = engine.replicas[.defaultKeyspace]?.raft.configuration.replicas ?? []
+        let joining = image.members.map(\.id).filter { !joined.contains(ReplicaID($0.number)) }
+        guard examinesMoves || !joining.isEmpty else { return }
+        guard
+            !joining.isEmpty
+                || image.keyspaces.contains(where: { $0.placed?.moves.areUnderWay == true })
+        else { return memory.setBlocked(moves: [:], members: []) }
+        let budget = memory.budget(in: image)
+        // A replica that is being repaired knows no members.
+        let small = joined.isEmpty ? [] : joining.filter(budget.isTooSmall)
+        memory.setBlocked(moves: budget.blockedMoves, members: small)
     }
 
     func openAccount(of group: GroupID, _ keyspace: Keyspace) -> MemoryAccount? {

@@ -1,6 +1,7 @@
 internal import MartletAccess
 internal import MartletBytes
 internal import MartletControlPlane
+internal import MartletController
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
@@ -17,6 +18,9 @@ struct MemoryAccount {
     /// The change of size that is published without waiting for a tick.
     private static let unpublishedBytesMax = 256 << 10
 
+    /// Nil unless a service keeps its state in the keyspace.
+    private(set) var view: ViewMeter?
+
     private let memory: KeyMemory
     private let cluster: ClusterState
     private let group: GroupID
@@ -27,8 +31,8 @@ struct MemoryAccount {
     private var accessBytes = 0
 
     /// The growth of admitted commands: those in the log up to an index, and all later ones.
-    private var earlier = (bytes: 0, index: LogIndex.zero)
-    private var laterBytes = 0
+    private var earlier = (bytes: 0, viewBytes: 0, index: LogIndex.zero)
+    private var later = (bytes: 0, viewBytes: 0)
 
     init(_ memory: KeyMemory, _ cluster: ClusterState, of group: GroupID, _ keyspace: Keyspace) {
         self.memory = memory
@@ -36,15 +40,20 @@ struct MemoryAccount {
         self.group = group
         claim = KeyMemory.Claim(0, of: group, in: cluster.image)
         metadataVersion = cluster.version
+        view = ViewMeter(of: group, in: cluster.image)
         measureAccess(of: keyspace)
         measure(keyspace)
         publish()
     }
 
     /// Whether the claim is exact, so that the replica needs no tick.
-    var isSettled: Bool { claim.bytes == storedBytes && pendingBytes == 0 }
+    var isSettled: Bool {
+        claim.bytes == storedBytes && pendingBytes == 0 && claim.viewBytes == viewBytes
+    }
 
-    private var pendingBytes: Int { earlier.bytes + laterBytes }
+    private var pendingBytes: Int { earlier.bytes + later.bytes }
+
+    private var viewBytes: Int { (view?.byteCount ?? 0) + earlier.viewBytes + later.viewBytes }
 
     /// Returns false if the command would add more than its tenant may hold on one of the replicas' nodes.
     mutating func admit(_ payload: ByteSlice) -> Bool {
@@ -52,13 +61,18 @@ struct MemoryAccount {
         let kind = CommandHeader.kind(payload[0])
         let bound = KeyspaceCommand.growthBound(of: kind, byteCount: payload.count)
         // The bound saves decoding, as long as its excess cannot crowd out other writes.
-        if bound == 0 || pendingBytes + bound <= memory.limitBytes / 16 && take(bound) {
+        if bound == 0
+            || view == nil && pendingBytes + bound <= memory.limitBytes / 16 && take(bound)
+        {
             return true
         }
         let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
         let growth = command?.growth(byteCount: payload.count) ?? 0
-        let usesReserve = claim.isSystem && growth <= Self.reservedWriteBytesMax
-        if growth == 0 || take(growth, usesReserve: usesReserve) { return true }
+        let usesReserve = view != nil && growth <= Self.reservedWriteBytesMax
+        let viewGrowth = command.flatMap { view?.growth(by: $0) } ?? 0
+        if growth == 0 || take(growth, viewGrowth: viewGrowth, usesReserve: usesReserve) {
+            return true
+        }
         memory.noteRejection()
         return false
     }
@@ -71,8 +85,8 @@ struct MemoryAccount {
     mutating func didStep(_ keyspace: borrowing Keyspace, in replica: Replica) {
         let (applied, last) = (replica.raft.appliedIndex, replica.raft.lastIndex)
         if applied >= min(earlier.index, last) {
-            earlier = (applied < last ? laterBytes : 0, last)
-            laterBytes = 0
+            earlier = applied < last ? (later.bytes, later.viewBytes, last) : (0, 0, last)
+            later = (0, 0)
         }
         measure(keyspace)
         if abs(storedBytes - publishedStoredBytes) > Self.unpublishedBytesMax { publish() }
@@ -88,33 +102,41 @@ struct MemoryAccount {
     private mutating func measure(_ keyspace: borrowing Keyspace) {
         let replacement = keyspace.isImporting ? 0 : keyspace.importedByteCount
         storedBytes = keyspace.byteCount + replacement + accessBytes
+        view?.follow(keyspace)
     }
 
     private mutating func publish() {
         if metadataVersion != cluster.version {
             metadataVersion = cluster.version
             claim = KeyMemory.Claim(0, of: group, in: cluster.image)
+            view = view ?? ViewMeter(of: group, in: cluster.image)
         }
+        claim.viewBytes = viewBytes
         claim.bytes = storedBytes + pendingBytes
         publishedStoredBytes = storedBytes
         memory.set(claim, of: group)
     }
 
-    private mutating func take(_ bytes: Int, usesReserve: Bool = false) -> Bool {
-        if storedBytes + pendingBytes + bytes > claim.bytes {
+    private mutating func take(_ bytes: Int, viewGrowth: Int = 0, usesReserve: Bool = false) -> Bool
+    {
+        if storedBytes + pendingBytes + bytes > claim.bytes || viewGrowth > 0 {
+            claim.viewBytes = viewBytes
             claim.bytes = storedBytes + pendingBytes
             let spare = 64 * (pendingBytes + bytes)
             let added = memory.extend(
                 claim,
                 of: group,
                 by: bytes,
+                viewBytes: viewGrowth,
                 spare: spare,
                 usesReserve: usesReserve
             )
             guard added > 0 else { return false }
             claim.bytes += added
+            claim.viewBytes += viewGrowth
+            later.viewBytes += viewGrowth
         }
-        laterBytes += bytes
+        later.bytes += bytes
         return true
     }
 }

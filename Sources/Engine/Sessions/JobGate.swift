@@ -33,6 +33,7 @@ public final class JobGate {
         }
         waiting[holder, default: []].append(start)
         startJobs(of: holder)
+        BudgetDelay.jobs.note(if: waiting[holder] != nil)
     }
 
     public func finish(for holder: BudgetHolder) {

@@ -83,6 +83,7 @@ public final class InputPacer {
 
     /// Queues a connection that had no waiting input.
     func enqueue(_ connection: PacedInputHandler, byteCount: Int) {
+        BudgetDelay.input.note()
         queue.append(connection, isLight: byteCount <= Self.lightBytesMax)
         scheduleRound()
     }

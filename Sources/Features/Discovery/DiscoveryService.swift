@@ -1,7 +1,6 @@
 public import MartletAPIKit
 internal import MartletController
 internal import MartletNodeClient
-internal import MartletSessions
 public import MartletSystemKeyspaces
 public import MartletTelemetry
 
@@ -18,21 +17,19 @@ public struct DiscoveryService: Sendable {
         let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
         self.catalogs = catalogs
         self.hosts = hosts
-        let waiting = SharedBudget(limit: Limits.queriesMax)
+        let holders = QueryHolders()
         let zone = ServiceZone(domain: domain, hosts: hosts) { [dnsQueries] name in
             guard let image = await node.metadata() else { return nil }
+            holders.follow(image.tenancy)
             // Anyone can send queries, so those for a tenant without a catalogue start no view.
             guard let tenant = image.tenancy[name: name], !tenant.isSuspended,
                 image.keyspace(named: tenant.qualify(SystemKeyspaceName.services.rawValue)) != nil
             else { return Catalog() }
-            let holder = image.tenancy.holder(of: tenant.id)
-            guard waiting.reserve(for: holder) else { return nil }
-            defer { waiting.add(-1, for: holder) }
             dnsQueries.add(for: tenant.id)
             return await catalogs.first(of: tenant.id, within: Limits.dnsLoadTime) { _ in true }?
                 .view
         }
-        dns = DNSServer(zone: zone, metrics: metrics)
+        dns = DNSServer(zone: zone, holders: holders, metrics: metrics)
     }
 
     public var routes: any APIRoutes { CatalogRoutes(catalogs: catalogs, metrics: metrics) }

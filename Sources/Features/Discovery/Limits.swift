@@ -26,8 +26,17 @@ enum Limits {
     /// The age at which a registration's client may have given up; the SDK's shortest timeout.
     static let registrationPatience = Duration.seconds(1)
 
-    /// DNS queries that a node works on at once; more are dropped.
+    /// DNS queries that a node has accepted and not answered; tenants share them, and more are dropped.
     static let queriesMax = 1_024
+
+    /// Those of one tenant that are worked on at once, if there are several tenants.
+    static let tenantQueryTurns = 4
+
+    /// A query that has waited this long for its turn fails, because its resolver has asked again.
+    static let queryWaitTime = Duration.seconds(5)
+
+    /// The datagrams read per poll; what a flood leaves in the socket displaces every tenant's queries.
+    static let datagramsPerPoll: UInt = 64
 
     /// How long a query waits for a catalogue to load, so that an offline one cannot use up `queriesMax`.
     static let dnsLoadTime = Duration.seconds(1)

@@ -74,10 +74,10 @@ struct FlagView: KeyspaceView {
 
     mutating func remove(_ key: ByteSlice) {
         switch FlagRecord.Key(key) {
-        case .current(let name): sets[name] = nil
+        case .current(let name): sets.release(name)
         case .version(let name, let number):
-            history[name]?[number] = nil
-            if history[name]?.isEmpty == true { history[name] = nil }
+            history[name]?.release(number)
+            if history[name]?.isEmpty == true { history.release(name) }
         case nil: break
         }
     }

@@ -7,8 +7,8 @@ public protocol AdminOperation: Sendable {
     /// The operation's name in the audit log, unless the protocol has its own.
     var action: String { get }
 
-    /// Whether a node without a quorum may answer from its own metadata; false by default.
-    var toleratesStaleMetadata: Bool { get }
+    /// How recent the metadata must be; `current` by default.
+    var freshness: MetadataFreshness { get }
 
     /// Authorizes and validates the request, and changes nothing; it may be called more than once.
     ///
@@ -18,7 +18,19 @@ public protocol AdminOperation: Sendable {
 }
 
 extension AdminOperation {
-    public var toleratesStaleMetadata: Bool { false }
+    public var freshness: MetadataFreshness { .current }
+}
+
+/// What a caller inside the node waits for before its operation is planned.
+public enum MetadataFreshness: Sendable {
+    /// A linearizable read.
+    case current
+
+    /// The same, except that a node without a quorum answers from its own metadata.
+    case currentIfAvailable
+
+    /// Nothing that an outage could delay, for the reports that describe one.
+    case local
 }
 
 /// What an operation has decided: the record to commit, its audit text, and how to build the result.

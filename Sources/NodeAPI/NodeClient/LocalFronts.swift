@@ -1,4 +1,6 @@
 public import MartletAdministration
+public import MartletController
+public import MartletKeyspaceModel
 public import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
@@ -13,6 +15,12 @@ public protocol LocalFronts: Sendable {
         for caller: InternalCaller,
         on home: ShardRuntime
     ) -> (any ProtocolSession)?
+
+    func summarize(
+        _ keyspaces: [(record: KeyspaceRecord, name: String)],
+        on home: ShardRuntime,
+        completion: @escaping ([KeyspaceSummary]) -> Void
+    )
 
     /// Nil if the caller is anonymous and topics need a login.
     func topicHost(for caller: InternalCaller, on home: ShardRuntime) -> (any TopicHost)?

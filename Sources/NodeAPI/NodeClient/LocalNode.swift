@@ -2,6 +2,7 @@ internal import MartletAdministration
 internal import MartletClientCore
 public import MartletController
 internal import MartletGroups
+public import MartletKeyspaceModel
 internal import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
@@ -34,6 +35,15 @@ public struct LocalNode: Sendable {
                 if let error { return reply(.failure(ClientError(error))) }
                 reply(.success(home.shard.metadata ?? MetadataImage()))
             }
+        }
+    }
+
+    /// The leader, revision and size of keyspaces that `ListKeyspacesRequest` has returned.
+    public func summaries(
+        of keyspaces: [(record: KeyspaceRecord, name: String)]
+    ) async throws -> [KeyspaceSummary] {
+        try await onHomeShard { home, reply in
+            fronts.summarize(keyspaces, on: home) { reply(.success($0)) }
         }
     }
 

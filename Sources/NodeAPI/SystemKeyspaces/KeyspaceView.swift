@@ -5,6 +5,7 @@ internal import MartletModel
 /// What a service keeps in memory of one tenant's system keyspace.
 ///
 /// A tenant's admins can write to the keyspace directly, so a view must skip entries that it cannot decode.
+/// Its memory must stay below what `ViewCost` counts for the live entries.
 public protocol KeyspaceView: Sendable {
     /// The keyspace keeps between this many revisions and twice as many, which count towards quotas.
     ///
@@ -31,4 +32,14 @@ public struct ViewSnapshot<View: KeyspaceView>: Sendable {
 
     /// A number that differs once the keyspace has been dropped and created again.
     public var incarnation: UInt64 { group?.number ?? 0 }
+}
+
+extension Dictionary {
+    /// Removes a key, and shrinks a table that has become sparse, which `removeValue` never does.
+    @discardableResult
+    public mutating func release(_ key: Key) -> Value? {
+        let value = removeValue(forKey: key)
+        if capacity > 3 * count { self = [:].merging(self) { $1 } }
+        return value
+    }
 }

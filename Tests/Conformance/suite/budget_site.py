@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from harness import wait_until
 from harness.cluster import Cluster, Node
 from harness.tenants import Account, Tenants
 
@@ -21,3 +22,16 @@ class Site:
     node: Node
     hog: Account
     other: Account
+
+
+def delaying(budget, exhaust):
+    """Adds to `exhaust(site, stack)` the proof that it has used up a share that only delays work."""
+
+    def checked(site, stack):
+        sample = f'martlet_budget_delays_total{{budget="{budget}"}}'
+        before = site.node.metric(sample)
+        check = exhaust(site, stack)
+        wait_until(lambda: site.node.metric(sample) > before, f"the share of {budget}")
+        return check
+
+    return checked

@@ -15,7 +15,7 @@ def users(site):
     yield lambda: site.other.cli("user", "create", "late", "--iterations", "4096", input="a-password\n")
 
 
-def filling(resource, method, make, size, batches):
+def filling(resource, method, make, size, batches, error=None):
     """A row that sends batches of `size` items, each made from a name, until the share is reached."""
 
     @contextmanager
@@ -26,7 +26,7 @@ def filling(resource, method, make, size, batches):
         def check():
             assert not errors(site.other, method, [make(resource.replace(" ", "-"))])
 
-        assert any(f"share of the cluster's {resource}" in fill(batch) for batch in range(batches))
+        assert any((error or f"share of the cluster's {resource}") in fill(batch) for batch in range(batches))
         yield check
 
     return row

@@ -14,6 +14,7 @@ import h2.events
 import h2.settings
 import pytest
 
+from budget_site import delaying
 from harness import consume, create_topic, rpc, wait_until
 from harness.raw_produce import produce_once
 
@@ -160,10 +161,13 @@ def kafka_requests(site, stack):
     frame = struct.pack(">ihhih", 10 + len(body), 18, 0, 1, 0) + body
     patient = stack.enter_context(site.other.raw_kafka())
     patient.socket.sendall(frame[:-1])
+    closed = select.poll()
     for _ in range(24):
         with suppress(OSError):
             connection = stack.enter_context(site.hog.raw_kafka())
+            closed.register(connection.socket, select.POLLRDHUP)
             connection.socket.sendall(struct.pack(">i", 2 << 20) + bytes((2 << 20) - 1))
+    assert closed.poll(60_000), "no connection was evicted"
 
     def check():
         patient.socket.settimeout(0.1)
@@ -199,6 +203,7 @@ def kafka_responses(site, stack):
         stack.enter_context(site.hog.raw_kafka()).socket.sendall(
             (struct.pack(">i", len(frame)) + frame) * 100
         )
+    wait_until(lambda: len(producer.call_bytes(1, 7, fetch_body(-1))) < 1_000, "a fetch without records")
     return lambda: consume(site.other, "t")[0]
 
 
@@ -287,7 +292,7 @@ def holding(exhaust, site):
 
 WAYS = {
     "etcd-requests": etcd_requests,
-    "etcd-responses": etcd_responses,
+    "etcd-responses": delaying("streams", etcd_responses),
     "etcd-pages": etcd_pages,
     "etcd-calls": etcd_calls,
     "etcd-watches": etcd_watches,

@@ -68,7 +68,9 @@ def bodies(site):
 
 
 def register(api, subject, size):
-    schema = json.dumps({"type": "record", "name": subject, "doc": "x" * size, "fields": []})
+    schema = json.dumps(
+        {"type": "record", "name": subject.replace("-", "_"), "doc": "x" * size, "fields": []}
+    )
     body, headers = json.dumps({"schema": schema}), {"Content-Type": "application/json"}
     return api.send("POST", f"/subjects/{subject}/versions", body, headers)[0]
 

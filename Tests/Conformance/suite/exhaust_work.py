@@ -1,6 +1,8 @@
 """Rows of test_budgets.py for budgets that only continuous work keeps exhausted, and for DNS and views."""
 
 import itertools
+import json
+import os
 import select
 import socket
 import struct
@@ -11,18 +13,24 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
 import grpc
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 
 import exhaust_services
+from budget_site import delaying
 from exhaust_ports import holding, string
 from exhaust_services import check_http, register
-from harness import cache, create_topic, produce, rpc, wait_until
+from harness import cache, consume, create_topic, produce, rpc, wait_until
 from harness.admin import AdminAPI
 from harness.discovery import dig, dns_query
 from harness.kafka import wait_for_leaders
-from harness.raw_produce import produce_frame
+from harness.raw_produce import produce_frame, produce_once
+from harness.schemas import VALIDATED
+from harness.tiering import TIERED, local_start
 from ports import free_port
+from test_view_memory import instances, store
 
+GZIP, NOT_ENOUGH_REPLICAS = 1, 19
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
 
@@ -30,6 +38,8 @@ def prepare(node):
     exhaust_services.prepare(node)
     node.ports["dns"] = free_port()
     node.flags += ["--dns", f"127.0.0.1:{node.ports['dns']}", "--record-memory-bytes", "8MiB"]
+    (objects := node.folder / "objects").mkdir()
+    node.flags += ["--object-store", objects]
 
 
 def flood(stack, steps, rounds=2):
@@ -99,7 +109,7 @@ def parsing_threads(site, stack):
     def parse(account):
         return AdminAPI.of(account).put("flag-sets/large", {"flags": flags}, dry_run="true")
 
-    flood(stack, [partial(parse, site.hog)] * 6)
+    flood(stack, [partial(parse, site.hog)] * (4 + 2 * os.cpu_count()))
     return partial(parse, site.other)
 
 
@@ -127,7 +137,7 @@ def cache_time(site, stack):
 
 
 def views(site, stack):
-    """The share of keys is 48 MiB, and a view counts twice on top of its keyspace."""
+    """The share of keys is 48 MiB, and a schema's text counts twice more for the view."""
     api = AdminAPI.of(site.hog)
     wait_until(lambda: register(api, "first", 1) == 200, "the registry")
     statuses = (register(api, f"s{number}", 500_000) for number in range(40))
@@ -157,14 +167,87 @@ def dns(site):
         yield lambda: wait_until(lambda: dig(site.node, theirs, "A", "+tcp").status == "NOERROR", "an answer")
 
 
+def dns_queries(site, stack):
+    """The service is large, so that queries arrive faster than they are answered."""
+    ours, theirs = publish(site.hog), publish(site.other)
+    client = stack.enter_context(site.hog.etcd(keyspace="__martlet_services"))
+    store(client, instances(["web"], 1_500))
+    wait_until(lambda: dig(site.node, f"i1499.{ours}", "A").status == "NOERROR", "the instances")
+    address, dropped = ("127.0.0.1", site.node.ports["dns"]), "martlet_dns_dropped_total"
+    noisy, quiet = (stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))
+    quiet.settimeout(60)
+
+    def ask_behind_a_burst():
+        for _ in range(50):
+            noisy.sendto(dns_query(ours), address)
+        quiet.sendto(dns_query(theirs), address)
+        assert quiet.recv(512)[3] & 15 == 0
+
+    def drops():
+        return [line for line in site.node.get("/metrics")[1].splitlines() if line.startswith(dropped)]
+
+    # If the other tenant's answer waited for the burst before it, no backlog could build up.
+    before = drops()
+    for _ in range(40):
+        ask_behind_a_burst()
+    assert drops() != before
+    return ask_behind_a_burst
+
+
+def schema_checks(site, stack):
+    """Each small batch grows to 900 kB, and waits for the registry to reject its schema."""
+    api = AdminAPI.of(site.hog)
+    wait_until(lambda: register(api, "first", 1) == 200, "the registry")
+    api.post("topics", {"name": "t", "settings": VALIDATED | {"compression.type": "uncompressed"}})
+    wait_for_leaders(AdminClient(site.hog.kafka_config()), "t")
+    connection, codes = stack.enter_context(site.hog.raw_kafka()), set()
+    frames = [produce_frame("t", struct.pack(">bi", 0, 9 + n) + bytes(900_000), -1, GZIP) for n in range(60)]
+
+    def send():
+        connection.socket.sendall(b"".join(frames))
+        codes.update(struct.unpack_from(">h", connection.read_frame(), 19)[0] for _ in frames)
+
+    flood(stack, [send], rounds=1)
+    wait_until(lambda: NOT_ENOUGH_REPLICAS in codes, "the share")
+
+    def check():
+        api = AdminAPI.of(site.other)
+        wait_until(lambda: register(api, "checked-value", 1) == 200, "a schema")
+        schema = json.loads(api.send("GET", "/subjects/checked-value/versions/1")[2])["id"]
+        create_topic(site.other, "checked", config=VALIDATED)
+        with site.other.raw_kafka() as theirs:
+            assert produce_once(theirs, "checked", struct.pack(">bi", 0, schema)) == 0
+
+    return check
+
+
+def tiered_reads(site, stack):
+    """One fetch reads more partitions than a tenant may read from the store at once."""
+    for account, name, count in ((site.hog, "t", 200), (site.other, "cold", 1)):
+        create_topic(account, name, count, config=TIERED | {"segment.ms": "1000"})
+        producer = Producer(account.kafka_config())
+        for index in range(count):
+            producer.produce(name, b"cold", partition=index)
+        assert producer.flush(120) == 0
+        wait_until(partial(local_start, account, name), "the upload", timeout=120)
+    body = struct.pack(">iiiibiii", -1, 0, 0, 1 << 24, 0, 0, -1, 1) + string("t") + struct.pack(">i", 200)
+    body += b"".join(struct.pack(">iqqi", index, 0, -1, 1000) for index in range(200)) + bytes(4)
+    connections = [stack.enter_context(site.hog.raw_kafka()) for _ in range(4)]
+    flood(stack, [partial(each.call_bytes, 1, 7, body) for each in connections])
+    return lambda: consume(site.other, "cold")[0]
+
+
 WAYS = {
-    "record-memory": partial(batches, {}),
-    "validation": partial(batches, {"compression.type": "gzip"}),
-    "kafka-requests-in-progress": kafka_requests_in_progress,
-    "shard-time": shard_time,
-    "password-hashing": password_hashing,
-    "parsing-threads": parsing_threads,
-    "cache-time": cache_time,
+    "dns-queries": dns_queries,
+    "schema-checks": schema_checks,
+    "tiered-reads": delaying("jobs", tiered_reads),
+    "record-memory": delaying("records", partial(batches, {})),
+    "validation": delaying("validation", partial(batches, {"compression.type": "gzip"})),
+    "kafka-requests-in-progress": delaying("requests", kafka_requests_in_progress),
+    "shard-time": delaying("input", shard_time),
+    "password-hashing": delaying("hashing", password_hashing),
+    "parsing-threads": delaying("threads", parsing_threads),
+    "cache-time": delaying("cache", cache_time),
     "views": views,
     "queries": queries,
 }

@@ -7,10 +7,13 @@ further check of the other tenant. Its optional `prepare(node)` adds flags befor
 import importlib
 import itertools
 import json
+import os
 import re
+import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import grpc
@@ -18,8 +21,17 @@ import h2.settings
 import pytest
 
 from budget_site import DESCRIPTORS, MEMORY, Site
-from exhaust_ports import POLICY_VIOLATION, PausedClient, fetch_body, init_producer, settled, watch_request
+from exhaust_ports import (
+    POLICY_VIOLATION,
+    WATCH,
+    PausedClient,
+    fetch_body,
+    init_producer,
+    settled,
+    watch_request,
+)
 from harness import create_topic, wait_until
+from harness.admin import AdminAPI, APIError
 from harness.raw_produce import produce_once
 from harness.tenants import Tenants
 
@@ -85,7 +97,7 @@ def test_an_exhausted_share_hurts_only_its_tenant(make_site, module, exhaust):
         if check:
             check()
         assert site.node.get("/livez")[0] == 200
-        assert anonymous_memory(site.node) < MEMORY
+        assert anonymous_memory(site.node) < getattr(module, "MEMORY", MEMORY)
         site.tenants.root.cli("tenant", "suspend", site.hog.login.split("/")[0])
 
 
@@ -124,6 +136,35 @@ def test_forwarded_watchers_get_events_that_exceed_the_budget_together(make_clus
         paused.http.increment_flow_control_window(1 << 30)
         wait_until(lambda: paused.sync() or paused.received > 300 * 70 * 3600, "the events", timeout=120)
         assert not paused.errors
+
+
+@pytest.mark.long
+def test_forwarded_watchers_of_many_keyspaces_are_not_called_slow(make_cluster):
+    """Each keyspace has a link of its own, and together they deliver twice what the origin may hold."""
+    cluster = make_cluster(4, start=False, flags=["--region", "far", "--memory", "4GiB"])
+    holder, *_, origin = cluster.nodes
+    holder.flags += ["--admin-api", "anonymous"]
+    origin.flags = ["--region", "near", "--memory", "128MiB"]
+    cluster.start()
+    names, request = [f"k{number}" for number in range(24)], watch_request(b"k")
+    request.create_request.start_revision = 1
+    api = AdminAPI(f"http://{holder.http}")
+    for name in names:
+        keyspace = {"name": name, "replicas": 3, "regions": ["far"]}
+        wait_until(partial(api.post, "keyspaces", keyspace), "placement", ignore=APIError)
+        cluster.etcd(holder, name).put(b"k", os.urandom(1_400_000))
+    with closing(PausedClient(cluster.host, origin.ports["etcd"])) as client:
+        headers = client.headers
+        for name in names:
+            client.headers = [*headers, ("martlet-keyspace", name)]
+            client.call(WATCH, request.SerializeToString())
+        # The client is late, but by less than the five seconds that make it slow.
+        client.sync()
+        time.sleep(2)
+        client.http.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: 1 << 24})
+        client.http.increment_flow_control_window(1 << 30)
+        wait_until(lambda: client.sync() or client.received > 24 * 1_400_000, "the events", interval=0)
+        assert not client.errors
 
 
 @pytest.mark.long

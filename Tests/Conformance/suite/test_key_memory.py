@@ -7,11 +7,13 @@ import grpc
 import pytest
 
 from harness import rpc, wait_until
+from harness.admin import AdminAPI, APIError
 from harness.diagnosis import wait_for_check
 
 MIB = 1 << 20
 VALUE = bytes(MIB)
 NO_SPACE = "database space exceeded"
+OPEN_API = "--admin-api", "anonymous"
 
 
 def fill(client):
@@ -88,3 +90,50 @@ def test_neither_logs_nor_small_values_keep_large_requests_in_memory(make_cluste
             for _ in range(15):
                 client.kv.Txn(request)
     assert status_mib(cluster.nodes[0], "RssAnon") < 128
+
+
+def wait_for_shortage(api, node, client):
+    """Returns once the node is reported as too small; it has no copy then, and stops no writes."""
+    wait_until(lambda: f"memory on {node.name}" in str(api.get("cluster")["violations"]), "the report")
+    wait_until(lambda: client.put(b"large", VALUE), "a write", ignore=grpc.RpcError)
+    assert status_mib(node, "RssAnon") < 56
+
+
+def test_a_new_member_gets_the_keys_only_once_they_fit(make_cluster):
+    cluster = make_cluster(1, flags=OPEN_API)
+    api, client = AdminAPI(f"http://{cluster.nodes[0].http}"), cluster.etcd()
+    for _ in range(56):
+        client.put(b"large", VALUE)
+    small = cluster.new_node()
+    small.flags += ["--memory", "128MiB"]
+    member = "nodes/" + api.post("nodes", {"peer_url": f"http://{small.peer}"})["id"]
+    small.start(wait=False)
+    wait_for_shortage(api, small, client)
+    with pytest.raises(APIError, match="n2 has room for 48 MiB"):
+        api.patch(member, {"learner": False})
+    small.stop()
+    small.flags = ["--memory", "256MiB"]
+    small.start(wait=False)
+    wait_until(lambda: api.status("PATCH", member, {"learner": False}) == 200, "the promotion")
+    assert cluster.etcd(small).get(b"large") == VALUE
+
+
+@pytest.mark.long
+def test_a_removal_waits_for_a_node_with_room(make_cluster):
+    cluster = make_cluster(4, start=False, flags=OPEN_API)
+    leaving, small, *_ = cluster.nodes
+    small.flags += ["--memory", "128MiB"]
+    cluster.start()
+    api = AdminAPI(f"http://{small.http}")
+    ids = {node["name"]: node["id"] for node in api.get("cluster")["nodes"]}
+    wait_until(lambda: api.status("PATCH", f"nodes/{ids['n2']}", {"drained": True}) == 200, "placement")
+    api.post("keyspaces", {"name": "big", "replicas": 3})
+    client = cluster.etcd(leaving, "big")
+    for _ in range(56):
+        client.put(b"large", VALUE)
+    api.delete(f"nodes/{ids['n1']}")
+    wait_for_shortage(api, small, client)
+    spare = cluster.join()
+    wait_until(lambda: not leaving.is_running, "the removal", timeout=180)
+    assert cluster.etcd(spare, "big").get(b"large") == VALUE
+    assert small.metric("martlet_key_memory_bytes") < MIB

@@ -27,8 +27,10 @@ struct KeyMemoryTests {
 
     @Test func aViewCountsOnNodesWithoutItsKeyspace() {
         memory.setLimits(ofPeers: [(NodeID(2), 400)], isDivided: false)
-        let claim = KeyMemory.Claim(bytes: 0, tenant: .default, nodes: [NodeID(1)], isSystem: true)
-        let added = [201, 200].map { memory.extend(claim, of: GroupID(1), by: $0) }
+        let claim = KeyMemory.Claim(bytes: 0, tenant: .default, nodes: [NodeID(1)])
+        let added = [201, 200].map {
+            memory.extend(claim, of: GroupID(1), by: $0, viewBytes: 2 * $0)
+        }
         #expect(added + [memory.usage.bytes, fill(2, on: [NodeID(1)])] == [0, 200, 600, 400])
     }
 

@@ -73,10 +73,11 @@ import Testing
     }
 
     @Test func aLoadReportSurvivesTheWire() throws {
-        let report = LoadReport([
+        var report = LoadReport([
             GroupID(1024): GroupLoad(bytes: 1 << 40),
             GroupID(1025): GroupLoad(bytes: 0, copiedPercent: 0),
         ])
+        report.loads[GroupID(1025)]?.viewBytes = 300
         #expect(try LoadReport(decoding: report.encoded) == report)
         #expect(throws: DecodeError.self) { try LoadReport(decoding: InSyncReport().encoded) }
     }

@@ -121,7 +121,7 @@ import Testing
         ofProgram.writeProcess()
         let ofServer: [Metric] = [
             .peerSendFailures, .shardCPU, .memoryLimit, .memoryBudget, .replicas, .replicaCapacity,
-            .keyMemory, .keyMemoryRejections,
+            .keyMemory, .keyMemoryRejections, .budgetDelays,
         ]
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let ofOthers = [

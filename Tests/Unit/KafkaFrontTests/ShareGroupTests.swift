@@ -81,6 +81,21 @@ import Testing
         #expect(try queue.admin.progress() == [1, 8])
     }
 
+    @Test func aHalfRestoredTopicDeliversNothing() throws {
+        let queue = try Queue()
+        let member = try ShareClient(queue.broker)
+        try queue.produce(1)
+        let source = TopicSetting(name: "import.source", value: "backup:replace:1:1")
+        for isRestoring in [true, false] {
+            let (added, removed) = isRestoring ? ([source], [String]()) : ([], [source.name])
+            queue.broker.shard.propose(
+                .topicConfigured(topic: "jobs", settings: added, removed: removed)
+            )
+            queue.pass(milliseconds: 500)
+            #expect(try member.fetch() == (isRestoring ? [] : ["0-0#1"]))
+        }
+    }
+
     @Test func aMemberThatPollsRarelyAndNeverWaitsGetsRecords() throws {
         let queue = try Queue()
         let member = try ShareClient(queue.broker)

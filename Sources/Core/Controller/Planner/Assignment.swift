@@ -114,7 +114,7 @@ final class Assignment {
             holds[new] += 1
             if !groups[group].origin.contains(new) {
                 room[new] -= 1
-                keyBudget?.add(groups[group].id, to: new)
+                keyBudget?.add(groups[group].id, to: topology.nodes[new].id)
             }
         }
         note(reason, in: group)
@@ -122,7 +122,12 @@ final class Assignment {
 
     /// Whether the node has memory for a copy of the group's keys.
     func fits(_ group: Int, on node: Int) -> Bool {
-        keyBudget?.fits(groups[group].id, on: node) ?? true
+        keyBudget?.fits(groups[group].id, on: topology.nodes[node].id) ?? true
+    }
+
+    /// The nodes that the group is moving to, but that have no memory for its keys.
+    func blockedTargets(of group: Group) -> [Int] {
+        keyBudget?.blockedMoves[group.id].map { topology.indexes(of: $0) } ?? []
     }
 
     func makeLeader(_ node: Int, of group: Int, because reason: MoveReason) {

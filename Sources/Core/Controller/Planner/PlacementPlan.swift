@@ -17,6 +17,9 @@ public struct ClusterObservations: Sendable, Equatable {
     /// Like `groupSizes`, but with what is known while a report is missing, such as that of a new node.
     public var reportedSizes: [GroupID: Int] = [:]
 
+    /// What every node sets aside for the views of services.
+    public var viewBytes = 0
+
     public init(
         down: [NodeID] = [],
         dead: [NodeID] = [],

@@ -50,7 +50,7 @@ public struct PlacementPlanner {
             }
             room = assignment.room
             for group in assignment.groups
-            where group.status == .moving
+            where group.status == .moving && assignment.blockedTargets(of: group).isEmpty
                 && group.current.allSatisfy({ topology.nodes[$0].liveness == .up })
             {
                 plan.activeGroups.append(group.id)
@@ -65,8 +65,8 @@ public struct PlacementPlanner {
         if kind == .keyspace {
             assignment.keyBudget = KeyBudget(
                 self.image,
-                topology,
-                reportedSizes: observations.reportedSizes
+                sizes: observations.reportedSizes,
+                viewBytes: observations.viewBytes
             )
         }
         let image = image

@@ -31,12 +31,17 @@ struct RepairPass {
             hasLeader = hasLeader || group.rule.mayLead[node]
         }
         return !hasLeader || group.nodes.count != group.rule.replicas
+            || !assignment.blockedTargets(of: group).isEmpty
     }
 
     /// Changes the target of a move in progress only if it could not, or must not, be reached.
     private func redirect(_ index: Int) {
         let group = assignment.groups[index]
-        for node in group.nodes {
+        for node in assignment.blockedTargets(of: group) {
+            guard let other = substitute(for: node, in: index, keepsRules: false) else { continue }
+            assignment.replace(node, with: other, in: index, because: .missingReplica)
+        }
+        for node in assignment.groups[index].nodes {
             let isArriving = !group.origin.contains(node)
             guard let reason = eviction(of: node, group.rule), isArriving || reason == .deadNode
             else { continue }

@@ -16,11 +16,8 @@ public final class KeyMemory: Sendable {
         /// Nil if every member holds the keyspace.
         let nodes: [NodeID]?
 
-        /// Whether a service keeps its state in the keyspace.
-        public var isSystem = false
-
-        /// The multiple of `bytes` that every node sets aside, since any may load the service's view.
-        fileprivate var viewFactor: Int { isSystem ? KeyBudget.viewFactor : 0 }
+        /// What every node sets aside, since any may load the view of a service's keyspace.
+        public var viewBytes = 0
     }
 
     /// What this node holds.
@@ -48,38 +45,53 @@ public final class KeyMemory: Sendable {
         var isDivided = false
         var local: [GroupID: Claim] = [:]
         var remote: [GroupID: Claim] = [:]
+        var reported: [GroupID: Claim] = [:]
         var everywhere = Totals()
         var placed: [NodeID: Totals] = [:]
         var rejectionCount: UInt64 = 0
 
-        mutating func count(_ claim: Claim?, times sign: Int) {
+        /// Copies that wait for room count for nothing, so that they do not stop writes.
+        var blockedMoves: [GroupID: [NodeID]] = [:]
+        var blockedMembers: [NodeID] = []
+
+        func nodes(of claim: Claim, _ group: GroupID) -> [NodeID]? {
+            guard let blocked = blockedMoves[group] else { return claim.nodes }
+            return claim.nodes?.filter { !blocked.contains($0) }
+        }
+
+        mutating func count(_ claim: Claim?, of group: GroupID, times sign: Int) {
             guard let claim else { return }
             let bytes = sign * claim.bytes
-            if claim.isSystem { everywhere.add(bytes * claim.viewFactor, for: claim.tenant) }
-            guard let nodes = claim.nodes else { return everywhere.add(bytes, for: claim.tenant) }
+            if claim.viewBytes > 0 { everywhere.add(sign * claim.viewBytes, for: claim.tenant) }
+            guard let nodes = nodes(of: claim, group) else {
+                return everywhere.add(bytes, for: claim.tenant)
+            }
             for node in nodes { placed[node, default: Totals()].add(bytes, for: claim.tenant) }
         }
 
         mutating func set(_ claim: Claim?, of group: GroupID) {
-            count(local[group] ?? remote.removeValue(forKey: group), times: -1)
+            count(local[group] ?? remote.removeValue(forKey: group), of: group, times: -1)
             local[group] = claim
-            count(claim, times: 1)
+            count(claim, of: group, times: 1)
         }
 
-        /// The bytes that the claim's tenant may add on the fullest of its nodes.
-        func available(to claim: Claim, usesReserve: Bool) -> Int {
+        /// The bytes of keys that the claim may add on the fullest of its nodes, besides `viewBytes` on all.
+        func available(to claim: Claim, of group: GroupID, viewBytes: Int, usesReserve: Bool) -> Int
+        {
             let holder: BudgetHolder = isDivided ? .tenant(claim.tenant) : .soleTenant
             let heldEverywhere = everywhere.byTenant[claim.tenant] ?? 0
+            let holders = nodes(of: claim, group)
             var least = Int.max
             for (node, limit) in limits {
-                let copies = claim.viewFactor + (claim.nodes?.contains(node) == false ? 0 : 1)
-                guard copies > 0 else { continue }
+                let isJoined = !blockedMembers.contains(node)
+                let hasKeys = holders?.contains(node) ?? isJoined
+                guard hasKeys || viewBytes > 0 && isJoined else { continue }
                 let room = holder.available(
-                    limit: usesReserve ? limit + limit / 16 : limit,
+                    limit: usesReserve ? KeyBudget.addingReserve(to: limit) : limit,
                     used: everywhere.bytes + (placed[node]?.bytes ?? 0),
                     held: heldEverywhere + (placed[node]?.byTenant[claim.tenant] ?? 0)
                 )
-                least = min(least, room / copies)
+                if hasKeys || room < viewBytes { least = min(least, room - viewBytes) }
             }
             return least
         }
@@ -105,10 +117,10 @@ public final class KeyMemory: Sendable {
         state.withLock { state in
             var totals = Totals()
             for claim in state.local.values {
-                totals.add(claim.bytes * (1 + claim.viewFactor), for: claim.tenant)
+                totals.add(claim.bytes + claim.viewBytes, for: claim.tenant)
             }
             for claim in state.remote.values {
-                totals.add(claim.bytes * claim.viewFactor, for: claim.tenant)
+                totals.add(claim.viewBytes, for: claim.tenant)
             }
             let largest = totals.byTenant.max { ($0.value, $0.key) < ($1.value, $1.key) }
             return Usage(
@@ -124,23 +136,30 @@ public final class KeyMemory: Sendable {
         state.withLock { $0.set(claim, of: group) }
     }
 
-    /// Records `claim`, and adds `needed` bytes if they fit on all its nodes.
+    /// Records `claim`, and adds `needed` bytes of keys and `viewBytes` if they fit on all nodes.
     ///
     /// While there is ample room it adds up to `spare` more, so that the next writes need no lock.
     ///
-    /// - Returns: The bytes that were added, which are zero if `needed` does not fit.
+    /// - Returns: The bytes of keys that were added, which are zero if `needed` does not fit.
     public func extend(
         _ claim: Claim,
         of group: GroupID,
         by needed: Int,
+        viewBytes: Int = 0,
         spare: Int = 0,
         usesReserve: Bool = false
     ) -> Int {
         state.withLock { state in
             state.set(claim, of: group)
-            let room = state.available(to: claim, usesReserve: usesReserve)
+            let room = state.available(
+                to: claim,
+                of: group,
+                viewBytes: viewBytes,
+                usesReserve: usesReserve
+            )
             guard needed <= room else { return 0 }
             var extended = claim
+            extended.viewBytes += viewBytes
             extended.bytes += needed + min(spare, (room - needed) / 256)
             state.set(extended, of: group)
             return extended.bytes - claim.bytes
@@ -166,14 +185,43 @@ public final class KeyMemory: Sendable {
         }
     }
 
-    /// Replaces the sizes that leaders have reported; those of local replicas are ignored.
+    /// Every member's room according to the claims; it takes time in proportion to the keyspaces.
+    public func budget(in image: MetadataImage) -> KeyBudget {
+        let (local, reported) = state.withLock { ($0.local, $0.reported) }
+        // A replica that is arriving here is still empty.
+        let claims = local.merging(reported) { $0.bytes < $1.bytes ? $1 : $0 }
+        return KeyBudget(
+            image,
+            sizes: claims.mapValues(\.bytes),
+            viewBytes: claims.values.reduce(0) { $0 + $1.viewBytes }
+        )
+    }
+
+    /// The moves that wait for room, and the new members that cannot take what every member holds.
+    public var blocked: (moves: [GroupID: [NodeID]], members: [NodeID]) {
+        state.withLock { ($0.blockedMoves, $0.blockedMembers) }
+    }
+
+    public func setBlocked(moves: [GroupID: [NodeID]], members: [NodeID]) {
+        state.withLock { state in
+            state.blockedMembers = members
+            for group in Set(moves.keys).union(state.blockedMoves.keys).sorted() {
+                let claim = state.local[group] ?? state.remote[group]
+                state.count(claim, of: group, times: -1)
+                state.blockedMoves[group] = moves[group]
+                state.count(claim, of: group, times: 1)
+            }
+        }
+    }
+
+    /// Replaces the sizes that leaders have reported; admission ignores those of local replicas.
     public func setReported(_ claims: [GroupID: Claim]) {
         state.withLock { state in
             let (former, local) = (state.remote, state.local)
             let current = claims.filter { local[$0.key] == nil }
-            for group in former.keys.sorted() { state.count(former[group], times: -1) }
-            for group in current.keys.sorted() { state.count(current[group], times: 1) }
-            state.remote = current
+            for group in former.keys.sorted() { state.count(former[group], of: group, times: -1) }
+            for group in current.keys.sorted() { state.count(current[group], of: group, times: 1) }
+            (state.remote, state.reported) = (current, claims)
         }
     }
 }
@@ -186,8 +234,7 @@ extension KeyMemory.Claim {
         self.init(
             bytes: bytes,
             tenant: image.tenancy.owner(of: name)?.id ?? .default,
-            nodes: record?.placed?.replicas,
-            isSystem: KeyspaceName.isSystem(TenantName.split(name)?.local ?? name)
+            nodes: record?.placed?.replicas
         )
     }
 }

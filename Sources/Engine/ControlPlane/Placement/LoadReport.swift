@@ -10,6 +10,9 @@ public struct GroupLoad: Equatable, Sendable {
     /// How much of it the slowest arriving replica has, from 0 to 100; nil if the group is not moving.
     public var copiedPercent: Int?
 
+    /// For a service's keyspace, the most that its view takes; zero from nodes that do not measure it.
+    public var viewBytes = 0
+
     public init(bytes: Int, copiedPercent: Int? = nil) {
         self.bytes = bytes
         self.copiedPercent = copiedPercent
@@ -19,6 +22,7 @@ public struct GroupLoad: Equatable, Sendable {
 /// One shard's report on groups that it leads.
 ///
 /// It travels as a peer note: its `ShardNoteKind`, a count, then each group's ID, size and percentage.
+/// From `FeatureLevel.isolation` on, the ID and view size of each group with a view follow.
 public struct LoadReport: Equatable, Sendable {
     /// Stands for the percentage of a group that is not moving.
     private static let notMoving = UInt8.max
@@ -44,16 +48,24 @@ public struct LoadReport: Equatable, Sendable {
                 copiedPercent: percent > 100 ? nil : Int(percent)
             )
         }
+        while !reader.isAtEnd {
+            let (group, bytes) = try (GroupID(reader.varint()), reader.varint())
+            loads[group]?.viewBytes = Int(min(bytes, 1 << 42))
+        }
     }
 
     public var encoded: ByteSlice {
         var writer = ByteWriter()
         writer.byte(ShardNoteKind.groupLoads.rawValue)
         writer.varint(UInt64(loads.count))
-        for (group, load) in loads.sorted(by: { $0.key < $1.key }) {
+        let sorted = loads.sorted { $0.key < $1.key }
+        for (group, load) in sorted {
             writer.varint(group.number)
             writer.varint(UInt64(load.bytes))
             writer.byte(load.copiedPercent.map { UInt8($0) } ?? Self.notMoving)
+        }
+        for (group, load) in sorted where load.viewBytes > 0 {
+            writer.varints(group.number, UInt64(load.viewBytes))
         }
         return writer.slice
     }

@@ -7,6 +7,9 @@ internal import MartletReplication
 /// A state machine that knows its size at any time, not only that of its last snapshot.
 public protocol SizedStateMachine: AnyObject {
     var dataByteCount: Int { get }
+
+    /// The memory that any node may spend on a decoded view of the data.
+    var viewByteCount: Int { get }
 }
 
 /// Tells every node's home shard the sizes of all groups and the progress of their moves.
@@ -34,6 +37,13 @@ public final class LoadTracker {
 
     /// The last reported size of each group that is not small.
     public var reportedSizes: [GroupID: Int] { loads.mapValues(\.load.bytes) }
+
+    public var reported: [GroupID: GroupLoad] { loads.mapValues(\.load) }
+
+    public var viewBytes: Int {
+        let views = loads.filter { $0.value.load.viewBytes > 0 }.sorted { $0.key < $1.key }
+        return views.reduce(0) { $0 + $1.value.load.viewBytes }
+    }
 
     /// The groups' sizes, or none unless all of `nodes` have been reporting for a whole interval.
     func sizes(reportedBy nodes: [NodeID]) -> [GroupID: Int] {
@@ -66,9 +76,11 @@ public final class LoadTracker {
             let isMoving = replica.placement.move != nil
             guard isMoving || isFull else { continue }
             let bytes = Self.bytes(of: replica)
-            guard isMoving || bytes >= Limits.reportedBytesMin else { continue }
+            let view = (replica.machine as? any SizedStateMachine)?.viewByteCount ?? 0
+            guard isMoving || bytes + view >= Limits.reportedBytesMin else { continue }
             let percent = isMoving ? Self.copiedPercent(of: replica, bytes: bytes) : nil
             report.loads[replica.id] = GroupLoad(bytes: bytes, copiedPercent: percent)
+            if cluster.commonLevel >= .isolation { report.loads[replica.id]?.viewBytes = view }
         }
         guard !report.loads.isEmpty || isFull && cluster.isHome else { return }
         let note = report.encoded

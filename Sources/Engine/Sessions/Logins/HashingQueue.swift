@@ -63,7 +63,7 @@ public final class HashingQueue: Sendable {
             guard state.workers != nil, held < share, state.count < 4 * Self.jobsMax else {
                 return nil
             }
-            if held == 0 { state.enlist(client) }
+            if held == 0 { state.enlist(client) } else { BudgetDelay.hashing.note() }
             state.jobs[client, default: []].append(job)
             state.count += 1
             return state.count

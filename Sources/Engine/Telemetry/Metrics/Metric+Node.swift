@@ -7,7 +7,8 @@ extension Metric {
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
-            memoryLimit, memoryBudget, keyMemory, keyMemoryRejections, replicas, replicaCapacity,
+            memoryLimit, memoryBudget, budgetDelays, keyMemory, keyMemoryRejections, replicas,
+            replicaCapacity,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
         ]
     }
@@ -108,6 +109,12 @@ extension Metric {
         .gauge,
         labels: ["use"],
         "The memory budgeted for each use."
+    )
+    public static let budgetDelays = Metric(
+        "martlet_budget_delays_total",
+        .counter,
+        labels: ["budget"],
+        "How often work had to wait because its tenant's share of a budget was used up."
     )
     public static let keyMemory = Metric(
         "martlet_key_memory_bytes",

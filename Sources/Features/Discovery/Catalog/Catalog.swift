@@ -33,7 +33,7 @@ public struct Catalog: KeyspaceView {
     }
 
     private mutating func change(_ name: String, _ body: (inout CatalogService) -> Void) {
-        var service = services.removeValue(forKey: name) ?? CatalogService(name: name)
+        var service = services.release(name) ?? CatalogService(name: name)
         body(&service)
         if !service.records.isEmpty || service.policyRevision != 0 { services[name] = service }
     }
@@ -113,7 +113,8 @@ public struct CatalogService: Sendable, Equatable {
     }
 
     fileprivate mutating func set(_ record: InstanceRecord?, for id: String) {
-        let old = records[id]
+        let old = records.release(id)
+        hostNames.release(id)
         records[id] = record
         hostNames[id] = record?.hostName
         if let record {

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletDNSWire
 internal import MartletHTTPFront
 public import NIOCore
@@ -9,20 +10,31 @@ internal import Synchronization
 ///
 /// The sockets are on a shard's event loop, and the answers are prepared in tasks beside it.
 public final class DNSServer: Sendable {
+    private struct Job: Sendable {
+        let query: DNSQuery
+        let answersMax: Int
+        let respond: @Sendable (DNSQuery, DNSResponse) -> Void
+        let deadline = ContinuousClock.now + Limits.queryWaitTime
+    }
+
     private struct State {
+        var queue = QueryQueue<Job>()
         var budget = AmplificationBudget()
         var tasks: [UInt64: Task<Void, Never>] = [:]
+        var tasksWithTurn: Set<UInt64> = []
         var lastTask: UInt64 = 0
         var isStopped = false
     }
 
     private let zone: ServiceZone
+    private let holders: QueryHolders
     private let metrics: DiscoveryMetrics
     private let connections = ConnectionPool<String>(limit: Limits.dnsConnectionsMax)
     private let state = Mutex(State())
 
-    init(zone: ServiceZone, metrics: DiscoveryMetrics) {
+    init(zone: ServiceZone, holders: QueryHolders, metrics: DiscoveryMetrics) {
         self.zone = zone
+        self.holders = holders
         self.metrics = metrics
     }
 
@@ -33,6 +45,7 @@ public final class DNSServer: Sendable {
                 .recvAllocator,
                 value: FixedSizeRecvByteBufferAllocator(capacity: Limits.queryBytesMax)
             )
+            .channelOption(.maxMessagesPerRead, value: Limits.datagramsPerPoll)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(DatagramHandler(server: self))
@@ -57,12 +70,11 @@ public final class DNSServer: Sendable {
 
     /// Ends the queries in progress, which must not outlive the event loops.
     public func stop() async {
-        let tasks = state.withLock { state in
-            state.isStopped = true
-            return state.tasks.values
+        state.withLock { $0.isStopped = true }
+        while case let tasks = state.withLock({ $0.tasks.values }), !tasks.isEmpty {
+            for task in tasks { task.cancel() }
+            for task in tasks { await task.value }
         }
-        for task in tasks { task.cancel() }
-        for task in tasks { await task.value }
     }
 
     /// Passes the response to a datagram to `send`, on any thread, unless the datagram is dropped.
@@ -71,11 +83,7 @@ public final class DNSServer: Sendable {
         from source: SocketAddress,
         _ send: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        _ = start(bytes) { [self] query in
-            let response = await zone.response(
-                to: query,
-                answersMax: ServiceZone.datagramAnswersMax
-            )
+        _ = start(bytes, answersMax: ServiceZone.datagramAnswersMax) { [self] query, response in
             var message = response.datagram(for: query)
             if !spend(message.bytes.count - bytes.count, on: source) {
                 message = response.datagram(for: query, bytesMax: 0)
@@ -87,8 +95,7 @@ public final class DNSServer: Sendable {
 
     /// The same for a message from a TCP connection; returns false if it is dropped.
     func answer(message bytes: [UInt8], _ send: @escaping @Sendable ([UInt8]) -> Void) -> Bool {
-        start(bytes) { [self] query in
-            let response = await zone.response(to: query)
+        start(bytes) { [self] query, response in
             metrics.noteResponse(response.code, transport: "tcp", isTruncated: false)
             send(response.streamMessage(for: query).bytes)
         }
@@ -98,22 +105,50 @@ public final class DNSServer: Sendable {
 
     private func start(
         _ bytes: [UInt8],
-        _ respond: @escaping @Sendable (DNSQuery) async -> Void
+        answersMax: Int = .max,
+        _ respond: @escaping @Sendable (DNSQuery, DNSResponse) -> Void
     ) -> Bool {
-        let query = DNSQuery(decoding: ByteSlice(bytes))
-        let isStarted = state.withLock { state in
-            guard let query, !state.isStopped, state.tasks.count < Limits.queriesMax else {
-                return false
+        let isAccepted = DNSQuery(decoding: ByteSlice(bytes)).map { query in
+            let holder = holders.holder(ofTenant: zone.tenant(of: query))
+            let job = Job(query: query, answersMax: answersMax, respond: respond)
+            return state.withLock { state in
+                guard !state.isStopped, state.queue.append(job, for: holder) else { return false }
+                startNext(of: holder, &state)
+                return true
             }
-            state.lastTask += 1
-            state.tasks[state.lastTask] = Task { [id = state.lastTask] in
-                await respond(query)
-                self.state.withLock { $0.tasks[id] = nil }
-            }
-            return true
         }
-        if !isStarted { metrics.noteDropped() }
-        return isStarted
+        if isAccepted != true { metrics.noteDropped() }
+        return isAccepted == true
+    }
+
+    private func startNext(of holder: BudgetHolder, _ state: inout State) {
+        guard let job = state.queue.beginTurn(of: holder) else { return }
+        state.lastTask += 1
+        let id = state.lastTask
+        let isLate = state.isStopped || ContinuousClock.now > job.deadline
+        state.tasksWithTurn.insert(id)
+        state.tasks[id] = Task {
+            var response = DNSResponse(.serverFailure)
+            if !isLate {
+                response = await zone.response(to: job.query, answersMax: job.answersMax) {
+                    endTurn(id, of: holder)
+                }
+            }
+            job.respond(job.query, response)
+            endTurn(id, of: holder)
+            self.state.withLock {
+                $0.tasks[id] = nil
+                $0.queue.finish(for: holder)
+            }
+        }
+    }
+
+    private func endTurn(_ task: UInt64, of holder: BudgetHolder) {
+        state.withLock { state in
+            guard state.tasksWithTurn.remove(task) != nil else { return }
+            state.queue.endTurn(of: holder)
+            startNext(of: holder, &state)
+        }
     }
 
     private func spend(_ byteCount: Int, on source: SocketAddress) -> Bool {

@@ -26,7 +26,15 @@ struct ServiceZone: Sendable {
         apex = DNSName(self.domain)
     }
 
-    func response(to query: DNSQuery, answersMax: Int = .max) async -> DNSResponse {
+    /// The label that names a tenant, which need not exist.
+    func tenant(of query: DNSQuery) -> String? { query.question?.name.labels(under: apex)?.last }
+
+    /// `willResolve` is called before a wait for other DNS servers.
+    func response(
+        to query: DNSQuery,
+        answersMax: Int = .max,
+        willResolve: @Sendable () -> Void = {}
+    ) async -> DNSResponse {
         guard query.rejection == nil, let question = query.question else {
             return DNSResponse(query.rejection ?? .formatError)
         }
@@ -51,6 +59,7 @@ struct ServiceZone: Sendable {
             )
         } else if [.a, .aaaa, .any].contains(question.type) {
             let names = Set(records.compactMap(\.hostName))
+            if !names.isEmpty { willResolve() }
             let known = names.isEmpty ? [:] : await hosts.addresses(of: names, tenant: tenant)
             let found: [IPAddress] = records.flatMap { record in
                 record.address.map { [$0] } ?? known[record.instance.address]?.shuffled() ?? []

@@ -68,11 +68,11 @@ struct RegistryView: KeyspaceView {
         switch RegistryKey(key) {
         case .registry: (registry, registryRevision) = (RegistryRecord(), 0)
         case .subject(let name):
-            guard let record = subjects.removeValue(forKey: name) else { break }
+            guard let record = subjects.release(name) else { break }
             versionCount -= record.versions.count
             for version in record.versions { subjectsByID.remove(name, from: version.id) }
         case .schema(let id):
-            guard let entry = schemas.removeValue(forKey: id) else { break }
+            guard let entry = schemas.release(id) else { break }
             schemaBytes -= entry.schema.encoded.count
             idsByFingerprint.remove(id, from: entry.fingerprint)
             for reference in entry.schema.references {
@@ -168,6 +168,7 @@ extension Dictionary {
     fileprivate mutating func remove<Member>(_ member: Member, from key: Key)
     where Value == Set<Member> {
         self[key]?.remove(member)
-        if self[key]?.isEmpty == true { self[key] = nil }
+        guard let members = self[key], members.capacity > 3 * members.count else { return }
+        if members.isEmpty { release(key) } else { self[key] = Set(Array(members)) }
     }
 }

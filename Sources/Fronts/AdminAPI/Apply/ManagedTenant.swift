@@ -46,9 +46,7 @@ struct ManagedTenant {
         }
         state.regions = await caller.node.metadata()?.tenancy[name: name]?.regions ?? []
         if let topics = desired.topics {
-            state.resources.topics = try await withKafka {
-                try await self.topics(among: topics, $0)
-            }
+            state.resources.topics = try await self.topics(among: topics)
         }
         return state
     }
@@ -91,7 +89,7 @@ struct ManagedTenant {
     /// Notes in each update of a topic how it would delete records.
     func addLosses(to changes: inout [PlannedChange]) async throws {
         guard changes.contains(where: { !$0.change.expectedLosses.isEmpty }) else { return }
-        try await withKafka { client in
+        try await caller.client(forTopicsOf: name).withKafka { client in
             for index in changes.indices {
                 guard case .updateTopic(let update) = changes[index].operation else { continue }
                 changes[index].change.losses = try await client.losses(of: update)
@@ -133,11 +131,6 @@ struct ManagedTenant {
         case .removeACL(let acl):
             try await client.perform(RemoveACLsRequest(tenant: name, acls: [acl.message]))
         }
-    }
-
-    private func withKafka<Value>(_ body: (KafkaClient) async throws -> Value) async throws -> Value
-    {
-        try await caller.client(forTopicsOf: name).withKafka(body)
     }
 
     private func describe(_ client: NodeClient) async throws -> TenantSummary? {
@@ -195,22 +188,18 @@ struct ManagedTenant {
         }
     }
 
-    private func topics(
-        among desired: [TopicResource],
-        _ client: KafkaClient
-    ) async throws -> [TopicResource] {
+    private func topics(among desired: [TopicResource]) async throws -> [TopicResource] {
+        let client = try await caller.client(forTopicsOf: name)
         let configured = Set(
             desired.filter { $0.settings != nil || $0.replicas != nil }.map(\.name)
         )
         var topics: [TopicResource] = []
-        for found in try await client.metadata(of: nil).topics where !found.isInternal {
-            var topic = TopicResource(
-                name: found.name?.text ?? "",
-                partitions: Int32(found.partitions.count)
-            )
+        for (found, name) in try await client.perform(ListTopics(.current))
+        where !SystemTopic.isReserved(found.name) {
+            var topic = TopicResource(name: name, partitions: Int32(found.partitions.count))
             if configured.contains(topic.name) {
-                let own = try await client.settings(ofTopic: topic.name).filter {
-                    $0.origin == .topic
+                let own = try await client.perform(DescribeTopicSettings(ByteSlice(name))).filter {
+                    $0.source == .topic
                 }
                 topic.settings = Dictionary(own.map { ($0.name, $0.value ?? "") }) { first, _ in
                     first
@@ -218,7 +207,7 @@ struct ManagedTenant {
                 // While replicas move, partitions have more or fewer than the topic is meant to.
                 topic.replicas =
                     topic.settings?[TopicResource.replicasSetting].flatMap { Int16($0) }
-                    ?? found.partitions.map { Int16($0.replicaNodes.count) }.min()
+                    ?? found.partitions.map { Int16($0.holders.count) }.min()
             }
             topics.append(topic)
         }

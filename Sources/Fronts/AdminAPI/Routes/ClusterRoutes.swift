@@ -1,12 +1,13 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletController
-internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletSessions
 
 /// The state of the members and groups, and the moves between them.
 enum ClusterRoutes {
@@ -17,17 +18,13 @@ enum ClusterRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "cluster", query: ["consistency"]) { request, caller in
             let consistency: Consistency? = try request.choice("consistency")
-            let view = try await caller.client.withEtcd { client in
-                if consistency == .linearizable {
-                    let read = MemberListRequest(linearizable: true)
-                    let _: MemberListResponse = try await client.call(.memberList, read)
-                }
-                return try await ClusterView(client, caller.metadata)
-            }
-            return try .json(view)
+            let report = try await caller.client.perform(
+                DescribeCluster(consistency == .linearizable ? .current : .local)
+            )
+            return try await caller.compute { try .json(ClusterView(report, caller.metadata)) }
         }
         table.add(.get, "cluster/deletion") { _, caller in
-            try .json(DeletionView(await caller.client.withEtcd { try await $0.deletionStatus() }))
+            try .json(DeletionView(await caller.client.perform(DescribeDeletionRequest()).response))
         }
         for (action, isPaused) in [("pause", true), ("resume", false)] {
             table.add(.post, "cluster/deletion/\(action)") { request, caller in
@@ -42,9 +39,10 @@ enum ClusterRoutes {
             }
         }
         table.add(.get, "moves") { _, caller in
-            try .json(
-                MovesView(await caller.client.withEtcd { try await $0.moves(includePlanned: true) })
-            )
+            let survey = try await caller.client.perform(ListMovesRequest())
+            return try await caller.compute {
+                try .json(MovesView(survey.response(includePlanned: true)))
+            }
         }
         table.add(.patch, "moves") { request, caller in
             let isPaused = try await request.body(Pause.self).paused
@@ -87,22 +85,19 @@ private struct ClusterView: Encodable {
     let unhealthy: [Unhealthy]
     let violations: [Violation]
 
-    /// None of the calls needs a quorum, so the page works during an outage.
-    init(_ client: EtcdClient, _ image: MetadataImage) async throws {
-        let health = try await client.health()
-        let members: MemberListResponse = try await client.call(.memberList, MemberListRequest())
-        let list: ListNodesResponse = try await client.call(.listNodes, ListNodesRequest())
-        id = members.header?.clusterID.hex ?? ""
+    init(_ report: DescribeCluster.Report, _ image: MetadataImage) {
+        let health = report.health.response
+        id = report.id.hex
         requiresAuthentication = image.tenancy.requiresAuthentication
-        featureLevel = Int(try await client.upgradeStatus().level)
-        nodes = members.members.map { member in
+        featureLevel = Int(report.level)
+        nodes = report.members.map { member in
             NodeView(
                 member,
-                list.nodes.first { $0.id == member.id } ?? NodeSummary(),
-                health.nodes.first { $0.id == member.id } ?? StopSafetySummary()
+                report.nodes.first { $0.id == member.id.number } ?? NodeSummary(),
+                health.nodes.first { $0.id == member.id.number } ?? StopSafetySummary()
             )
         }.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
-        removedNodes = list.nodes.filter(\.isRemoved).map {
+        removedNodes = report.nodes.filter(\.isRemoved).map {
             RemovedNode(
                 id: $0.id.hex,
                 down: $0.isDown,
@@ -143,8 +138,8 @@ private struct NodeView: Encodable {
     let peerUrls: [String]
     let clientUrls: [String]
 
-    init(_ member: Member, _ node: NodeSummary, _ safety: StopSafetySummary) {
-        (id, name, learner) = (member.id.hex, member.name, member.isLearner)
+    init(_ member: ClusterMember, _ node: NodeSummary, _ safety: StopSafetySummary) {
+        (id, name, learner) = (member.id.number.hex, member.name, member.isLearner)
         (peerUrls, clientUrls) = (member.peerURLs, member.clientURLs)
         brokerId = node.broker > 0 ? node.broker : nil
         (region, rack) = (node.region.nonEmpty, node.rack.nonEmpty)

@@ -2,7 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
-internal import MartletClientCore
+internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletResources
@@ -32,9 +32,9 @@ enum KeyspaceRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "keyspaces", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
-            let all = try await caller.client.withEtcd { try await $0.keyspaces() }
+            let all = try await caller.client.perform(ListKeyspacesRequest())
             let (keyspaces, page) = paging.select(all, by: \.name)
-            return try .json(page.with(keyspaces.map(Row.init)))
+            return try .json(page.with(await caller.node.summaries(of: keyspaces).map(Row.init)))
         }
         table.add(.post, "keyspaces") { request, caller in
             let keyspace = try await request.body(KeyspaceResource.self)

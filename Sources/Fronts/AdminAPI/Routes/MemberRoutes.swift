@@ -1,6 +1,7 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
@@ -38,7 +39,7 @@ enum MemberRoutes {
             return .done
         }
         table.add(.get, "upgrade") { _, caller in
-            try .json(UpgradeView(await caller.client.withEtcd { try await $0.upgradeStatus() }))
+            try .json(UpgradeView(await caller.client.perform(DescribeUpgradeRequest())))
         }
         table.add(.post, "upgrade") { request, caller in
             let isDryRun = try await request.body(Finalization.self).dryRun == true

@@ -20,7 +20,10 @@ enum TopicRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "topics", query: PageRequest.parameters + ["tenant"]) { request, caller in
             let paging = try PageRequest(request)
-            return try await withKafka(request, caller) { try .json(await list(paging, $0)) }
+            let client = try await caller.client(forTopicsOf: request["tenant"])
+            let all = try await client.perform(ListTopics(.local)).map(\.name)
+            let (names, page) = paging.select(all) { $0 }
+            return try await client.withKafka { try .json(page.with(await rows(of: names, $0))) }
         }
         table.add(.post, "topics", query: ["tenant"]) { request, caller in
             let topic = try await request.body(TopicResource.self)
@@ -29,7 +32,10 @@ enum TopicRoutes {
             return try .created(topic.name)
         }
         table.add(.get, "topics/{name}", query: ["tenant"]) { request, caller in
-            try await withKafka(request, caller) { try .json(await TopicView(request.topic, $0)) }
+            let client = try await caller.client(forTopicsOf: request["tenant"])
+            return try await client.withKafka {
+                try .json(await TopicView(request.topic, $0, client))
+            }
         }
         table.add(.patch, "topics/{name}", query: ["tenant"]) { request, caller in
             let (name, update) = try await (request.topic, request.body(Update.self))
@@ -58,23 +64,12 @@ enum TopicRoutes {
         }
     }
 
-    private static func withKafka<Value>(
-        _ request: APIRequest,
-        _ caller: Caller,
-        _ body: (KafkaClient) async throws -> Value
-    ) async throws -> Value {
-        try await caller.client(forTopicsOf: request["tenant"]).withKafka(body)
-    }
-
-    private static func list(
-        _ paging: PageRequest,
-        _ client: KafkaClient
-    ) async throws -> Page<TopicRow> {
-        let all = try await client.metadata(of: nil).topics
-        let (topics, page) = paging.select(all) { $0.name?.text ?? "" }
+    /// Offsets are known only to the partitions' leaders, which the Kafka client asks.
+    private static func rows(of names: [String], _ client: KafkaClient) async throws -> [TopicRow] {
+        let topics = try await client.metadata(of: names).topics.filter { $0.errorCode == .none }
         async let starts = client.availableOffsets(of: .start, in: topics)
         let offsets = await (ends: client.availableOffsets(of: .end, in: topics), starts: starts)
-        return page.with(topics.map { TopicRow($0, starts: offsets.starts, ends: offsets.ends) })
+        return topics.map { TopicRow($0, starts: offsets.starts, ends: offsets.ends) }
     }
 }
 
@@ -144,7 +139,7 @@ private struct TopicView: Encodable {
     let partitions: [Partition]
     let settings: [Setting]?
 
-    init(_ name: String, _ client: KafkaClient) async throws {
+    init(_ name: String, _ client: KafkaClient, _ admin: NodeClient) async throws {
         let topic = try await client.topic(name)
         async let starts = client.availableOffsets(of: .start, in: [topic])
         let offsets = await (ends: client.availableOffsets(of: .end, in: [topic]), starts: starts)
@@ -161,17 +156,18 @@ private struct TopicView: Encodable {
                 end: offsets.ends[TopicPartition(name, $0.index)]
             )
         }
-        do throws(KafkaClientError) {
-            settings = try await client.settings(ofTopic: name).sorted { $0.name < $1.name }.map {
+        do {
+            let entries = try await admin.perform(DescribeTopicSettings(ByteSlice(name)))
+            settings = entries.sorted { $0.name < $1.name }.map {
                 Setting(
                     name: $0.name,
                     value: $0.value,
-                    origin: $0.origin.rawValue,
-                    readOnly: $0.readOnly
+                    origin: $0.source == .topic
+                        ? "topic" : $0.source == .cluster ? "cluster" : "default",
+                    readOnly: $0.isReadOnly
                 )
             }
-        } catch {
-            guard case .refused(.topicAuthorizationFailed, _) = error else { throw error }
+        } catch KafkaClientError.refused(.topicAuthorizationFailed, _) {
             settings = nil
         }
     }

@@ -77,10 +77,10 @@ struct PrefixView: KeyspaceView {
         let isValid = rule.map {
             $0.problem == nil && entry.key == ByteSlice(PrefixRule.storedPrefix + $0.prefix)
         }
-        stored[entry.key] = isValid == true ? rule : nil
+        stored[entry.key.compacted] = isValid == true ? rule : nil
     }
 
-    mutating func remove(_ key: ByteSlice) { stored[key] = nil }
+    mutating func remove(_ key: ByteSlice) { stored.release(key) }
 }
 
 /// The backed prefixes of one tenant on this node; all other keys are volatile.

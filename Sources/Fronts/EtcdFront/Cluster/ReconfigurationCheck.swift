@@ -107,13 +107,24 @@ struct ReconfigurationCheck {
 
     /// Promoting needs a quorum of started members including the new voter, and no halted keyspace.
     ///
-    /// A halted keyspace cannot add a voter, so the promotion would never finish.
+    /// A halted keyspace cannot add a voter, so the promotion would never finish. Nor would that of a
+    /// member without memory for the keyspaces.
     func error(promoting id: NodeID, halted: [GroupID]) -> GRPCStatus? {
         guard let member = image.member(id), member.isLearner || isBeingPromoted(id) else {
             return nil
         }
         if let keyspace = image.keyspaces.first(where: { halted.contains($0.group) }) {
             return ErrorMapping.standsStill(keyspace)
+        }
+        if let name = image.node(id)?.name, let budget = shard.keyspaces.memory?.budget(in: image),
+            budget.isTooSmall(id), shard.keyspaces.memory?.blocked.members.contains(id) == true
+        {
+            return GRPCStatus(
+                .failedPrecondition,
+                "martlet: every member holds \(budget.everywhereBytes >> 20) MiB of keys, but \(name) "
+                    + "has room for \(budget.limit(of: id) >> 20) MiB; restart it with more memory "
+                    + "(--memory or its cgroup limit), or delete keys and compact"
+            )
         }
         guard member.isLearner else { return nil }
         let voting = image.votingMembers

@@ -36,6 +36,7 @@ final class ForwardingLink {
     private let budget: SharedBudget
     private let holder: BudgetHolder
     let unread = UnreadBytes()
+    let throttle = LinkThrottle()
 
     /// `wrap` makes the note for a segment, which differs between the two ends.
     init(
@@ -57,7 +58,11 @@ final class ForwardingLink {
             to: peer,
             over: sender.peers,
             now: { sender.context.now },
-            wrap: { [group, id] in ForwardingNote(group: group, id: id, body: wrap($0)) }
+            wrap: { [group, id, throttle] segment -> ForwardingNote in
+                var segment = segment
+                segment.acknowledged = throttle.acknowledgement(of: segment.acknowledged)
+                return ForwardingNote(group: group, id: id, body: wrap(segment))
+            }
         )
     }
 
@@ -92,7 +97,10 @@ final class ForwardingLink {
     }
 
     /// Transmits what is due; it must also be called at every tick.
-    func flush() { stream.flush() }
+    func flush() {
+        if throttle.advance(to: sender.context.now) { stream.sendHeartbeat() }
+        stream.flush()
+    }
 
     /// Discards the buffered messages and sends `notice`; if that is lost, the peer times out.
     func close(sending notice: ForwardingNote.Body) {

@@ -1,8 +1,8 @@
 internal import MartletBytes
-internal import MartletController
+public import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
+public import MartletKeyspaceModel
 internal import MartletModel
 
 /// The Keyspaces service, which runs on the home shard and is limited to the caller's tenant.
@@ -49,11 +49,7 @@ final class KeyspacesHandler: CallHandler {
     /// Lists the keyspaces; the dispatcher calls this directly on a node without a quorum.
     func complete(_ call: Call, _ result: CompletionResult) {
         calls.perform(ListKeyspacesRequest(), call) { [unowned self] visible in
-            KeyspaceSurvey.run(visible.map(\.record), context) { [unowned self] states in
-                let byGroup = Dictionary(states.map { ($0.summary.group, $0.summary) }) { $1 }
-                let summaries = visible.compactMap {
-                    byGroup[$0.record.group.number]?.with($0.record, named: $0.name)
-                }
+            context.summarize(visible) { [unowned self] summaries in
                 responses.reply(call, ListKeyspacesResponse(keyspaces: summaries))
             }
         }
@@ -69,6 +65,32 @@ final class KeyspacesHandler: CallHandler {
                 let summary = states.first?.summary.with(keyspace, named: name ?? "")
                 calls.reply(call, CreateKeyspaceResponse(keyspace: summary))
             }
+        }
+    }
+}
+
+extension EtcdFront {
+    /// On the home shard, adds what their replicas know to the result of `ListKeyspacesRequest`.
+    public func summarize(
+        _ keyspaces: [(record: KeyspaceRecord, name: String)],
+        completion: @escaping ([KeyspaceSummary]) -> Void
+    ) {
+        context.summarize(keyspaces, completion: completion)
+    }
+}
+
+extension ShardContext {
+    fileprivate func summarize(
+        _ keyspaces: [(record: KeyspaceRecord, name: String)],
+        completion: @escaping ([KeyspaceSummary]) -> Void
+    ) {
+        KeyspaceSurvey.run(keyspaces.map(\.record), self) { states in
+            let byGroup = Dictionary(states.map { ($0.summary.group, $0.summary) }) { $1 }
+            completion(
+                keyspaces.compactMap {
+                    byGroup[$0.record.group.number]?.with($0.record, named: $0.name)
+                }
+            )
         }
     }
 }

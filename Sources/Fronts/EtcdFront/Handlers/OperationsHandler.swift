@@ -123,14 +123,8 @@ final class OperationsHandler: CallHandler {
         switch query {
         case .health: reportHealth(call)
         case .moves(let request):
-            guard calls.requireBalancer(call) else { return }
-            let survey = MoveSurvey(shard, image)
-            calls.offload(call) {
-                .success(survey.response(includePlanned: request.includePlanned))
-            } then: { [unowned self] (response: ListMovesResponse) in
-                var response = response
-                response.addLoads(on: shard)
-                calls.reply(call, response)
+            calls.perform(request, call) { [unowned self] survey in
+                reply(call) { survey.response(includePlanned: request.includePlanned) }
             }
         case .drain(let node):
             guard calls.requireBalancer(call) else { return }
@@ -143,7 +137,10 @@ final class OperationsHandler: CallHandler {
             let survey = DrainSurvey(of: node, shard, image)
             reply(call) { survey.response }
         case .finalize(let request): finalize(call, isDryRun: request.isDryRun, image)
-        case .deletion: reply(call) { DescribeDeletionResponse(image) }
+        case .deletion:
+            calls.perform(DescribeDeletionRequest(), call) { [unowned self] survey in
+                reply(call) { survey.response }
+            }
         case .setDeletion(let request): setDeletion(call, request, image)
         }
     }
@@ -162,13 +159,10 @@ final class OperationsHandler: CallHandler {
     }
 
     private func reportHealth(_ call: Call) {
-        // A replica that is empty or damaged does not know whether authentication is enabled.
-        guard let users = shard.status(.defaultKeyspace), !users.isDamaged,
-            users.appliedIndex > .zero,
-            let image = shard.metadata, image.isFounded
-        else { return calls.fail(call, ErrorMapping.noLeader) }
+        guard let survey = HealthSurvey(shard) else {
+            return calls.fail(call, ErrorMapping.noLeader)
+        }
         guard calls.requireRoot(call, in: .defaultKeyspace) else { return }
-        let survey = HealthSurvey(shard, image)
         reply(call) { survey.response }
     }
 

@@ -3,18 +3,6 @@ internal import MartletHTTP2Wire
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-extension DescribeDeletionResponse {
-    init(_ image: MetadataImage) {
-        self.init(
-            identity: image.identity ?? "",
-            reason: image.deletionPause ?? "",
-            topics: image.pausedTopics.map {
-                PausedTopic(name: $0.name, reason: image.deletionPause(of: $0) ?? "")
-            }
-        )
-    }
-}
-
 extension SetDeletionRequest {
     /// Why the request would not have its effect.
     func problem(in image: MetadataImage, at level: FeatureLevel) -> GRPCStatus? {

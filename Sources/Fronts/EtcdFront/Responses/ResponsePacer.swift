@@ -38,6 +38,7 @@ final class ResponsePacer {
     func mayContinue(_ call: SlotID, of client: Client) -> Bool {
         if hasRoom(for: client) { return true }
         guard !waitingCalls.contains(call) else { return false }
+        BudgetDelay.streams.note()
         waitingCalls.insert(client, for: call)
         if waiting[client] == nil { turns.append(client) }
         waiting[client, default: []].append(call)

@@ -23,8 +23,8 @@ final class PartitionAppender: RequestHandler {
     private let schemas: SchemaGate
     private let verifier: TransactionVerifier
 
-    /// Whether this shard is counted in `KafkaNodeState.congestedShards`.
-    private var isCongestionPublished = false
+    /// What `KafkaNodeState.congestedJournals` has for this shard.
+    private var publishedCongestion: JournalCongestion?
 
     init(context: HandlerContext) {
         self.context = context
@@ -54,25 +54,26 @@ final class PartitionAppender: RequestHandler {
         startValidations()
     }
 
-    /// Whether a journal is behind, or the holder's records fill their share of memory or of validation.
+    /// Whether the holder's records fill their share of a journal's queue, of memory or of validation.
     func shouldPauseProducers(of holder: BudgetHolder) -> Bool {
-        let congested = context.shared.congestedShards.load(ordering: .relaxed)
-        return congested > (isCongestionPublished ? 1 : 0) || isCongested
-            || shard.isRecordMemoryShort && !shard.partitions.memory.hasShare(for: holder)
-            || validations.isBacklogged(for: holder)
+        congestion?.pauses(holder) == true
+            || context.shared.congestedJournals.pause(holder, besides: shard.id)
+            || shard.isRecordMemoryShort
+                && BudgetDelay.records.note(if: !shard.partitions.memory.hasShare(for: holder))
+            || BudgetDelay.validation.note(if: validations.isBacklogged(for: holder))
     }
 
     /// Tells the other shards whether their producers must pause for this one.
     func publishCongestion() {
-        guard context.router.shardCount > 1, isCongested != isCongestionPublished else { return }
-        isCongestionPublished.toggle()
-        context.shared.congestedShards.add(isCongestionPublished ? 1 : -1, ordering: .relaxed)
+        guard context.router.shardCount > 1, congestion != publishedCongestion else { return }
+        publishedCongestion = congestion
+        context.shared.congestedJournals.publish(publishedCongestion, of: shard.id)
     }
 
     /// Resumes validations that waited for record memory.
     func tick() { startValidations() }
 
-    private var isCongested: Bool { shard.partitions.memory.isJournalBehind }
+    private var congestion: JournalCongestion? { shard.partitions.memory.journalCongestion }
 
     /// Checks that the partition can take a batch now.
     private func admit(

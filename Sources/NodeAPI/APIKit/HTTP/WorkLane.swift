@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import MartletController
+internal import MartletSessions
 internal import NIOCore
 internal import Synchronization
 
@@ -25,7 +26,8 @@ private final class WorkLane: TaskExecutor {
 
     func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
-        jobCount.add(1, ordering: .relaxed)
+        // The running job may be enqueueing its own continuation.
+        BudgetDelay.threads.note(if: jobCount.add(1, ordering: .relaxed).oldValue > 1)
         queue.async {
             job.runSynchronously(on: self.asUnownedTaskExecutor())
             self.jobCount.subtract(1, ordering: .relaxed)

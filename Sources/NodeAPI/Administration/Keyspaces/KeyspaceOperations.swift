@@ -62,7 +62,7 @@ extension SetKeyspacePolicyRequest: AdminOperation {
 
 extension ListKeyspacesRequest: AdminOperation {
     public var action: String { "ListKeyspaces" }
-    public var toleratesStaleMetadata: Bool { true }
+    public var freshness: MetadataFreshness { .currentIfAvailable }
 
     public func plan(
         in context: OperationContext

@@ -1,4 +1,5 @@
 public import MartletController
+internal import MartletEnvironment
 public import MartletGroups
 internal import MartletKeyspace
 public import MartletModel
@@ -44,12 +45,16 @@ public final class AdministrationFront: ProtocolFront {
         func awaitAllShards(_ completion: @escaping () -> Void) { front.awaitAllShards(completion) }
     }
 
+    /// How long a `local` operation waits for the current users before it trusts this node's.
+    private static let optionalReadNanoseconds: UInt64 = 2_000_000_000
+
     private let context: FrontContext
     private let router: Router<AdministrationFront>
     private let waiters = WaiterTable(client: 1 << 18)
     private var barriers: [UInt64: ResultCollector<Void>] = [:]
     private var lastBarrier: UInt64 = 0
     private var isShuttingDown = false
+    private var optionalReads: [(deadline: Instant, finish: () -> Void)] = []
 
     /// The operations in progress, for which a graceful shutdown waits.
     private var pendingCount = 0
@@ -62,7 +67,12 @@ public final class AdministrationFront: ProtocolFront {
 
     public var connectionCount: Int { isShuttingDown ? pendingCount : 0 }
 
-    public func advance(to now: Instant) {}
+    public func advance(to now: Instant) {
+        while let first = optionalReads.first, first.deadline <= context.clock.now {
+            optionalReads.removeFirst().finish()
+        }
+    }
+
     public func flush() {}
     public func beginShutdown() { isShuttingDown = true }
 
@@ -101,16 +111,33 @@ public final class AdministrationFront: ProtocolFront {
         // The default keyspace's users decide who administers a cluster without required authentication.
         let needsUsers =
             context.shard.metadata?.tenancy.requiresAuthentication != true && topics == nil
-        let isStale =
-            operation.toleratesStaleMetadata && context.shard.lacksQuorum(on: context.host)
-        read(isStale ? [] : needsUsers ? [.control, .defaultKeyspace] : [.control]) {
-            [unowned self] error in
+        refresh(to: operation.freshness, needsUsers: needsUsers) { [unowned self] error in
             if let error { return completion(.failure(error)) }
             pendingCount += 1
             runner.perform(operation) { [unowned self] result in
                 pendingCount -= 1
                 completion(result)
             }
+        }
+    }
+
+    private func refresh(
+        to freshness: MetadataFreshness,
+        needsUsers: Bool,
+        completion: @escaping (OperationError?) -> Void
+    ) {
+        switch freshness {
+        case .currentIfAvailable where context.shard.lacksQuorum(on: context.host): completion(nil)
+        case .current, .currentIfAvailable:
+            read(needsUsers ? [.control, .defaultKeyspace] : [.control], completion: completion)
+        case .local:
+            guard needsUsers, context.shard.leader(of: .defaultKeyspace) != nil else {
+                return completion(nil)
+            }
+            var pending = Optional(completion)
+            let finish: () -> Void = { pending.take()?(nil) }
+            optionalReads.append((context.clock.now + Self.optionalReadNanoseconds, finish))
+            read([.defaultKeyspace]) { _ in finish() }
         }
     }
 

@@ -8,7 +8,7 @@ internal import MartletSessions
 
 extension ListUsersRequest: AdminOperation {
     public var action: String { "ListUsers" }
-    public var toleratesStaleMetadata: Bool { true }
+    public var freshness: MetadataFreshness { .currentIfAvailable }
 
     public func plan(in context: OperationContext) throws -> Plan<[UserSummary]> {
         let (authority, image) = (context.authority, context.image)

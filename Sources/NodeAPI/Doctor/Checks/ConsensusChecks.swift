@@ -62,7 +62,11 @@ extension Checks {
         }
         if health.violationCount > 0 {
             let names = health.violations.map(\.name)
-            let finding = describe(health.violationCount, "against a rack or region rule", names)
+            let finding = describe(
+                health.violationCount,
+                "against a rack, region or memory rule",
+                names
+            )
             problems.append(Verdict(.warning, finding, fix: "martlet cluster rebalance"))
         }
         return Verdict.combining(problems)

@@ -5,6 +5,7 @@ internal import MartletGroups
 internal import MartletKafkaFront
 internal import MartletKafkaTunnel
 internal import MartletKeyspace
+internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
@@ -29,6 +30,14 @@ struct HomeFronts: LocalFronts {
             for: caller,
             listener: listener(on: home.shard)
         )
+    }
+
+    func summarize(
+        _ keyspaces: [(record: KeyspaceRecord, name: String)],
+        on home: ShardRuntime,
+        completion: @escaping ([KeyspaceSummary]) -> Void
+    ) {
+        home.front(EtcdFront.self).summarize(keyspaces, completion: completion)
     }
 
     func topicHost(for caller: InternalCaller, on home: ShardRuntime) -> (any TopicHost)? {

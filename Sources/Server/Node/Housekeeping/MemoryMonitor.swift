@@ -2,6 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeSettings
+internal import MartletSessions
 internal import MartletTelemetry
 
 /// Logs when a node outgrows its memory budget, and exports the budget as metrics.
@@ -39,6 +40,11 @@ struct MemoryMonitor {
         page.write(.memoryBudget) { samples in
             for (use, bytes) in budget.parts {
                 samples.add(Exposition.labels([("use", use)]), UInt64(bytes))
+            }
+        }
+        page.write(.budgetDelays) { samples in
+            for delay in BudgetDelay.allCases {
+                samples.add(Exposition.labels([("budget", "\(delay)")]), delay.count)
             }
         }
         if let keys = shard.keyspaces.memory?.usage {

@@ -11,8 +11,8 @@ from .kafka import wait_for_leaders
 PRODUCE, VERSION = 0, 7
 
 
-def produce_frame(topic, value, acks):
-    builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1 << 20)
+def produce_frame(topic, value, acks, codec=0):
+    builder = MemoryRecordsBuilder(magic=2, compression_type=codec, batch_size=1 << 20)
     builder.append(int(time.time() * 1000), None, value)
     builder.close()
     batch = bytes(builder.buffer())

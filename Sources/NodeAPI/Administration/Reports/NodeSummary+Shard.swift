@@ -1,11 +1,11 @@
 internal import MartletController
-internal import MartletGroups
-internal import MartletKeyspaceModel
+public import MartletGroups
+public import MartletKeyspaceModel
 internal import MartletModel
 
 extension NodeSummary {
     /// Summarizes every member, and every former member that some group still includes.
-    static func all(on shard: Shard) -> [NodeSummary] {
+    public static func all(on shard: Shard) -> [NodeSummary] {
         guard let image = shard.metadata else { return [] }
         var replicaCounts: [NodeID: Int64] = [:]
         var inSync: [NodeID: Int64] = [:]

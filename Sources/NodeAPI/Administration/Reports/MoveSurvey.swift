@@ -1,15 +1,16 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletKeyspaceModel
+public import MartletKeyspaceModel
 internal import MartletModel
 
 /// The inputs of a report on moves, copied on the home shard so that a worker can plan.
-struct MoveSurvey: Sendable {
+public struct MoveSurvey: Sendable {
     /// The most moves in each list.
     static let listedMovesMax = 1_000
 
     private let image: MetadataImage
     private let observations: ClusterObservations
+    private let loads: [GroupID: GroupLoad]
 
     /// The members that have been silent for seconds; the planner also avoids those that just started.
     private let down: [NodeID]
@@ -17,11 +18,12 @@ struct MoveSurvey: Sendable {
     init(_ shard: Shard, _ image: MetadataImage) {
         self.image = image
         observations = shard.observations
+        loads = shard.controlPlane.loads.reported
         down = shard.downMembers
     }
 
-    /// The response without sizes and progress, which `addLoads` fills in.
-    func response(includePlanned: Bool) -> ListMovesResponse {
+    /// Sizes and progress are what the groups' leaders last reported.
+    public func response(includePlanned: Bool) -> ListMovesResponse {
         let plan = PlacementPlanner.plan(image, observations)
         let moving = image.placedGroups.filter(\.moves.areUnderWay)
             .map { (group: $0, stalledBy: image.nodesStalling($0, down: down)) }
@@ -37,6 +39,7 @@ struct MoveSurvey: Sendable {
             active: active.map { group, stalledBy in
                 var move = summary(group.group, from: group.moves.origin, to: group.replicas)
                 move.stalledBy = stalledBy.map(\.number)
+                move.percentCopied = Int64(loads[group.group]?.copiedPercent ?? -1)
                 return move
             },
             plannedCount: Int64(plan.moves.count + (plan.controlVoters == nil ? 0 : 1)),
@@ -64,27 +67,14 @@ struct MoveSurvey: Sendable {
         to target: [NodeID],
         _ reason: String = ""
     ) -> MoveSummary {
-        MoveSummary(
+        var move = MoveSummary(
             name: image.name(of: group),
             group: group.number,
             source: source.map(\.number),
             target: target.map(\.number),
             reason: reason
         )
-    }
-}
-
-extension ListMovesResponse {
-    /// Sets each move's size and progress to what its leader last reported to the home shard.
-    mutating func addLoads(on shard: Shard) {
-        func loaded(_ move: MoveSummary, isActive: Bool) -> MoveSummary {
-            let load = shard.controlPlane.loads[GroupID(move.group)]
-            var move = move
-            move.bytes = Int64(load?.bytes ?? -1)
-            move.percentCopied = isActive ? Int64(load?.copiedPercent ?? -1) : -1
-            return move
-        }
-        active = active.map { loaded($0, isActive: true) }
-        planned = planned.map { loaded($0, isActive: false) }
+        (move.bytes, move.percentCopied) = (Int64(loads[group]?.bytes ?? -1), -1)
+        return move
     }
 }

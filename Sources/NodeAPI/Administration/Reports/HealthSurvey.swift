@@ -1,15 +1,33 @@
 internal import MartletController
-internal import MartletGroups
-internal import MartletKeyspaceModel
+public import MartletGroups
+public import MartletKeyspaceModel
 internal import MartletModel
 
 /// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
-struct HealthSurvey: Sendable {
+public struct HealthSurvey: Sendable {
+    private static let blockedListedMax = 20
+
     private let source: NodeID
     private let image: MetadataImage
     private var observed: GroupObservations
 
-    init(_ shard: Shard, _ image: MetadataImage) {
+    /// The keyspaces that a node has no memory for.
+    private let blocked: [(group: GroupID, node: NodeID)]
+
+    /// Nil while this node cannot tell who may see the report.
+    public init?(_ shard: Shard) {
+        // A replica that is empty or damaged does not know whether authentication is enabled.
+        guard let users = shard.status(.defaultKeyspace), !users.isDamaged,
+            users.appliedIndex > .zero, let image = shard.metadata, image.isFounded
+        else { return nil }
+        var blocked: [(group: GroupID, node: NodeID)] = []
+        if let (moves, members) = shard.keyspaces.memory?.blocked {
+            for node in members where image.hasStarted(node) {
+                blocked.append((.defaultKeyspace, node))
+            }
+            for (group, nodes) in moves { for node in nodes { blocked.append((group, node)) } }
+        }
+        self.blocked = blocked.sorted { ($0.group, $0.node) < ($1.group, $1.node) }
         source = shard.node
         self.image = image
         observed = GroupObservations(
@@ -36,8 +54,16 @@ struct HealthSurvey: Sendable {
         }
     }
 
-    var response: DescribeHealthResponse {
+    public var response: DescribeHealthResponse {
         let health = ClusterHealth(image, observed)
+        let shortages = blocked.prefix(Self.blockedListedMax).map { group, node in
+            let name = image.node(node)?.name ?? node.hex
+            return ViolationSummary(
+                name: image.name(of: group),
+                problem:
+                    "waits for memory on \(name): raise its --memory, or delete keys and compact"
+            )
+        }
         return DescribeHealthResponse(
             source: source.number,
             groups: Int64(health.groupCount),
@@ -45,10 +71,11 @@ struct HealthSurvey: Sendable {
             underReplicated: Int64(health.underReplicatedCount),
             unhealthy: health.leaderless.map { summary(of: $0, isLeaderless: true) }
                 + health.underReplicated.map { summary(of: $0, isLeaderless: false) },
-            violationCount: Int64(health.violationCount),
-            violations: health.violations.map {
-                ViolationSummary(name: image.name(of: $0.group), problem: $0.rule.text)
-            },
+            violationCount: Int64(health.violationCount + blocked.count),
+            violations: shortages
+                + health.violations.map {
+                    ViolationSummary(name: image.name(of: $0.group), problem: $0.rule.text)
+                },
             nodes: health.members.map {
                 StopSafetySummary(
                     id: $0.id.number,

@@ -1,11 +1,11 @@
 internal import MartletController
-internal import MartletGroups
-internal import MartletKeyspaceModel
+public import MartletGroups
+public import MartletKeyspaceModel
 internal import MartletModel
 
 extension DescribeUpgradeResponse {
     /// The feature levels as the home shard knows them.
-    init(_ shard: Shard) {
+    public init(_ shard: Shard) {
         let image = shard.metadata ?? MetadataImage()
         let nodes = image.members.map { member in
             NodeLevelSummary(

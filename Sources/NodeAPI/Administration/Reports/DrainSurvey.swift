@@ -1,16 +1,16 @@
-internal import MartletController
-internal import MartletGroups
-internal import MartletKeyspaceModel
-internal import MartletModel
+public import MartletController
+public import MartletGroups
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// The inputs of a drain's progress report, copied on the home shard so that a worker can plan.
-struct DrainSurvey: Sendable {
+public struct DrainSurvey: Sendable {
     private let node: NodeID
     private let image: MetadataImage
     private let observations: ClusterObservations
     private let led: [GroupID]
 
-    init(of node: NodeID, _ shard: Shard, _ image: MetadataImage) {
+    public init(of node: NodeID, _ shard: Shard, _ image: MetadataImage) {
         self.node = node
         self.image = image
         observations = shard.observations
@@ -18,7 +18,7 @@ struct DrainSurvey: Sendable {
             .filter { shard.leader(of: $0)?.node == node }
     }
 
-    var response: DescribeDrainResponse {
+    public var response: DescribeDrainResponse {
         guard image.isDrained(node) else { return DescribeDrainResponse() }
         let status = DrainStatus(of: node, in: image, observations, led: led)
         return DescribeDrainResponse(

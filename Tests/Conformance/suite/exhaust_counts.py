@@ -1,0 +1,66 @@
+"""Rows of test_budgets.py for counts that only a large node reaches before it runs out of memory."""
+
+import struct
+from functools import partial
+
+from confluent_kafka.admin import NewTopic
+
+from exhaust_metadata import filling
+from exhaust_ports import holding, paused, string
+from harness import wait_until
+from harness.batch_admin import read_acl
+
+MEMORY = 16 << 30
+OBSERVE = "/v3electionpb.Election/Observe"
+
+
+def prepare(node):
+    node.flags[node.flags.index("--memory") + 1] = f"{MEMORY >> 30}GiB"
+
+
+def lock_waiters(site, stack):
+    """Lock, Campaign and Observe share the budget, and only the last needs no writes."""
+    login = site.hog.etcd()
+    for number in range(26):
+        client = paused(site, stack, login)
+        for _ in range(1_000):
+            client.call(OBSERVE, b"\x0a\x01e", end=True)
+        assert not client.sync() or number == 25
+    assert b"too many requests" in wait_until(client.sync, "a rejection")[0]
+    return lambda: site.other.etcdctl("lock", "free", "true")
+
+
+def configure_groups(connection, names):
+    setting = struct.pack(">i", 1) + string("share.auto.offset.reset") + b"\0" + string("earliest")
+    groups = b"".join(b"\x20" + string(name) + setting for name in names)
+    return connection.call_bytes(44, 0, struct.pack(">i", len(names)) + groups + b"\0")
+
+
+def limit_users(connection, names):
+    quota = struct.pack(">i", 1) + string("producer_byte_rate") + struct.pack(">db", 1 << 20, 0)
+    users = b"".join(struct.pack(">i", 1) + string("user") + string(name) + quota for name in names)
+    return connection.call_bytes(49, 0, struct.pack(">i", len(names)) + users + b"\0")
+
+
+def settings(error, request, site, stack):
+    ours, theirs = (stack.enter_context(account.raw_kafka()) for account in (site.hog, site.other))
+    batches = ([f"n{batch}-{index}" for index in range(1_000)] for batch in range(50))
+    assert any(error in request(ours, names) for names in batches)
+
+    def check():
+        assert request(theirs, ["late"])[8:10] == bytes(2)
+
+    return check
+
+
+ROWS = {
+    "lock-waiters": partial(holding, lock_waiters),
+    "group-settings": partial(
+        holding, partial(settings, b"cluster's groups with settings", configure_groups)
+    ),
+    # For these two, a fixed limit per tenant is below the share.
+    "user-quotas": partial(holding, partial(settings, b"1000 users with quotas", limit_users)),
+    "acls": filling("ACLs", "create_acls", read_acl, 1_000, 11, "10000 ACLs of a tenant"),
+    "topics": filling("topics", "create_topics", lambda name: NewTopic(name, 1, 1), 1_000, 50),
+    "partitions": filling("partitions", "create_topics", lambda name: NewTopic(name, 1_000, 1), 5, 20),
+}
