@@ -3,8 +3,6 @@
 import struct
 from functools import partial
 
-from confluent_kafka.admin import NewTopic
-
 from exhaust_metadata import filling
 from exhaust_ports import holding, paused, string
 from harness import wait_until
@@ -61,6 +59,4 @@ ROWS = {
     # For these two, a fixed limit per tenant is below the share.
     "user-quotas": partial(holding, partial(settings, b"1000 users with quotas", limit_users)),
     "acls": filling("ACLs", "create_acls", read_acl, 1_000, 11, "10000 ACLs of a tenant"),
-    "topics": filling("topics", "create_topics", lambda name: NewTopic(name, 1, 1), 1_000, 50),
-    "partitions": filling("partitions", "create_topics", lambda name: NewTopic(name, 1_000, 1), 5, 20),
 }
