@@ -5,6 +5,7 @@ import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
 import MartletSessions
+import MartletStreams
 import Testing
 
 @testable import MartletKafkaFront
@@ -33,7 +34,10 @@ struct TenantShareTests {
         try broker.create("t", as: "hog/admin")
         let group = try #require(broker.shard.metadata?.lastGroup)
         for storage in broker.node.storage { storage.appendsLeft = 0 }
-        let body = ByteSlice(String(repeating: "x", count: 4 << 20))
+        var builder = BatchBuilder()
+        let value = ByteSlice(String(repeating: "x", count: 4 << 20))
+        builder.add(key: nil, value: value, timestamp: Broker.wallTime)
+        let body = builder.batch
         for _ in 0..<10 {
             broker.owner(of: group).propose(.append, body: body, to: group, for: .none)
             broker.node.settle()
