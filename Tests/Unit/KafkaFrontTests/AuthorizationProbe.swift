@@ -38,7 +38,7 @@ struct Probe {
         send = { client, version in
             try client.send(request, version: version)
             client.runWorkers()
-            return try client.answer(version: version) as Response?
+            return try client.answerAfterElections(version: version) as Response?
         }
     }
 }

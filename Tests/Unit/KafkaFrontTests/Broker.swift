@@ -272,7 +272,14 @@ final class Client {
         version: Int16
     ) throws -> Response {
         let correlation = try send(request, version: version)
-        // These wait for the first elections of new partitions.
+        return try #require(try answerAfterElections(version: version, correlation: correlation))
+    }
+
+    /// The next answer; time passes for those that wait for the first leaders of new partitions.
+    func answerAfterElections<Response: KafkaMessage>(
+        version: Int16,
+        correlation: Int32? = nil
+    ) throws -> Response? {
         let waits = [.createTopics, .createPartitions, .metadata, .describeTopicPartitions]
             .contains(Response.api)
         for _ in 0..<(waits ? 10 : 0) {
@@ -281,7 +288,7 @@ final class Client {
             }
             broker.passTick()
         }
-        return try #require(try answer(version: version, correlation: correlation))
+        return try answer(version: version, correlation: correlation)
     }
 
     /// The same of what workers have to look at, perhaps several times.
