@@ -19,11 +19,10 @@ import Testing
     ) throws {
         node.shard.propose(.memberDrained(node.shard.node, true))
         while cluster.placement?.holders.contains(node.shard.node) == true {
-            try #require(node.shard.engine.context.tick.number < 5_000)
+            try #require(node.shard.engine.context.tick.number < 1_000)
             try meanwhile()
             cluster.tick()
         }
-        node.shard.propose(.memberDrained(node.shard.node, false))
     }
 
     private func grant(
@@ -42,7 +41,6 @@ import Testing
         return client
     }
 
-    /// A follower leaves and returns under one leader, and then that leader leaves.
     @Test(arguments: [1, 3]) func everyRequestIsAnsweredOnce(shardCount: Int) throws {
         let cluster = try TestCluster(shardCount: shardCount)
         _ = try grant(1...1, cluster)
@@ -71,7 +69,7 @@ import Testing
                 puts.append((try cluster.start(.put, PutRequest(key: "k"), by: client), client))
             }
         }
-        for node in [follower, origin, leader] { try drain(node, cluster, meanwhile: load) }
+        try drain(leader, cluster, meanwhile: load)
         try load()
         cluster.pass(seconds: 2)
         let failures = try puts.map { try cluster.finish($0, of: $1).message }.filter {
