@@ -273,16 +273,16 @@ public final class Segments<Storage: Disk> {
         let stamps = Self.stamps(of: batches)
         var slices: [ByteSlice] = []
         slices.reserveCapacity(2 * batches.count)
-        var entries: [Int: JournalEntryID] = [:]
+        var sliceOrigins: [Int: JournalEntryID] = [:]
         for (batch, stamp) in zip(batches, stamps) {
             slices.append(stamp)
-            if let entry = origins?[batch.baseOffset] { entries[slices.count] = entry }
+            if let entry = origins?[batch.baseOffset] { sliceOrigins[slices.count] = entry }
             slices.append(batch.unstamped)
         }
         let position = segment.state.byteCount
         segment.unsyncedBytes += try mortal { (disk) throws(DiskError) in
-            if let splicer, !entries.isEmpty {
-                return try splicer.write(file, at: position, slices, origins: entries)
+            if let splicer, !sliceOrigins.isEmpty {
+                return try splicer.write(file, at: position, slices, origins: sliceOrigins)
             }
             try disk.write(file, at: position, slices)
             return slices.reduce(0) { $0 + $1.count }

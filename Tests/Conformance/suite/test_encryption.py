@@ -87,7 +87,7 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
     cluster.start()
     cluster.etcd().put(CANARY, CANARY)
     # These exceed the record memory, so they are flushed to segments.
-    records = [CANARY * 40_000 + b"%d" % number for number in range(20)]
+    records = [CANARY] + [CANARY * 40_000 + b"%d" % number for number in range(20)]
     write_records(cluster, TOPIC, records)
     wait_until(lambda: all(map(has_snapshot_of_segments, cluster.nodes)), "segments on every node", 120)
     wait_until(lambda: {"", ".log"} <= leaks(n3), "the canary in the unencrypted node", ignore=OSError)
@@ -199,7 +199,7 @@ def test_a_stored_directory_survives_wrong_keys_and_opens_whole(stored):
 def test_an_unencrypted_directory_and_invalid_settings_are_rejected(make_cluster):
     node = make_cluster(1).nodes[0]
     node.stop()
-    assert json.loads((node.data / "node.json").read_text())["format"] < 3
+    assert "dataKey" not in json.loads((node.data / "node.json").read_text())
     assert not (node.data / "keyring.json").exists()
     key = new_key(node.folder / "wrapping.key")
     assert "is not encrypted" in refusal(node, KEY_FILE, key)

@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 
 from fixtures import references
 from harness import consume, create_topic, produce, wait_until
+from released import unpack
 
 RECORDS = [b"%04d" % number * 75_000 for number in range(60)]
 TOPIC_BYTES = sum(map(len, RECORDS))
@@ -26,11 +27,17 @@ def allocated(node, pattern):
     return total
 
 
+def take_over(node):
+    for path in node.folder.rglob("*"):
+        os.chown(path, os.geteuid(), os.getegid())
+
+
 def make_node(make_cluster, kind):
     cluster = make_cluster(1, start=False)
     (node,) = cluster.nodes
     (node.folder / "wrapping.key").write_text(references.WRAPPING_KEY)
-    node.flags = ["--shards", "1", "--record-memory-bytes", "8MiB", *references.KINDS[kind]]
+    node.env["MARTLET_SHARDS"] = "1"
+    node.flags = ["--record-memory-bytes", "8MiB", *references.KINDS[kind]]
     return cluster, node
 
 
@@ -78,13 +85,34 @@ def test_a_corrupt_batch_is_found_and_repaired(make_cluster):
     assert values(cluster, "events") == RECORDS
 
 
+def test_references_wait_for_the_feature_level_and_a_new_segment(make_cluster):
+    cluster, node = make_node(make_cluster, "encrypted")
+    unpack("encrypted", cluster.folder)
+    take_over(node)
+    node.env["MARTLET_SHARDS"] = ""
+    node.flags += ["--hold-feature-level"]
+    cluster.start()
+    create_topic(cluster, "old")
+    produce(cluster, "old", RECORDS[:20])
+    wait_until(lambda: allocated(node, "*.log") > 1 << 20, "a flush that copies")
+    assert not list(node.data.rglob("*.refs"))
+
+    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
+    produce(cluster, "old", RECORDS[20:])
+    wait_until(lambda: allocated(node, "*.log") > TOPIC_BYTES / 2, "copies to the old segment")
+    assert not list(node.data.rglob("*.refs"))
+    create_topic(cluster, "new")
+    produce(cluster, "new", RECORDS[:30])
+    wait_until(lambda: list(node.data.rglob("*.refs")), "references")
+    assert values(cluster, "old") == RECORDS
+
+
 @pytest.mark.parametrize("kind", references.KINDS)
 def test_stored_references_open_whole(make_cluster, kind):
     cluster, node = make_node(make_cluster, kind)
     with tarfile.open(references.ARCHIVE) as archive:
         archive.extractall(node.folder)
-    for path in node.folder.rglob("*"):
-        os.chown(path, os.geteuid(), os.getegid())
+    take_over(node)
     node.data = node.folder / kind
     cluster.start()
     assert values(cluster, "large") == references.RECORDS

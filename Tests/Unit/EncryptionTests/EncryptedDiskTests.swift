@@ -75,7 +75,7 @@ struct EncryptedDiskTests {
         for start in stride(from: 0, to: stored.count, by: Page.byteCount) {
             let bytes = Array(stored[start...].prefix(Page.byteCount))
             let page = Page(number: start / Page.byteCount, bytes: bytes)
-            for record in page.frames.map(page.record) {
+            for record in page.frames.map(page.record).map(\.array) {
                 let tag = Array(record.suffix(16))
                 #expect(
                     tags.updateValue(tag, forKey: Array(record.dropFirst(4).prefix(24))) ?? tag

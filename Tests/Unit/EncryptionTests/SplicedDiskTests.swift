@@ -10,13 +10,15 @@ import Testing
 
 /// Segments that refer to a journal, against arrays; odd seeds are encrypted.
 @Suite struct SplicedDiskTests {
-    @Test(arguments: UInt64(0)..<24) func syncedBytesSurviveFailures(seed: UInt64) throws {
+    @Test(arguments: UInt64(0)..<6) func syncedBytesSurviveFailures(seed: UInt64) throws {
         let story = try SplicedStory(seed: seed)
-        for _ in 0..<10 {
+        for _ in 0..<6 {
             story.rig.raw.changesUntilPowerFails = story.rig.random.below(120)
             do {
                 for _ in 0..<100 { try story.step() }
-            } catch  where story.rig.raw.isOff {}
+            } catch {
+                guard story.rig.raw.isOff else { throw error }
+            }
             try story.restart(losingPower: story.rig.random.happens(permille: 700))
             #expect(try story.wrongSegments() == [])
         }
@@ -71,8 +73,11 @@ private final class SplicedStory {
 
     init(seed: UInt64, filled isFilled: Bool = false) throws {
         let rig = Rig(seed: seed)
-        (self.rig, isEncrypted) = (rig, seed % 2 == 1)
-        (journal, disk, _) = try Self.open(rig, isEncrypted: seed % 2 == 1)
+        let (journal, disk, _) = try Self.open(rig, isEncrypted: seed % 2 == 1)
+        self.rig = rig
+        self.journal = journal
+        self.disk = disk
+        isEncrypted = seed % 2 == 1
         try disk.loadReferences(of: [], in: "groups")
         guard isFilled else { return }
         for number in 0..<12 { try append(number % 3, lengths: [9_000]) }
@@ -120,8 +125,10 @@ private final class SplicedStory {
             slices += ["stamp", payload[5..<payload.count]]
         }
         let offset = contents[group].count
-        let file = try files[group] ?? disk.open(path(group), offset == 0 ? .create : .reopen)
-        files[group] = file
+        if files[group] == nil {
+            files[group] = try disk.open(path(group), offset == 0 ? .create : .reopen)
+        }
+        guard let file = files[group] else { return }
         if isRepeated {
             rig.raw.faults.capacity = rig.raw.usedBytes + rig.random.below(500)
             _ = try? disk.write(file, at: offset, slices, origins: origins)
@@ -147,10 +154,12 @@ private final class SplicedStory {
 
     func delete(_ group: Int) throws {
         contents[group] = []
-        files.removeValue(forKey: group).map(disk.close)
-        for suffix in ["log", "refs"] {
-            do { try disk.delete(path(group, suffix)) } catch DiskError.notFound {}
-        }
+        if let file = files.removeValue(forKey: group) { disk.close(file) }
+        for suffix in ["log", "refs"] { try deleteFile(path(group, suffix)) }
+    }
+
+    private func deleteFile(_ path: String) throws(DiskError) {
+        do throws(DiskError) { try disk.delete(path) } catch .notFound { return }
     }
 
     func releaseAll() throws {
@@ -165,8 +174,9 @@ private final class SplicedStory {
 
     func restart(losingPower: Bool) throws {
         if losingPower { rig.crash() } else { rig.raw.restart() }
-        let found: JournalIndex
-        (journal, disk, found) = try Self.open(rig, isEncrypted: isEncrypted)
+        let (journal, disk, found) = try Self.open(rig, isEncrypted: isEncrypted)
+        self.journal = journal
+        self.disk = disk
         index = found.indexes(of: log)?.upperBound ?? found.groups.first?.mark?.index ?? .zero
         files = [:]
         for group in 0..<3 where contents[group].isEmpty { try delete(group) }

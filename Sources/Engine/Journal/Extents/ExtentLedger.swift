@@ -63,7 +63,7 @@ public final class ExtentLedger: Sendable {
 
     private struct State {
         var offers: [JournalEntryID: JournalExtent] = [:]
-        var files: [UInt64: File] = [:]
+        var tracked: [UInt64: File] = [:]
         var owners: [String: Owner] = [:]
         var liveOwners: Set<UInt32> = []
 
@@ -84,11 +84,11 @@ public final class ExtentLedger: Sendable {
         }
 
         var oldestChanged: UInt64? {
-            var oldest: UInt64?
-            for number in changed where number < oldest ?? .max {
-                if let file = files[number], knowsClaims(on: file) { oldest = number }
+            func isKnown(_ number: UInt64) -> Bool {
+                if let file = tracked[number], knowsClaims(on: file) { true } else { false }
             }
-            return oldest
+            guard let oldest = changed.min() else { return nil }
+            return isKnown(oldest) ? oldest : changed.filter(isKnown).min()
         }
 
         mutating func ownerID(of path: String) -> UInt32 {
@@ -102,7 +102,7 @@ public final class ExtentLedger: Sendable {
             let stored = extent.storedRange(under: cipher)
             let range = UInt32(stored.lowerBound)..<UInt32(stored.upperBound)
             let claim = Claim(range: range, owner: ownerID(of: path))
-            files[extent.file]?.claims.append(claim)
+            tracked[extent.file]?.claims.append(claim)
             if owners[path]?.files.last != extent.file { owners[path]?.files.append(extent.file) }
             owners[path]?.claimCount += 1
             claimCount += 1
@@ -113,7 +113,7 @@ public final class ExtentLedger: Sendable {
             liveOwners.remove(owner.id)
             unreadOwners.remove(owner.id)
             claimCount -= owner.claimCount
-            for number in owner.files where files[number]?.isReleased == true {
+            for number in owner.files where tracked[number]?.isReleased == true {
                 changed.insert(number)
             }
         }
@@ -125,13 +125,13 @@ public final class ExtentLedger: Sendable {
 // The journal's side.
 extension ExtentLedger {
     func addRecovered(_ number: UInt64) {
-        state.withLock { $0.files[number] = File(isRecovered: true) }
+        state.withLock { $0.tracked[number] = File(isRecovered: true) }
     }
 
     /// Offers payloads of one file, which must be durable.
     func offer(_ payloads: [(JournalEntryID, JournalExtent)], in number: UInt64, isDense: Bool) {
         state.withLock { state in
-            state.files[number, default: File()].isDense = isDense
+            state.tracked[number, default: File()].isDense = isDense
             for (entry, extent) in payloads { state.offers[entry] = extent }
         }
     }
@@ -139,12 +139,12 @@ extension ExtentLedger {
     /// Withdraws a file's offers, and returns whether it must be kept.
     func release(_ number: UInt64) -> Bool {
         state.withLock { state in
-            guard let file = state.files[number] else { return false }
+            guard let file = state.tracked[number] else { return false }
             state.offers = state.offers.filter { $0.value.file != number }
             let live = state.liveOwners
             if !state.knowsClaims(on: file) { return true }
             if file.claims.contains(where: { live.contains($0.owner) }) { return true }
-            state.files[number] = nil
+            state.tracked[number] = nil
             return false
         }
     }
@@ -152,8 +152,8 @@ extension ExtentLedger {
     /// Schedules the freeing of all unreferenced space in a file that recovery will never read again.
     func trim(_ number: UInt64) {
         state.withLock { state in
-            state.files[number]?.isReleased = true
-            state.files[number]?.isTrimmed = false
+            state.tracked[number]?.isReleased = true
+            state.tracked[number]?.isTrimmed = false
             state.changed.insert(number)
         }
     }
@@ -170,7 +170,7 @@ extension ExtentLedger {
     ) -> JournalExtent? {
         state.withLock { state in
             guard state.claimCount < policy.referencesMax, let payload = state.offers[entry],
-                state.files[payload.file].map({ $0.isDense && !$0.isCorrupt }) == true
+                state.tracked[payload.file].map({ $0.isDense && !$0.isCorrupt }) == true
             else { return nil }
             let extent = payload[payload.byteCount - byteCount..<payload.byteCount]
             state.add(extent, to: owner, cipher)
@@ -210,8 +210,8 @@ extension ExtentLedger {
     /// Prevents new references to a corrupt file, whose unflushed payloads are intact in memory.
     func distrust(_ number: UInt64) {
         state.withLock { state in
-            if state.files[number]?.isCorrupt != true { state.suspects.insert(number) }
-            state.files[number]?.isCorrupt = true
+            if state.tracked[number]?.isCorrupt != true { state.suspects.insert(number) }
+            state.tracked[number]?.isCorrupt = true
         }
     }
 
@@ -227,7 +227,7 @@ extension ExtentLedger {
     /// Returns the garbage of one file; the caller then calls `didDelete`, or `trim` if it failed.
     func takeGarbage() -> Garbage? {
         state.withLock { state in
-            guard let number = state.oldestChanged, var file = state.files[number] else {
+            guard let number = state.oldestChanged, var file = state.tracked[number] else {
                 return nil
             }
             precondition(file.isReleased, "the journal still needs the file")
@@ -235,13 +235,13 @@ extension ExtentLedger {
             let ranges = gaps(in: file, between: live)
             file.claims = file.claims.filter { live.contains($0.owner) }
             file.isTrimmed = true
-            state.files[number] = file
+            state.tracked[number] = file
             state.changed.remove(number)
             return Garbage(file: number, ranges: file.claims.isEmpty ? nil : ranges)
         }
     }
 
-    func didDelete(_ number: UInt64) { state.withLock { $0.files[number] = nil } }
+    func didDelete(_ number: UInt64) { state.withLock { $0.tracked[number] = nil } }
 
     /// Returns the whole blocks outside the live claims, omitting gaps that are holes already.
     ///
