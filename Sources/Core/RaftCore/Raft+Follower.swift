@@ -25,8 +25,17 @@ extension Raft {
         }
         write(append.entries[skipped...])
         if append.wantsReceipt { confirmReceipt(of: append.lastIndex, to: leader) }
+        let needsReply = !isCommitNotice(append)
         commit(upTo: confirmedCommit(by: append))
-        acknowledge(append.lastIndex, to: leader)
+        if needsReply { acknowledge(append.lastIndex, to: leader) }
+    }
+
+    /// Whether the append only raises the commit index within what this replica has acknowledged.
+    ///
+    /// If that acknowledgement was lost, the leader asks again after each heartbeat.
+    private func isCommitNotice(_ append: AppendEntries) -> Bool {
+        append.entries.isEmpty && confirmedCommit(by: append) > commitIndex && !isDamaged
+            && acknowledged == (state.term, append.lastIndex)
     }
 
     /// Caps the leader's commit index at the last entry that `append` has verified (Raft figure 2).
@@ -53,6 +62,7 @@ extension Raft {
     mutating func acknowledge(_ agreed: LogIndex, to leader: ReplicaID) {
         if let progress = progress(upTo: agreed) { return say(progress, to: leader) }
         let matchIndex = max(agreed, repairedIndex ?? .zero)
+        acknowledged = (state.term, matchIndex)
         // Coalesce consecutive acknowledgements within one `Ready`.
         if let last = guardedMessages.last, last.target == leader,
             case .appendReply(.accepted(let earlier)) = last.body

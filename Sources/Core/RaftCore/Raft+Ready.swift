@@ -3,7 +3,8 @@ public import MartletModel
 extension Raft {
     /// Whether `takeReady` may return work; false positives are possible, false negatives are not.
     public var hasReady: Bool {
-        !messages.isEmpty || !guardedMessages.isEmpty || log.hasUnwritten || !isStateWritten
+        !messages.isEmpty || !guardedMessages.isEmpty || (log.hasUnwritten && !isBatching)
+            || !isStateWritten
             || deliveredIndex < commitIndex || !readable.isEmpty || !droppedReads.isEmpty
             || (leadership?.hasWork ?? false)
     }
@@ -13,6 +14,7 @@ extension Raft {
 
     /// Returns the pending work, which the host must perform in the order that `Ready` documents.
     public mutating func takeReady() -> Ready {
+        if !isStateWritten || !guardedMessages.isEmpty || successor != nil { isBatching = false }
         beginReadRound()
         var ready = Ready()
         var broadcast = Broadcast(
@@ -26,7 +28,7 @@ extension Raft {
         ready.messages = broadcast.messages
         messages = []
         let waiting = releaseGuarded(into: &ready.messages)
-        ready.persist = makePersist(broadcast.unwritten(of: log), waiting)
+        if !isBatching { ready.persist = makePersist(broadcast.unwritten(of: log), waiting) }
         ready.committed = deliverCommitted()
         swap(&ready.readable, &readable)
         swap(&ready.droppedReads, &droppedReads)

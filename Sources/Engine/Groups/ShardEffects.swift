@@ -50,18 +50,18 @@ public struct ShardEffects {
 
     /// Empties the arrays and keeps their capacity.
     public mutating func removeAll() {
-        frames.removeAll(keepingCapacity: true)
-        shardMessages.removeAll(keepingCapacity: true)
-        journalJobs.removeAll(keepingCapacity: true)
-        snapshotJobs.removeAll(keepingCapacity: true)
-        recordReads.removeAll(keepingCapacity: true)
-        completions.removeAll(keepingCapacity: true)
-        streamCompletions.removeAll(keepingCapacity: true)
-        advancedGroups.removeAll(keepingCapacity: true)
-        notes.removeAll(keepingCapacity: true)
-        watches.removeAll(keepingCapacity: true)
-        events.removeAll(keepingCapacity: true)
-        droppedGroups.removeAll(keepingCapacity: true)
+        frames.reset()
+        shardMessages.reset()
+        journalJobs.reset()
+        snapshotJobs.reset()
+        recordReads.reset()
+        completions.reset()
+        streamCompletions.reset()
+        advancedGroups.reset()
+        notes.reset()
+        watches.reset()
+        events.reset()
+        droppedGroups.reset()
     }
 }
 
@@ -69,4 +69,11 @@ public struct ShardEffects {
 public struct PeerNote: Sendable {
     public var node: NodeID
     public var bytes: ByteSlice
+}
+
+extension Array {
+    /// `removeAll` calls into the runtime even for an empty array, and most of a turn's arrays are empty.
+    @inline(__always) fileprivate mutating func reset() {
+        if !isEmpty { removeAll(keepingCapacity: true) }
+    }
 }

@@ -49,6 +49,9 @@ public protocol ShardScheduler: AnyObject {
     ///
     /// If `afterIO` is true the shard has been busy for a while, and sockets must be polled first.
     func scheduleTurn(afterIO: Bool)
+
+    /// Arranges one call of ``ShardRuntime/timerFired()`` after the delay; at most one is outstanding.
+    func startTimer(nanoseconds: UInt64)
 }
 
 /// Executes a shard's storage jobs, and posts their results to the shard's mailbox.

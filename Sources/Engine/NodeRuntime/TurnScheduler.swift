@@ -1,3 +1,5 @@
+internal import MartletModel
+
 /// Coalesces the requests for a shard's next turn, and keeps a busy shard from starving its sockets.
 ///
 /// An event loop polls its sockets only when it has no tasks left. Turns that follow each other without
@@ -21,6 +23,7 @@ final class TurnScheduler {
     /// The duration of the turns since the shard last ran out of work or yielded.
     private var busyNanoseconds: UInt64 = 0
     private(set) var isTurnScheduled = false
+    private var isTimerSet = false
 
     init(_ scheduler: any ShardScheduler) { self.scheduler = scheduler }
 
@@ -32,6 +35,15 @@ final class TurnScheduler {
     func requestFlush() {
         if phase == .idle { schedule(afterIO: false) }
     }
+
+    /// Arranges a turn at `deadline`, unless a timer is running; none runs longer than a batch may wait.
+    func setTimer(for deadline: Instant, at now: Instant) {
+        guard !isTimerSet else { return }
+        isTimerSet = true
+        scheduler.startTimer(nanoseconds: deadline.number - min(now, deadline).number)
+    }
+
+    func timerFired() { isTimerSet = false }
 
     func scheduledTurnStarted() { isTurnScheduled = false }
 

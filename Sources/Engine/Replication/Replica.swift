@@ -34,6 +34,8 @@ public final class Replica {
     var isTouched = false
     var time = GroupTimeKeeper()
     var proposals: ProposalTracker
+    var batching = BatchPolicy()
+    var awaitsBatchDeadline = false
     var forwarding = ForwardingState()
     var reads: ReadQueue
     var transfer: PendingTransfer?

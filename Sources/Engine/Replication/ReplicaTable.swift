@@ -8,6 +8,7 @@ public final class ReplicaTable: Sequence {
     private var slots: [Replica?] = []
     private var index = SlotIndex()
     private var touched: [Replica] = []
+    private var stepping: [Replica] = []
     private var awake: [Replica] = []
 
     public var count: Int { index.count }
@@ -70,9 +71,10 @@ public final class ReplicaTable: Sequence {
     ///
     /// One that is touched again waits for the next call.
     func drainTouched(_ step: (Replica) -> Void) {
-        let batch = touched
-        touched.removeAll(keepingCapacity: true)
-        for replica in batch where !replica.isClosed {
+        guard hasTouched else { return }
+        swap(&touched, &stepping)
+        defer { stepping.removeAll(keepingCapacity: true) }
+        for replica in stepping where !replica.isClosed {
             replica.isTouched = false
             step(replica)
         }

@@ -6,6 +6,11 @@ public struct ReplicationSettings: Sendable {
     public var tickNanoseconds: UInt64 = 50_000_000
     public var raft = RaftSettings()
 
+    /// How long a leader may delay a command to batch it with others.
+    ///
+    /// Unless it is zero, the driver must honor `ReplicationEngine.deadline`.
+    public var batchDelayNanoseconds: UInt64 = 0
+
     /// How long a request may wait: etcd's 5 seconds plus two election timeouts.
     public var requestTimeoutTicks = 140
 

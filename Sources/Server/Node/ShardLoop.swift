@@ -18,6 +18,14 @@ final class ShardLoop: Sendable {
 
         init(_ shard: ShardLoop) { self.shard = shard }
 
+        func startTimer(nanoseconds: UInt64) {
+            // It fails only if the loop is shutting down.
+            _ = try? shard.loop.scheduleCallback(
+                in: .nanoseconds(Int64(nanoseconds)),
+                handler: shard
+            )
+        }
+
         func scheduleTurn(afterIO: Bool) {
             let state = shard.state
             guard afterIO else { return shard.loop.execute { state.value?.runtime.runTurn() } }
@@ -116,4 +124,8 @@ final class ShardLoop: Sendable {
     func stopTicking() async {
         _ = try? await loop.submit { [state] in state.value?.ticker.cancel() }.get()
     }
+}
+
+extension ShardLoop: NIOScheduledCallbackHandler {
+    func handleScheduledCallback(eventLoop: some EventLoop) { state.value?.runtime.timerFired() }
 }

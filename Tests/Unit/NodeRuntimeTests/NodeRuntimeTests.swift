@@ -24,6 +24,7 @@ struct NodeRuntimeTests {
         var requests: [Bool] = []
 
         func scheduleTurn(afterIO: Bool) { requests.append(afterIO) }
+        func startTimer(nanoseconds: UInt64) {}
     }
 
     @Test(arguments: shardCounts)

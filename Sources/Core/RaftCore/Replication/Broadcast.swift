@@ -10,6 +10,9 @@ struct Broadcast: Sendable {
 
     /// Appends whose first entry is at or before this index request a receipt.
     var receiptIndex = LogIndex.zero
+
+    /// The last entry that may be sent.
+    var lastIndex = LogIndex.zero
     var messages: [Message]
 
     /// The most recent batch, shared by followers with the same next index.
@@ -42,7 +45,7 @@ struct Broadcast: Sendable {
     /// Entries from `first` on, as many as one append may carry.
     mutating func entries(from first: LogIndex, of log: RaftLog) -> EntryBatch {
         if batch.first != first || batch.entries.isEmpty {
-            batch = log.batch(from: first, through: log.lastIndex, upTo: appendBytesMax)
+            batch = log.batch(from: first, through: lastIndex, upTo: appendBytesMax)
         }
         return batch
     }

@@ -18,6 +18,9 @@ struct Leadership: Sendable {
 
     var uncommittedBytes: Int
 
+    /// See `Raft.isBatching`.
+    var isBatching = false
+
     /// The index of the last entry proposed with `wantsReceipt`.
     var receiptIndex = LogIndex.zero
     var ticksSinceHeartbeat = 0
@@ -124,6 +127,7 @@ extension Leadership {
         guard hasWork else { return }
         hasWork = false
         broadcast.receiptIndex = receiptIndex
+        broadcast.lastIndex = isBatching ? log.writtenIndex : log.lastIndex
         for position in followers.indices {
             if isHeartbeatDue {
                 let isLast = isHeartbeatLast && followers[position].isSettled(at: log.lastIndex)
@@ -158,11 +162,13 @@ extension Progress {
             guard let previousTerm = log.term(at: nextIndex.previous) else {
                 return emitSnapshot(snapshot, into: &broadcast)
             }
-            let hasEntries = nextIndex <= log.lastIndex && !window.isFull
+            let hasEntries = nextIndex <= broadcast.lastIndex && !window.isFull
+            let canWaitForBatch =
+                broadcast.lastIndex < log.lastIndex && awaitedIndex <= toldCommitIndex
             // An empty append can carry the commit index despite a full window, but only for sent
             // entries.
             let hasCommit =
-                broadcast.tellsCommits
+                broadcast.tellsCommits && !canWaitForBatch
                 && min(broadcast.commitIndex, nextIndex.previous) > toldCommitIndex
             guard hasEntries || hasCommit || isOwedAppend else { return }
             let batch =

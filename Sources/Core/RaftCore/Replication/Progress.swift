@@ -31,6 +31,9 @@ struct Progress: Sendable {
     /// The highest commit index sent in an append, lowered when probing restarts.
     private(set) var toldCommitIndex: LogIndex = .zero
 
+    /// The last entry that a client of this follower waits for.
+    var awaitedIndex: LogIndex = .zero
+
     /// The highest read round that the follower has acknowledged.
     private(set) var confirmedRound: UInt64 = 0
 

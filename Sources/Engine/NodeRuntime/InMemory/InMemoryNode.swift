@@ -14,6 +14,9 @@ public final class InMemoryNode {
         var isTurnDue = false
 
         func scheduleTurn(afterIO: Bool) { isTurnDue = true }
+
+        /// The manual clock moves only in ticks, and each of them runs a turn.
+        func startTimer(nanoseconds: UInt64) {}
     }
 
     private final class Link: Network, ShardObserver {

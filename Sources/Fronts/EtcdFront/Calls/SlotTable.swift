@@ -110,9 +110,11 @@ struct SlotMap<Value> {
         }
     }
 
-    @discardableResult
-    mutating func remove(_ id: SlotID) -> Value? {
-        guard contains(id) else { return nil }
+    /// Most maps have nothing for most calls, so that case is inlined.
+    @discardableResult @inline(__always)
+    mutating func remove(_ id: SlotID) -> Value? { contains(id) ? removeExisting(id) : nil }
+
+    private mutating func removeExisting(_ id: SlotID) -> Value? {
         numbers[id.index] = 0
         count -= 1
         return values[id.index].take()

@@ -108,6 +108,11 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 
     func front<Front: ProtocolFront>(_ type: Front.Type) -> Front? { runtime?.front(type) }
 
+    func startTimer(nanoseconds: UInt64) {
+        let lateness = context.delayRandom.between(UInt64(1_000)...100_000)
+        run(after: nanoseconds + lateness) { self.runtime?.timerFired() }
+    }
+
     func scheduleTurn() {
         run(after: context.delayRandom.between(UInt64(1_000)...100_000)) { self.runtime?.runTurn() }
     }
@@ -167,4 +172,6 @@ private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, Wall
     func next() -> UInt64 { random.next() }
 
     func scheduleTurn(afterIO: Bool) { host.scheduleTurn() }
+
+    func startTimer(nanoseconds: UInt64) { host.startTimer(nanoseconds: nanoseconds) }
 }

@@ -254,6 +254,7 @@ public struct SimulationOptions: Sendable {
         shard.snapshotBytes = random.pick([500, 20_000, 256 << 20])
         shard.advanceTimeTicks = random.pick([1, 10, 100])
         shard.storageRetryTicks = random.between(1...20)
+        shard.batchDelayNanoseconds = random.pick([0, 2_000_000, 2_000_000, 8_000_000])
         shard.raft.electionTicks = random.pick([3, 5, 10, 10, 20])
         shard.raft.inflightAppendsMax = random.pick([1, 2, 16, 256])
         shard.raft.inflightBytesMax = random.pick([1, 4_096, 16 << 20])
