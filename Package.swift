@@ -49,11 +49,13 @@ let table = """
     Bcrypt              Bytes Credentials KeyspaceModel |
     CCrash
     CPosix
+    CResolver
     GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
     ObjectStorage       Bytes Digests |
+    OutboundHTTP        Bytes Sockets UserInput AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL
     PKI                 Crypto SwiftASN1 X509
-    S3Storage           Bytes Digests ObjectStorage Sockets UserInput XML AsyncHTTPClient Crypto
-                        NIOCore NIOHTTP1 NIOSSL | NIOPosix
+    S3Storage           Bytes Digests JSON ObjectStorage OutboundHTTP UserInput XML Crypto NIOHTTP1
+                        NIOSSL | NIOCore NIOPosix
     Sockets             Bytes NIOCore NIOPosix NIOSSL
     SystemEnvironment   Bytes CPosix Environment JSON Model DequeModule |
     Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
@@ -65,8 +67,9 @@ let table = """
     CProtobuf
     CSQLite
     Client              Bytes ClientCore Compression EtcdWire FlagModel JSON KafkaWire KeyspaceModel
-                        Model Records Resilience ServiceModel CoreMetrics DequeModule Logging
-                        NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing InMemoryTracing
+                        Model Records Resilience ServiceModel Sockets CoreMetrics DequeModule
+                        Logging NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing
+                        InMemoryTracing
     ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire KafkaWire KeyspaceModel
                         Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1 NIOPosix NIOSSL
                         | Streams NIOEmbedded
@@ -96,8 +99,8 @@ let table = """
                         Sessions Telemetry | SystemEnvironment
     PartitionService    Bytes ControlPlane Controller Environment Model RaftCore Replication
                         Segments Streams
-    Replication         Bytes Environment Journal Model PeerWire RaftCore |
-    Segments            Bytes Compression Environment Model Streams | SystemEnvironment
+    Replication         Bytes Environment Journal Model PeerWire RaftCore DequeModule |
+    Segments            Bytes Compression Environment Journal Model Streams | SystemEnvironment
     Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
                         TraceWire DequeModule |
     SessionsNIO         Bytes Controller Environment Model Sessions Transport DequeModule HeapModule
@@ -109,8 +112,9 @@ let table = """
     [NodeAPI]
     APIKit              Bytes ClientCore Controller HTTPFront JSON KafkaWire Model NodeClient
                         Resources Sessions HTTPTypes Hummingbird NIOCore |
-    Administration      Bytes Controller Credentials Environment EtcdWire Groups JSON KafkaWire
-                        Keyspace KeyspaceModel Model RaftCore Sessions Streams Tiering
+    Administration      Bytes CPCRE2 Controller Coordinators Credentials Environment EtcdWire Groups
+                        JSON KafkaWire Keyspace KeyspaceModel Model RaftCore Sessions Streams
+                        Tiering
     Diagnostics         Bytes Compression Controller DiagnosticReports Environment Groups
                         KeyspaceModel Model Sessions Streams Telemetry DequeModule | NodeRuntime
                         SystemEnvironment
@@ -120,13 +124,13 @@ let table = """
                         Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
     Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
                         Telemetry DequeModule | NodeRuntime SystemEnvironment
-    NodeClient          Administration ClientCore Controller Groups KafkaWire Model NodeRuntime
-                        Sessions NIOCore
+    NodeClient          Administration ClientCore Controller Groups KafkaWire KeyspaceModel Model
+                        NodeRuntime Sessions NIOCore
     NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                Bytes Controller JSON NodeSettings Sessions Sockets Telemetry
-                        AsyncHTTPClient JWTKit NIOCore NIOHTTP1 NIOSSL |
-    OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
-                        AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
+    OIDC                Bytes Controller JSON NodeSettings OutboundHTTP Sessions Telemetry JWTKit
+                        NIOHTTP1 NIOSSL |
+    OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
+                        UserInput NIOHTTP1 NIOSSL |
     Resources           ClientCore Controller KafkaWire KeyspaceModel |
     SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
                         Model NodeClient Sessions
@@ -143,7 +147,7 @@ let table = """
     CacheStore          Bytes CacheScripts Controller Model RESPWire |
     Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
                         KeyspaceModel Model NodeClient ServiceModel Sessions Sockets SystemKeyspaces
-                        Telemetry HTTPTypes Hummingbird NIOCore NIOPosix |
+                        Telemetry DequeModule HTTPTypes Hummingbird NIOCore NIOPosix |
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
@@ -162,10 +166,10 @@ let table = """
                         Controller Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient
                         NodeRuntime RESPWire Sessions SystemKeyspaces Telemetry HTTPTypes
                         Hummingbird
-    EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
-                        Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
-                        Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
-                        NIOEmbedded
+    EtcdFront           Access Administration Bcrypt Bytes Compression Controller Credentials
+                        Digests Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model
+                        RaftCore Records Sessions Telemetry TraceWire DequeModule | EtcdHTTP
+                        NodeRuntime NIOCore NIOEmbedded
     EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
                         Credentials Environment Groups KafkaWire Model SASLWire Segments Sessions
@@ -179,14 +183,14 @@ let table = """
     XDSProtocol         Bytes Controller EtcdWire JSON ServiceModel XDSWire NIOCore |
 
     [Server]
-    Node                APIKit AdminAPI Administration Backup BackupService Bytes CacheFront
-                        CacheStore ClientCore ClusterMetrics Controller Coordinators
+    Node                APIKit AdminAPI Administration Backup BackupService Bytes CResolver
+                        CacheFront CacheStore ClientCore ClusterMetrics Controller Coordinators
                         DiagnosticReports Diagnostics Discovery Encryption Environment EtcdFront
                         EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront JSON Journal KafkaFront
                         KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient NodeRuntime
-                        NodeSettings OIDC OTLP ObjectStorage PeerWire QueryAPI RaftCore S3Storage
-                        SchemaRegistry Segments Sessions SessionsNIO Sockets SystemEnvironment
-                        SystemKeyspaces Telemetry Tiering Transport XDSFront AsyncHTTPClient
+                        NodeSettings OIDC OTLP ObjectStorage OutboundHTTP PKI PeerWire QueryAPI
+                        RaftCore S3Storage SchemaRegistry Segments Sessions SessionsNIO Sockets
+                        SystemEnvironment SystemKeyspaces Telemetry Tiering Transport XDSFront
                         HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
     Testing             Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model Node
                         NodeSettings PKI NIOSSL | Logging
@@ -203,9 +207,11 @@ let table = """
     AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
                         NIOCore NIOHTTP1 NIOPosix NIOSSL |
     EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
-    Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
-    Mirroring           Bytes Client ClientCore Compression Controller EtcdWire JSON KafkaWire
-                        KeyspaceModel Model Records Resilience Streams | Groups
+    Kubernetes          JSON OutboundHTTP Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1
+                        NIOSSL |
+    Mirroring           Backup Bytes Client ClientCore Compression Controller EtcdSnapshot EtcdWire
+                        JSON KafkaWire KeyspaceModel KeyspaceWire Model Records Resilience Streams |
+                        Groups
     OperatorCore        JSON Kubernetes Resources Crypto |
     Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
                         Streams |
@@ -227,7 +233,8 @@ let table = """
     StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
                         Controller Digests Encryption Environment EtcdSnapshot EtcdWire Groups
                         Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
-                        ObjectStorage RaftCore Streams SystemEnvironment Tiering ArgumentParser
+                        ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering
+                        ArgumentParser
     StreamCommands      Bytes CLISupport Client ClientCore EtcdFront EtcdWire JSON KafkaWire
                         KeyspaceModel Mirroring Model NodeSettings Query Resources SchemaDecoding
                         Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird NIOCore
@@ -285,7 +292,7 @@ let withoutTraits = ["async-http-client", "hummingbird", "swift-http-types"]
 /// The system libraries that modules link; Tools/build makes the linker take their archives.
 let libraries = [
     "Compression": "lz4 snappy z zstd", "Query": "sqlite3", "Schemas": "pcre2-8 protobuf",
-    "CacheScripts": "lua5.1", "XML": "expat", "YAML": "yaml",
+    "Administration": "pcre2-8", "CacheScripts": "lua5.1", "XML": "expat", "YAML": "yaml",
 ]
 
 /// Modules that consist of a system library's headers.

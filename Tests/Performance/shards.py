@@ -92,7 +92,7 @@ def transactions(cluster: Cluster, seconds: int) -> int:
 
 def cache_sets(cluster: Cluster, seconds: int) -> int:
     def send(port: int) -> int:
-        flags = f"-h {cluster.host} -p {port} -t set -n 20000 -r 100000 -d 100 -c 16 -P 16 -q"
+        flags = f"-h {cluster.host} -p {port} -t set -n 20000 -r 100000 -d 100 -c 16 -P 16 --csv"
         return 20_000 * repeat(seconds, lambda _: run(VALKEY_BENCHMARK, *flags.split()))
 
     return in_parallel(send, [node.ports["resp"] for node in cluster.nodes])

@@ -21,6 +21,14 @@ struct Tidy {
             "Sources/Features/CacheScripts/Sandbox.swift", "@unchecked Sendable",
             "a Lua state, which calls a caller's closure while the engine's lock is held"
         ),
+        (
+            "Sources/Fronts/CacheFront/StripedLock.swift", "@unchecked Sendable",
+            "state under several locks, whereas a Mutex owns all that it guards"
+        ),
+        (
+            "Sources/Fronts/EtcdFront/Sessions/EtcdSession.swift", "@unchecked Sendable",
+            "HTTP/2 state that one event loop hands to another"
+        ),
     ]
 
     // What each layer may import from outside, besides FoundationEssentials and its declared packages.

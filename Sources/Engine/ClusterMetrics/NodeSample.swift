@@ -33,6 +33,7 @@ extension NodeSample {
         self.init(cluster: cluster)
         replicas.reserveCapacity(shards.flatMap(\.replicas).reduce(0) { $0 + $1.count })
         for shard in shards {
+            self.cluster.coordinators += shard.coordinators
             page.merge(shard.page)
             for replica in shard.replicas.joined() { replicas[replica.group] = replica }
             for table in shard.traffic {

@@ -89,9 +89,6 @@ extension ClusterSample {
             || state.isReplaying && !state.hasAppliedKnownCommits || !image.hasStarted(shard.node)
         mayAskPeers = state.commonLevel >= .tenancy
         controlVoters = shard.members(.control)?.voters ?? []
-        coordinators = image.coordinators.compactMap {
-            shard.servingTerm($0.group) == nil ? nil : shard.coordinator($0.group)
-        }
     }
 }
 
@@ -107,6 +104,9 @@ public struct ShardSample: Sendable {
     /// One array per call of ``addReplicas(of:from:)``, so that adding one does not copy the others.
     var replicas: [[ReplicaSample]] = []
 
+    /// The states of the coordinators that this shard leads.
+    var coordinators: [CoordinatorState] = []
+
     public init() {}
 
     /// Samples a bounded number of replicas, and returns the slot to continue from, or nil after the last.
@@ -118,6 +118,10 @@ public struct ShardSample: Sendable {
                 table[slot: slot].map { ReplicaSample($0, of: shard) }
             }
         )
-        return end < table.slotCount ? end : nil
+        guard end == table.slotCount else { return end }
+        coordinators = (shard.metadata?.coordinators ?? []).compactMap {
+            shard.servingTerm($0.group) == nil ? nil : shard.coordinator($0.group)
+        }
+        return nil
     }
 }

@@ -14,6 +14,7 @@ public final class ControlPlane {
     public let disks: DiskVerifier
     public let monitor: PeerMonitor
     public let census: MemberCensus
+    public let voters: VoterAnnouncer
     public let membership: MembershipReconciler
     public let leaders: LeaderDirectory
     public let inSync: InSyncTracker
@@ -91,6 +92,7 @@ public final class ControlPlane {
         )
         monitor = PeerMonitor(engine, cluster: cluster, disks: disks)
         census = MemberCensus(engine, cluster: cluster, output: output)
+        voters = VoterAnnouncer(engine, cluster: cluster, census: census)
         membership = MembershipReconciler(
             engine,
             cluster: cluster,
@@ -193,7 +195,10 @@ public final class ControlPlane {
         loads.tick()
         let isCheckDue = engine.context.tick.number % Limits.ticksBetweenMemberChecks == 0
         guard cluster.isHome else { return census.report(isPeriodic: isCheckDue) }
-        if isCheckDue { finishRemovals() }
+        if isCheckDue {
+            finishRemovals()
+            voters.announce()
+        }
         features.tick()
         upgrade.tick()
     }
@@ -220,8 +225,7 @@ public final class ControlPlane {
             adopt(view)
             groupChanges.add(changes)
             if !urgentLeaders.isEmpty { balancer.balance(urgent: Set(urgentLeaders)) }
-        case .peerInput(let inputs, let node):
-            for input in inputs { inbox.handle(input, from: node) }
+        case .peerInput(let inputs, let node): inbox.receive(inputs, from: node)
         case .controlReadCompleted(let number, let outcome): requests.complete(number, outcome)
         case .readControl(let number):
             requests.readControl { [unowned self] outcome in

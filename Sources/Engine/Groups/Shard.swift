@@ -157,7 +157,7 @@ public final class Shard {
         engine.finishTick(snapshotBytesPerSecond: rate, isStarved: isStarved)
     }
 
-    /// Handles a peer's frame on the home shard.
+    /// Handles a peer's frame, and passes on the items that belong to other shards.
     ///
     /// Its checksum is verified unless it `isSound`.
     public func receive(_ frame: ByteSlice, from node: NodeID, isSound: Bool = false) {

@@ -4,7 +4,7 @@ public import MartletModel
 
 /// One shard's endpoint for messages, calls and streams between the fronts and features of two nodes.
 ///
-/// Notes may be lost, duplicated or late. Any shard can send them, but they arrive on the home shard, so
+/// Notes may be lost, duplicated or late. Any shard can send them, but most arrive on the home shard, so
 /// methods are served and called there. The type does no I/O, and is deterministic given its clock.
 public final class PeerRPC {
     /// How long each attempt of a call waits for the response.

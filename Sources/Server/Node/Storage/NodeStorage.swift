@@ -124,5 +124,6 @@ extension ShardMap {
         }
         guard let map = ShardMap(ranges: ranges) else { preconditionFailure("invalid \(layout)") }
         self = map
+        spreadsCoordinators = layout.spreadsCoordinators
     }
 }

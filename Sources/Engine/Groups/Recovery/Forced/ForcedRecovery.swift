@@ -88,7 +88,8 @@ public struct ForcedRecovery: Sendable {
             discardGroups(after: image.lastGroup, in: held)
         }
         for wanted in WantedGroup.all(image) where wanted.id > .lastReserved {
-            let shard = wanted.kind == .coordinator ? 0 : map.shard(of: wanted.id).number
+            let isOnHome = wanted.kind == .coordinator && !map.spreadsCoordinators
+            let shard = isOnHome ? 0 : map.shard(of: wanted.id).number
             try recover(wanted, from: held[shard], of: shard, firstProducer: firstProducer)
         }
     }
