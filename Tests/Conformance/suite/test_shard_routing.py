@@ -2,9 +2,10 @@
 
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from fixtures import spread_coordinators
@@ -24,10 +25,10 @@ def mixed(tmp_path_factory):
         yield cluster
 
 
-def offsets(admin, groups):
+def offsets(cluster, topic, groups):
     def offset(group):
-        found = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)], require_stable=True)
-        return found[group].result().topic_partitions[0].offset
+        with closing(Consumer(cluster.kafka_config({"group.id": group}))) as consumer:
+            return consumer.committed([TopicPartition(topic, 0)], 60)[0].offset
 
     return {group: offset(group) for group in groups}
 
@@ -73,7 +74,7 @@ def test_transactions_and_groups_span_shards(mixed, name):
     with ThreadPoolExecutor(len(groups)) as pool:
         list(pool.map(transact, groups))
     admin = AdminClient(mixed.kafka_config())
-    wait_until(lambda: offsets(admin, groups) == groups, "the offsets", ignore=Exception)
+    wait_until(lambda: offsets(mixed, name, groups) == groups, "the offsets", ignore=Exception)
     wait_until(
         lambda: [each.value().decode() for each in consume(mixed, name)] == list(groups), "the markers"
     )
@@ -109,6 +110,6 @@ def test_a_stored_directory_keeps_its_spread_coordinators(make_cluster):
         archive.extractall(cluster.folder)
     use_shards(cluster.nodes[0], None)
     cluster.start()
-    admin, stored = AdminClient(cluster.kafka_config()), spread_coordinators.OFFSETS
-    wait_until(lambda: offsets(admin, stored) == stored, "the stored offsets", ignore=Exception)
+    stored = spread_coordinators.OFFSETS
+    wait_until(lambda: offsets(cluster, "events", stored) == stored, "the stored offsets", ignore=Exception)
     assert per_shard(cluster.nodes[0], "groups")[0] == 2

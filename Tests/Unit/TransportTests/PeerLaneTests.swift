@@ -42,7 +42,8 @@ import Testing
         #expect(await sender.inbox.fact(.connected(to: second)))
         let bytes = frame(of: first, number: 1, payloadBytes: 1)
         sender.transport.network(of: ShardID(1)).send(ByteSlices(bytes), to: second)
-        try await Task.sleep(for: .milliseconds(100))
+        // By the first ping, an unscreened lane would have delivered its frame.
+        _ = await sender.inbox.first { if case .fact(.roundTrip) = $0 { true } else { false } }
         sender.transport.send(ByteSlices(bytes), to: second)
         let arrived = await [receiver.inbox.frame(), receiver.inbox.frame()]
         #expect(arrived == [.frame(first, bytes), .laneFrame(1, bytes)])

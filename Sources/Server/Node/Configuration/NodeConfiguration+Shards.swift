@@ -20,7 +20,7 @@ struct ShardCapacity {
     var diskBytes: Int?
 
     var shardCount: Int {
-        // Storage threads and workers need the other cores; see docs/performance.md.
+        // Storage threads and workers need cores too: on two, a second shard lowers throughput.
         let bounds = [
             Self.defaultShardsMax, cpuCount * 3 / 4, memoryBytes / Self.memoryBytesPerShard,
             descriptorLimit / Self.descriptorsPerShard,
