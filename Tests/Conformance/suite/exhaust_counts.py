@@ -3,10 +3,12 @@
 import struct
 from functools import partial
 
+from confluent_kafka.admin import AdminClient, NewTopic
+
 from exhaust_metadata import filling
 from exhaust_ports import holding, paused, string
 from harness import wait_until
-from harness.batch_admin import read_acl
+from harness.batch_admin import errors, read_acl
 
 MEMORY = 16 << 30
 OBSERVE = "/v3electionpb.Election/Observe"
@@ -51,7 +53,42 @@ def settings(error, request, site, stack):
     return check
 
 
+def partition_share(site, _):
+    """A dry run counts towards the share like a creation, but starts none of the 90,000 Raft groups."""
+    client = AdminClient(site.hog.kafka_config())
+    topics = [NewTopic(f"n{number}", 9_500, 1) for number in range(10)]
+    futures = client.create_topics(topics, validate_only=True, request_timeout=120)
+    *fitting, last = (future.exception() for future in futures.values())
+    assert not any(fitting) and "share of the cluster's partitions (it has 85500)" in str(last)
+
+
+def add_topic(partitions, account, name):
+    return "".join(errors(account, "create_topics", [NewTopic(name, partitions, 1)]))
+
+
+def add_keyspace(account, name):
+    result = account.cli("keyspace", "create", name, check=False)
+    return result.stderr if result.returncode else ""
+
+
+def within_quota(quota, limit, add, site, _):
+    """A quota for two more items replaces the share, which only tens of thousands would reach."""
+    tenant = site.hog.login.split("/")[0]
+    site.tenants.root.cli("quota", "set", "--tenant", tenant, f"{quota}={limit}")
+    *fitting, last = (add(site.hog, f"n{number}") for number in range(3))
+    assert not any(fitting) and "quota" in last
+
+    def check():
+        assert not add(site.other, f"beside-{tenant}")
+
+    return check
+
+
 ROWS = {
+    "partition-share": partial(holding, partition_share),
+    "topic-count": partial(holding, partial(within_quota, "partitions", 2, partial(add_topic, 1))),
+    "partition-count": partial(holding, partial(within_quota, "partitions", 25, partial(add_topic, 10))),
+    "keyspace-count": partial(holding, partial(within_quota, "keyspaces", 3, add_keyspace)),
     "lock-waiters": partial(holding, lock_waiters),
     "group-settings": partial(
         holding, partial(settings, b"cluster's groups with settings", configure_groups)
