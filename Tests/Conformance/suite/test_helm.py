@@ -62,7 +62,8 @@ def test_the_schema_knows_every_node_setting():
 def test_settings_become_variables(tmp_path):
     values = tmp_path / "values.yaml"
     values.write_text(
-        "config: {quota-backend-bytes: 8589934592, oidc-audience: [a, b], hold-feature-level: true}"
+        "config: {quota-backend-bytes: 8589934592, oidc-audience: [a, b], hold-feature-level: true,"
+        " auth-token-ttl: 60, client-crl-file: /crl}"
     )
     command = (
         program("helm"),
@@ -75,6 +76,7 @@ def test_settings_become_variables(tmp_path):
     statefulset = yaml.safe_load(run(*command, "--show-only=templates/statefulset.yaml").stdout)
     variables = statefulset["spec"]["template"]["spec"]["containers"][0]["env"]
     expected = {"QUOTA_BACKEND_BYTES": "8589934592", "OIDC_AUDIENCE": "a,b", "HOLD_FEATURE_LEVEL": "true"}
+    expected |= {"AUTH_TOKEN_TTL": "60", "CLIENT_CRL_FILE": "/crl"}
     for name, value in expected.items():
         assert {"name": f"MARTLET_{name}", "value": value} in variables
 

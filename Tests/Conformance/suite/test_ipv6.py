@@ -36,12 +36,22 @@ def test_a_pod_listens_on_both_families(network, tmp_path):
     env = {"POD_NAME": "m-0", "POD_DOMAIN": "m.test", "POD_FOUNDERS": "1", "POD_TLS": "false"}
     env |= {"POD_AUTH": "false", "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     env["MARTLET_LISTENER"] = "protocol=http,name=extra,address=0.0.0.0:8081"
+    # A rule for a public listener must not stop the Pod's private first start.
+    ca = Authority(tmp_path)
+    files = "cert-file={},key-file={},client-ca-file={}".format(*ca.issue("server"), ca.cert)
+    env["MARTLET_LISTENER"] += f";protocol=etcd,name=mtls,address=0.0.0.0:2381,auth=certificate,{files}"
+    env["MARTLET_CLIENT_CERT_ALLOWED_CN"] = "alice"
     container = "unshare", "--pid", "--kill-child", "--mount-proc", ROOT / "Packaging/martlet-pod", "start"
     with Process(network.command(*container), tmp_path / "pod.log", env) as pod:
         try:
             check_clients(network, "[fd00::10]", 2379, 9092)
             for address in ("[fd00::10]:8080", "[fd00::10]:8081", "127.0.0.1:8080"):
                 network.run("curl", "--fail", "--noproxy", "*", f"http://{address}/livez")
+            for name in ("alice", "bob"):
+                cert, key = ca.issue(name)
+                tls = "--cacert", ca.cert, "--cert", cert, "--key", key, "https://localhost:2381/version"
+                answer = network.run("sh", "-c", 'curl --noproxy "*" "$@" || true', "curl", *tls)
+                assert ("etcdserver" in answer.stdout) == (name == "alice")
         finally:
             pod.kill()
 
