@@ -1,6 +1,7 @@
 """Administrative operations: their audit, their bounds, and a node without a Kafka listener."""
 
 import struct
+from functools import partial
 
 import pytest
 from confluent_kafka.admin import (
@@ -97,7 +98,7 @@ def test_a_tenant_beyond_its_share_keeps_its_users_and_an_admin_can_add_more(ten
 def test_a_node_without_a_kafka_listener_serves_topics(make_cluster, monkeypatch):
     tenants = with_admin_api(make_cluster(3, secured=True, start=False))
     node = tenants.cluster.nodes[2]
-    command = node.command
+    command = [*node.command, "--metrics-public-names"]
     for flag in ("--kafka", "--kafka-auth"):
         del command[command.index(flag) : command.index(flag) + 2]
     place = next(index for index, word in enumerate(command) if str(word).startswith("protocol=kafka"))
@@ -123,3 +124,30 @@ def test_a_node_without_a_kafka_listener_serves_topics(make_cluster, monkeypatch
     for listing in ("cluster", "keyspaces", "topics", "queues", "users", "acls", "tenants", "connections"):
         assert api.status("GET", listing) == 200, listing
     wait_until(lambda: "DeleteTopics" in str(api.get("audit")), "the audit record", ignore=APIError)
+    check_listings_of_other_nodes(tenants, node)
+
+
+def check_listings_of_other_nodes(tenants, node):
+    """What `node` must ask others for is authorized and metered for its caller."""
+    root = AdminAPI.of(tenants.root, node)
+    acme, nobody = (
+        AdminAPI.of(account, node)
+        for account in (tenants.create_tenant("acme"), tenants.create_user("acme/bob"))
+    )
+
+    def read(path):
+        sample = 'martlet_tenant_requests_total{tenant="acme"}'
+        before, answer = node.metric(sample), acme.get(path)
+        wait_until(lambda: node.metric(sample) > before, f"the charge for {path}")
+        return str(answer)
+
+    acme.post("topics", {"name": "jobs", "replicas": 2})
+    for kind in ("groups", "queues"):
+        path, reset = f"{kind}/own-{kind}", {"topic": "jobs", "to": "start"}
+        wait_until(partial(acme.post, f"{path}/offsets", reset), "a coordinator", ignore=APIError)
+        assert f"own-{kind}" in read(kind) and "jobs" in read(path)
+        assert nobody.items(kind) == root.items(kind) == [] and nobody.status("GET", path) == 403
+    assert "jobs" in read("topics") and nobody.items("topics") == []
+    assert read("traffic") and nobody.status("GET", "traffic") == 403
+    for report in ("diagnostics", "events", "slow-requests"):
+        assert (root.status("GET", report), acme.status("GET", report)) == (200, 403), report
