@@ -2,13 +2,16 @@
 
 import contextlib
 import os
+import shutil
 import tarfile
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from fixtures import references
 from harness import consume, create_topic, produce, wait_until
+from harness.kafka import wait_for_leaders
 from released import unpack
 
 RECORDS = [b"%04d" % number * 75_000 for number in range(60)]
@@ -83,6 +86,44 @@ def test_a_corrupt_batch_is_found_and_repaired(make_cluster):
     wait_until(lambda: "the group is repaired" in node.log, "the repair", 180)
     wait_until(lambda: not damaged.exists(), "the file to be deleted")
     assert values(cluster, "events") == RECORDS
+
+
+@pytest.mark.long
+def test_a_corrupt_reference_does_not_pin_other_files(make_cluster):
+    cluster, node = make_node(make_cluster, "plain")
+    cluster.start()
+    produce(cluster, create_topic(cluster, "deleted"), RECORDS[:30])
+    oldest = wait_until(lambda: min(node.data.rglob("records-*"), default=None), "a kept file")
+    known = set(node.data.rglob("*.refs"))
+    produce(cluster, create_topic(cluster, "damaged"), RECORDS, {"batch.num.messages": 1})
+    (table,) = wait_until(lambda: set(node.data.rglob("*.refs")) - known, "references")
+    node.stop()
+    with table.open("r+b") as file:
+        file.seek(70)
+        file.write(b"rot")
+    node.start()
+    cluster.cli("topic", "delete", "deleted", "--yes")
+    wait_until(lambda: not oldest.exists(), "the file to be deleted")
+
+
+def test_a_single_node_can_accept_the_loss_of_a_journal(make_cluster):
+    cluster, node = make_node(make_cluster, "plain")
+    node.env["MARTLET_SHARDS"] = "3"
+    cluster.start()
+    produce(cluster, create_topic(cluster, "events"), RECORDS[:30])
+    kept = wait_until(lambda: min(node.data.rglob("records-*"), default=None), "a kept file")
+    node.stop()
+    shutil.rmtree(kept.parent)
+    (node.data / "watermarks").unlink()
+    node.start()
+    wait_until(lambda: node.metric("martlet_scrub_damages_total"), "the loss to be reported")
+    first, *_ = produce(cluster, "events", RECORDS[30:])
+    node.restart()
+    admin = AdminClient(cluster.kafka_config())
+    wait_for_leaders(admin, "events")
+    (deletion,) = admin.delete_records([TopicPartition("events", 0, first.offset())]).values()
+    deletion.result(90)
+    assert values(cluster, "events") == RECORDS[30:]
 
 
 def test_references_wait_for_the_feature_level_and_a_new_segment(make_cluster):

@@ -67,8 +67,8 @@ public final class ExtentLedger: Sendable {
         var owners: [String: Owner] = [:]
         var liveOwners: Set<UInt32> = []
 
-        /// The owners with references that could not be read.
-        var unreadOwners: Set<UInt32> = []
+        /// The owners with references that could not be read, and the files that those may name.
+        var unreadOwners: [UInt32: ClosedRange<UInt64>] = [:]
         var lastOwner: UInt32 = 0
         var claimCount = 0
         var isLoaded = false
@@ -79,16 +79,14 @@ public final class ExtentLedger: Sendable {
         /// The corrupt files whose owners have not been reported yet.
         var suspects: Set<UInt64> = []
 
-        func knowsClaims(on file: File) -> Bool {
-            !file.isRecovered || isLoaded && unreadOwners.isEmpty
+        func knowsClaims(on number: UInt64) -> Bool {
+            guard let file = tracked[number] else { return false }
+            return !file.isRecovered || isLoaded && !unreadOwners.values.contains { $0 ~= number }
         }
 
         var oldestChanged: UInt64? {
-            func isKnown(_ number: UInt64) -> Bool {
-                if let file = tracked[number], knowsClaims(on: file) { true } else { false }
-            }
             guard let oldest = changed.min() else { return nil }
-            return isKnown(oldest) ? oldest : changed.filter(isKnown).min()
+            return knowsClaims(on: oldest) ? oldest : changed.filter(knowsClaims).min()
         }
 
         mutating func ownerID(of path: String) -> UInt32 {
@@ -111,7 +109,7 @@ public final class ExtentLedger: Sendable {
         mutating func remove(_ path: String) {
             guard let owner = owners.removeValue(forKey: path) else { return }
             liveOwners.remove(owner.id)
-            unreadOwners.remove(owner.id)
+            unreadOwners[owner.id] = nil
             claimCount -= owner.claimCount
             for number in owner.files where tracked[number]?.isReleased == true {
                 changed.insert(number)
@@ -142,7 +140,7 @@ extension ExtentLedger {
             guard let file = state.tracked[number] else { return false }
             state.offers = state.offers.filter { $0.value.file != number }
             let live = state.liveOwners
-            if !state.knowsClaims(on: file) { return true }
+            if !state.knowsClaims(on: number) { return true }
             if file.claims.contains(where: { live.contains($0.owner) }) { return true }
             state.tracked[number] = nil
             return false
@@ -170,6 +168,7 @@ extension ExtentLedger {
     ) -> JournalExtent? {
         state.withLock { state in
             guard state.claimCount < policy.referencesMax, let payload = state.offers[entry],
+                payload.file >= state.owners[owner]?.files.last ?? 0,
                 state.tracked[payload.file].map({ $0.isDense && !$0.isCorrupt }) == true
             else { return nil }
             let extent = payload[payload.byteCount - byteCount..<payload.byteCount]
@@ -184,13 +183,14 @@ extension ExtentLedger {
         state.withLock { state in
             state.remove(owner)
             let id = state.ownerID(of: owner)
-            for extent in extents {
-                if let extent {
-                    state.add(extent, to: owner, cipher)
-                } else {
-                    state.unreadOwners.insert(id)
-                }
-            }
+            for case let extent? in extents { state.add(extent, to: owner, cipher) }
+            guard let first = extents.firstIndex(where: { $0 == nil }),
+                let last = extents.lastIndex(where: { $0 == nil })
+            else { return }
+            // An owner claims in file order, so the neighbors bound what is unreadable.
+            let lower = extents[..<first].last??.file ?? 0
+            let upper = extents[(last + 1)...].first??.file ?? UInt64.max
+            state.unreadOwners[id] = lower <= upper ? lower...upper : 0...UInt64.max
         }
     }
 

@@ -39,6 +39,9 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     private let extents: ExtentFiles<Base>
     private var segments: [FileID: SplicedFile<Base>] = [:]
 
+    /// Whether `check` covers journal files; if not, their loss shows only when their bytes are read.
+    public var checksJournalFiles = true
+
     /// `cipher` and `ledger` are the journal's; a disk that only reads needs no ledger.
     public init(
         _ base: Base,
@@ -61,7 +64,7 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     }
 
     public func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError? {
-        try segments[file]?.check(upTo: byteCount)
+        try segments[file]?.check(upTo: byteCount, withJournalFiles: checksJournalFiles)
     }
 
     public func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError) {

@@ -75,11 +75,11 @@ final class SplicedFile<Base: Disk> {
     }
 
     /// Returns the damage if a file that the first `byteCount` bytes need is missing or too short.
-    func check(upTo byteCount: Int) throws(DiskError) -> StorageError? {
+    func check(upTo byteCount: Int, withJournalFiles: Bool) throws(DiskError) -> StorageError? {
         let table = try table()
         guard !table.isEmpty else { return nil }
         let (count, last) = table.head(before: byteCount)
-        for case let reference? in table[..<count] {
+        for case let reference? in table[..<count] where withJournalFiles {
             if let damage = try extents.check(reference.extent) { return damage }
         }
         let size = try disk.size(of: log) + (last?.omittedBytes ?? 0)

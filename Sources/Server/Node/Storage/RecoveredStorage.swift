@@ -181,11 +181,10 @@ struct RecoveredStorage: Sendable {
             floor: plan.layout.segmentFloor,
             as: .background(plan.scheduler)
         )
-        let store = try SnapshotStore(
-            on: id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger),
-            in: id.groupsFolder,
-            settings: JournalSettings()
-        )
+        let files = id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger)
+        // A single node's operator may accept the loss of any journal but the home shard's.
+        files.checksJournalFiles = plan.hasPeers || id == .home
+        let store = try SnapshotStore(on: files, in: id.groupsFolder, settings: JournalSettings())
         let folders = try store.groups()
         try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
         var segments = SegmentSettings()
