@@ -119,8 +119,10 @@ public final class ShareCoordinatorRuntime {
             now: now
         )
         for command in removals { propose(command) { _ in } }
+        let latest = now + log.host.groupSettings.offsetsCheckInterval
+        nextCleanup = min(nextCleanup, latest)
         guard now >= nextCleanup else { return }
-        nextCleanup = now + log.host.groupSettings.offsetsCheckInterval
+        nextCleanup = latest
         guard groupIDs.contains(where: { group($0)?.isEmpty == true }) else { return }
         let waiter = log.host.waiter { [self] in if $0.isReadable { forgetDeletedTopics() } }
         log.shard.read(.control, for: waiter)

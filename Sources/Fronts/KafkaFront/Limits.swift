@@ -80,6 +80,9 @@ public enum Limits {
     /// How long a request waits for an election before it is answered with what is known.
     static let deferralNanoseconds: UInt64 = 10_000_000_000
 
+    /// The longest wait of CreateTopics and CreatePartitions for leaders, whatever their timeout.
+    static let creationNanosecondsMax: UInt64 = 300_000_000_000
+
     /// How long listings wait for a new group's first leader.
     static let firstElectionNanoseconds: UInt64 = 3_000_000_000
 

@@ -1,9 +1,12 @@
-"""Kafka's names for clients: certificate subjects and client IDs."""
+"""Kafka's names for clients: certificate subjects and client IDs; settings in backups."""
 
 import json
 import struct
+from contextlib import closing
 
 import pytest
+from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from kafka.protocol.metadata import MetadataRequest
 
 from harness.admin import with_admin_api
@@ -85,3 +88,36 @@ def test_a_client_id_quota_is_restored_from_a_backup(tenants):
         assert not is_set()
         tenants.root.cli("backup", "restore", saved, "--skip-existing", role="http-tls")
         assert is_set()
+
+
+def test_a_restore_accepts_what_earlier_settings_allowed(tenants):
+    root, name = tenants.root, "share.session.timeout.ms"
+    admin = AdminClient(root.kafka_config())
+    limits = {"offset.metadata.max.bytes": 9000, "group.share.max.session.timeout.ms": 99000}
+
+    def alter(operation, value=None):
+        entry = ConfigEntry(name, value, incremental_operation=operation)
+        group = ConfigResource("group", "jobs", incremental_configs=[entry])
+        admin.incremental_alter_configs([group])[group].result(60)
+        return group
+
+    create_topic(root, "noted")
+    set_rules(tenants, "RULE:^(?:.*,)?CN=([^,]+).*$/$1/")
+    acl = ("--allow", "CN=b,O=A", "--operation", "read", "--topic", "noted")
+    root.cli("acl", "add", *acl)
+    root.cli("cluster", "config", "set", *(f"{key}={value}" for key, value in limits.items()))
+    alter(AlterConfigOpType.SET, "90000")
+    with closing(Consumer(root.kafka_config({"group.id": "notes"}))) as consumer:
+        consumer.commit(offsets=[TopicPartition("noted", 0, 0, "m" * 8000)], asynchronous=False)
+        root.cli("cluster", "config", "unset", *limits)
+        saved = json.loads(root.cli("backup", "create", "-o", "json", role="http-tls").stdout)["id"]
+        group = alter(AlterConfigOpType.DELETE)
+        admin.delete_consumer_groups(["notes"])["notes"].result(60)
+        admin.delete_topics(["noted"])["noted"].result(60)
+        root.cli("acl", "remove", *acl)
+        root.cli("cluster", "config", "unset", "ssl.principal.mapping.rules")
+        for flags in (["--dry-run"], []):
+            report = root.cli("backup", "restore", saved, "--skip-existing", *flags, role="http-tls").stdout
+            assert "ssl.principal.mapping.rules=" in report and "allow CN=b,O=A read" in report
+        assert consumer.committed([TopicPartition("noted", 0)], 60)[0].metadata == "m" * 8000
+    assert admin.describe_configs([group])[group].result(60)[name].value == "90000"

@@ -128,6 +128,21 @@ struct TenancyCodecTests {
         #expect(try MetadataImage(decoding: image.encoded) == image)
     }
 
+    @Test func aSnapshotWithClientQuotasOpens() throws {
+        let fixture = """
+            AAAAAP8DAAAAAAAAAAAAAAAAAAAAAAAAAOkHAQAAAAAAAQAA\
+            AAAHZGVmYXVsdAQAAAAAAAEBA2FubgNldGwBAwk=
+            """
+        let bytes = try #require(Base64.decode(Array(fixture.utf8)))
+        let image = try MetadataImage(decoding: ByteSlice(bytes))
+        let entry = ClientQuotas(
+            .init(user: "ann", client: "etl"),
+            Quotas([.readBytesPerSecond: 9])
+        )
+        #expect(image.tenancy.defaultTenant.clientQuotas == [entry])
+        #expect(Base64.encode(image.encoded).text == fixture)
+    }
+
     @Test func aLevel8SnapshotOpens() throws {
         let image = image(isPlacementEnabled: true)
         let bytes = try #require(

@@ -16,7 +16,7 @@ import Testing
     init() throws { try cluster.prepareOrders(replicas: 3) }
 
     /// One node cannot campaign, so the partitions that prefer it have to wait for an election timeout.
-    @Test(arguments: [false, true], [0, 30_000] as [Int32])
+    @Test(arguments: [false, true], [0, 1, 30_000] as [Int32])
     func newPartitionsHaveLeaders(grows: Bool, timeout: Int32) throws {
         let controller = try #require(cluster.leader(of: .control))
         let others = cluster.brokers.filter { $0 !== controller }
@@ -24,21 +24,30 @@ import Testing
         // All brokers count alike, and the ID of a new topic must differ from that of the first.
         _ = controller.fronts[0].context.environment.random.next()
         let name: ByteSlice = grows ? "orders" : "new"
+        let code: KafkaErrorCode
         if grows {
             let request = CreatePartitionsRequest(
                 topics: [.init(name: name, count: 9, assignments: nil)],
                 timeoutMs: timeout
             )
-            let _: CreatePartitionsResponse = try cluster.ask(controller, request, version: 3)
+            let response: CreatePartitionsResponse = try cluster.ask(
+                controller,
+                request,
+                version: 3
+            )
+            code = response.topics[0].errorCode
         } else {
             let request = CreateTopicsRequest(
                 topics: [.init(name: name, numPartitions: 6, replicationFactor: 3)],
                 timeoutMs: timeout
             )
-            let _: CreateTopicsResponse = try cluster.ask(controller, request, version: 7)
+            let response: CreateTopicsResponse = try cluster.ask(controller, request, version: 7)
+            code = response.topics[0].errorCode
         }
+        let expected: KafkaErrorCode = timeout == 1 ? .requestTimedOut : .none
+        #expect(code == expected)
         let groups = controller.shard.metadata?.topic(named: name.text)?.partitions.suffix(6) ?? []
-        #expect(groups.allSatisfy { cluster.leader(of: $0.group) != nil } == (timeout > 0))
+        #expect(groups.allSatisfy { cluster.leader(of: $0.group) != nil } == (timeout > 1))
         let listed: MetadataResponse = try cluster.ask(
             others[1],
             MetadataRequest(topics: [.init(name: name)]),

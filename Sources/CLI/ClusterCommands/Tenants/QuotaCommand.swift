@@ -84,7 +84,8 @@ struct QuotaCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the quotas of a tenant and of its users."
+            abstract: "List the quotas of a tenant and of its users.",
+            discussion: "For the quotas of Kafka client IDs, use kafka-configs.sh."
         )
 
         @OptionGroup var tenant: TenantOption

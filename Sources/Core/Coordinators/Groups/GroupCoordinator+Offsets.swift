@@ -63,10 +63,7 @@ extension GroupCoordinator {
         _ turn: inout GroupTurn
     ) -> (commits: [OffsetCommit], results: [PartitionResult])? {
         // A lowered limit does not stop a restore.
-        let limit = max(
-            settings.offsetMetadataBytesMax,
-            isRestore ? Limits.offsetMetadataBytesMax : 0
-        )
+        let limit = isRestore ? Limits.storedMetadataBytesMax : settings.offsetMetadataBytesMax
         let results = commits.map {
             PartitionResult(place: $0.place, error: error ?? $0.fault(metadataBytesMax: limit))
         }

@@ -23,7 +23,11 @@ struct AccessRestorer {
     private var cluster: ClusterAccess { restorer.cluster }
     private var report: RestoreReport { restorer.report }
 
-    init(_ restorer: Restorer, _ tenant: BackupCatalog.Tenant) {
+    /// Whether the restore brings principal mapping rules, which a dry run does not find in the cluster.
+    private let mapsSubjects: Bool
+
+    init(_ restorer: Restorer, _ tenant: BackupCatalog.Tenant, mapsSubjects: Bool) {
+        self.mapsSubjects = mapsSubjects
         self.restorer = restorer
         self.tenant = tenant
     }
@@ -214,7 +218,8 @@ struct AccessRestorer {
         guard tenant.users[user] == nil else { return binding.problem }
         let record =
             image.tenancy[name: tenant.name] ?? TenantRecord(id: TenantID(.max), name: tenant.name)
-        return binding.problem(in: record, of: image, acceptsTokens: restorer.acceptsTokens)
+        let isAnyNameValid = restorer.acceptsTokens || mapsSubjects && user.contains("=")
+        return binding.problem(in: record, of: image, acceptsTokens: isAnyNameValid)
     }
 }
 

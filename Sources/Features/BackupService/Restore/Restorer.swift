@@ -35,7 +35,7 @@ struct Restorer: Sendable {
             try await report.attempt("tenant \(tenant.name)") {
                 try await restore(
                     tenant,
-                    withAccess: plan.includesAccess,
+                    of: plan,
                     replacing: preflight.replaced
                 )
             }
@@ -65,10 +65,12 @@ struct Restorer: Sendable {
 
     private func restore(
         _ tenant: BackupCatalog.Tenant,
-        withAccess: Bool,
+        of plan: RestorePlan,
         replacing replaced: Set<String>
     ) async throws {
-        let access = AccessRestorer(self, tenant)
+        let withAccess = plan.includesAccess
+        let mapsSubjects = plan.catalog.settings[ClusterConfigChange.principalRulesSetting] != nil
+        let access = AccessRestorer(self, tenant, mapsSubjects: mapsSubjects)
         if withAccess { try await access.restoreRecord() }
         try await QuotaHeadroom(restorer: self, tenant: tenant).during {
             // Running clients write as soon as they can log in, such as to register a schema or an

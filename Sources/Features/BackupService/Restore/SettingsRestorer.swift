@@ -20,13 +20,17 @@ struct SettingsRestorer {
 
     func restore(ofCluster settings: [String: String]) async throws {
         let current = try await cluster.metadata().clusterSettings.byName
-        try await add(settings, to: current, "cluster setting") { part in
+        let added = try await add(settings, to: current, "cluster setting") { part in
             try await cluster.withKafka {
                 try await $0.changeClusterSettings(
                     part.map { ($0.key, $0.value) },
                     isDryRun: restorer.isDryRun
                 )
             }
+        }
+        let name = ClusterConfigChange.principalRulesSetting
+        if let rules = added[name] {
+            restorer.report.changeAccess(["cluster setting \(name)=\(rules)"])
         }
     }
 

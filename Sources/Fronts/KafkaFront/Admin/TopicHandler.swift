@@ -38,29 +38,36 @@ struct TopicHandler: RequestHandler {
         } completion: { results in
             let errors = results.map(\.error)
             awaitLeaders(of: request.topics.map(\.name), errors, request.timeoutMs, call) {
+                errors in
                 replyCreated(request, results.map { try? $0.get() }, errors, call)
             }
         }
     }
 
-    /// Waits for the first leaders of the topics without an error.
+    /// Waits for the first leaders of the topics without an error, and adds one for those still electing.
     ///
-    /// The change is committed, and its retry would fail. The wait therefore ends well before the client's timeout.
+    /// The change is committed, and its retry would fail. The wait therefore ends before the client's timeout.
     private func awaitLeaders(
         of names: [ByteSlice],
         _ errors: [AdminError?],
         _ timeoutMilliseconds: Int32,
         _ call: Call,
-        then body: @escaping () -> Void
+        then body: @escaping ([AdminError?]) -> Void
     ) {
-        let groups = zip(names, errors).filter { $0.1 == nil }
-            .compactMap { authorizer(call).topic(named: $0.0) }.flatMap(\.topic.partitions)
-        let patience = min(
-            UInt64(max(0, timeoutMilliseconds)) * 1_000_000 / 2,
-            Limits.deferralNanoseconds
-        )
-        guard patience > 0 else { return body() }
-        context.elections.wait(for: groups, until: call.arrivedAt + patience, call, then: body)
+        guard timeoutMilliseconds > 0 else { return body(errors) }
+        let groups: [[ReplicatedGroup]] = zip(names, errors).map { name, error in
+            error == nil ? authorizer(call).topic(named: name)?.topic.partitions ?? [] : []
+        }
+        let timeout = UInt64(timeoutMilliseconds) * 1_000_000
+        let deadline = call.arrivedAt + min(timeout / 5 * 4, Limits.creationNanosecondsMax)
+        let elections = context.elections
+        elections.wait(for: Array(groups.joined()), until: deadline, call) { [unowned elections] in
+            let late = AdminError(
+                .requestTimedOut,
+                "the partitions were created, but some are still electing a leader"
+            )
+            body(zip(groups, errors).map { $0.contains(where: elections.isElecting) ? late : $1 })
+        }
     }
 
     /// Why a name cannot be given to a new topic, or nil if it can.
@@ -123,7 +130,8 @@ struct TopicHandler: RequestHandler {
                 answer.errorCode = error.code
                 answer.errorMessage = error.message
                 answer.configs = nil
-            } else if let creation {
+            }
+            if let creation {
                 answer.topicID = KafkaUUID(creation.id)
                 answer.numPartitions = Int32(clamping: creation.partitionCount)
                 answer.replicationFactor = Int16(clamping: creation.replicationFactor)
@@ -218,19 +226,16 @@ struct TopicHandler: RequestHandler {
                 isDryRun: request.validateOnly
             ).plan(in: state)
         } completion: { results in
-            let topics = zip(request.topics, results.map(\.error)).map { topic, error in
-                CreatePartitionsResponse.Topic(
-                    name: topic.name,
-                    errorCode: error?.code ?? .none,
-                    errorMessage: error?.message
-                )
-            }
-            awaitLeaders(
-                of: request.topics.map(\.name),
-                results.map(\.error),
-                request.timeoutMs,
-                call
-            ) {
+            let timeout = request.validateOnly ? 0 : request.timeoutMs
+            awaitLeaders(of: request.topics.map(\.name), results.map(\.error), timeout, call) {
+                errors in
+                let topics = zip(request.topics, errors).map { topic, error in
+                    CreatePartitionsResponse.Topic(
+                        name: topic.name,
+                        errorCode: error?.code ?? .none,
+                        errorMessage: error?.message
+                    )
+                }
                 reply(CreatePartitionsResponse(topics: topics), to: call)
             }
         }

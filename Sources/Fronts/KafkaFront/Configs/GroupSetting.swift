@@ -3,6 +3,7 @@ internal import MartletController
 internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A setting of a GROUP config resource.
 protocol GroupSettingDefinition: Sendable {
@@ -21,6 +22,11 @@ protocol GroupSettingDefinition: Sendable {
 extension GroupSettingDefinition {
     /// Nil unless the setting is a number.
     var numeric: GroupDefault? { GroupDefault.of(groupSetting: rawValue) }
+
+    /// Whether the widest bounds that a cluster can have would admit the value.
+    func isPossibleNumber(_ text: String) -> Bool {
+        Int64(text).flatMap { numeric?.value.range.contains($0) } ?? false
+    }
 
     /// Checks a value against the cluster's bounds; returns nil unless the setting is a number.
     func number(_ text: String, in cluster: ClusterSettings) throws(AdminError) -> String? {
@@ -125,6 +131,9 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
     ) throws(AdminError) -> ClusterRecord {
         let group = authorizer.call.scope.storedID(try groupID(alteration.resource.name))
         let cluster = authorizer.context.metadata.clusterSettings
+        // A backup's values were accepted under the bounds of their time, which older nodes cannot change.
+        let level = authorizer.context.shard.metadata?.level ?? .first
+        let isRestore = authorizer.call.scope.identity.isBackup && level >= .isolation
         var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? definitions.map(\.rawValue) : []
         for (name, operation) in try alteration.operations() {
@@ -133,17 +142,16 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
                 throw AdminError(.invalidConfig, "unknown group setting '\(name)': use \(known)")
             }
             if let value = try operation.scalarValue(of: name) {
-                config.settings.append(
-                    TopicSetting(name: name, value: try setting.canonical(value, in: cluster))
-                )
+                let isKept = isRestore && setting.isPossibleNumber(value)
+                let text = isKept ? value : try setting.canonical(value, in: cluster)
+                config.settings.append(TopicSetting(name: name, value: text))
             } else {
                 removed.append(name)
             }
         }
         let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
-        try cluster.validateHeartbeats(
-            overrides: current.filter { !removed.contains($0.name) } + config.settings
-        )
+        let overrides = current.filter { !removed.contains($0.name) } + config.settings
+        if !isRestore { try cluster.validateHeartbeats(overrides: overrides) }
         try ShareSetting.authorize(config.settings, authorizer)
         return .groupConfigured(config, removed: removed)
     }

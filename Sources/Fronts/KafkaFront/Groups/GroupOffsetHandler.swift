@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletCoordinatorService
 internal import MartletCoordinators
+internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
@@ -38,7 +39,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
         )
         var commit = CommitOffsetsRequest(identity: identity, commits: commits)
         commit.reportsMissingGroup = call.version >= 9
-        commit.isRestore = call.scope.identity.isBackup
+        commit.isRestore = call.scope.identity.isBackup && commits.allSatisfy(isReadableByAllNodes)
         let error = coordinators.submit(.commitOffsets(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }
@@ -51,6 +52,11 @@ struct GroupOffsetHandler: CoordinatorHandler {
         if let error {
             reply(OffsetCommitResponse(request, known, call.version) { _ in error.code }, to: call)
         }
+    }
+
+    private func isReadableByAllNodes(_ commit: OffsetCommit) -> Bool {
+        commit.metadata.count <= MartletCoordinators.Limits.offsetMetadataBytesMax
+            || (shard.metadata?.level ?? .first) >= .isolation
     }
 
     func fetchOffsets(_ request: OffsetFetchRequest, _ call: Call) {

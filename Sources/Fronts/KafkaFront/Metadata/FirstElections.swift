@@ -58,7 +58,8 @@ final class FirstElections: RequestHandler {
         wait(for: electing, until: latest, call, then: body)
     }
 
-    private func isElecting(_ group: ReplicatedGroup) -> Bool {
+    /// Whether the group has yet to elect its first leader, and can.
+    func isElecting(_ group: ReplicatedGroup) -> Bool {
         isNew(group.group) && group.replicas.count { !shard.isDown($0) } * 2 > group.replicas.count
     }
 

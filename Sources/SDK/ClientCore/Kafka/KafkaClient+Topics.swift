@@ -52,6 +52,8 @@ extension KafkaClient {
         guard let created = response.topics.first else {
             throw .invalidResponse("CreateTopics lacks the requested topic")
         }
+        // The topic exists and is still electing leaders, which later requests wait for.
+        if created.errorCode == .requestTimedOut, created.numPartitions > 0 { return created }
         try created.errorCode.check(created.errorMessage, about: "topic '\(name)'")
         return created
     }
