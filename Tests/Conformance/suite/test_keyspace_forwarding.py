@@ -5,6 +5,8 @@ One node is also only a Raft learner in the control group and the default keyspa
 
 import json
 import queue
+import signal
+import time
 from types import SimpleNamespace
 
 import grpc
@@ -204,6 +206,26 @@ def test_forwarding_fails_over_when_the_holder_is_killed(cluster, keyspace):
     wait_until(lambda: is_ready(origin, name), "the keyspace to be ready on the origin")
     for node in cluster.running:
         node.wait_ready()
+
+
+@pytest.mark.long
+def test_a_forwarded_watch_outlasts_a_long_election(cluster, keyspace):
+    name, origin = keyspace.name, keyspace.origin
+    client, holder = cluster.etcd(origin, name), leader(cluster, name)
+    events = watch(client, b"k")
+    successor, *paused = (node for node in cluster.nodes if node not in (origin, holder))
+    target = status(cluster.etcd(successor, name)).header.member_id
+    cluster.etcd(holder, name).maintenance.MoveLeader(rpc.MoveLeaderRequest(targetID=target))
+    try:
+        for node in paused:
+            node.process.send_signal(signal.SIGSTOP)
+        # The successor steps down, and the origin remembers it for longer than this.
+        time.sleep(6)
+    finally:
+        for node in paused:
+            node.process.send_signal(signal.SIGCONT)
+    put(client, b"k", b"v")
+    assert next(events).events[0].kv.value == b"v"
 
 
 def test_watches_and_leases_continue_when_the_keyspace_moves(cluster, keyspace):

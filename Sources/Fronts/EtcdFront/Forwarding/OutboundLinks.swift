@@ -29,6 +29,9 @@ final class OutboundLinks {
         fileprivate var usedAt: Instant
         fileprivate var leaderlessSince: Instant?
 
+        /// Since when this node has known a leader while the holder has reported none.
+        fileprivate var cutOffSince: Instant?
+
         fileprivate init(
             id: UInt64,
             group: GroupID,
@@ -196,14 +199,27 @@ final class OutboundLinks {
             guard now < deadline else { return fail(link) }
             return sender.send(.connect, id: link.id, about: link.group, to: link.holder)
         }
-        if transport.hasTimedOut { return fail(link) }
+        if transport.hasTimedOut || isCutOff(link) { return fail(link) }
         if let since = link.leaderlessSince, now >= since + context.settings.leaderlessNanoseconds {
-            // A holder that is cut off from a known leader would leave its watches behind.
-            let leader = context.shard.leader(of: link.group)?.node
-            if let leader, leader != link.holder { return fail(link) }
             retire(link)
         }
         transport.flush()
+    }
+
+    /// Whether the keyspace goes on without the holder, which would leave its watches behind.
+    ///
+    /// During a long election this node may still know the former leader, or learn of the next one before
+    /// the holder reports it. The disagreement must therefore outlast a leader's announcement.
+    private func isCutOff(_ link: Link) -> Bool {
+        guard link.leaderlessSince != nil, let leader = context.shard.leader(of: link.group)?.node,
+            leader != link.holder
+        else {
+            link.cutOffSince = nil
+            return false
+        }
+        let since = link.cutOffSince ?? context.now
+        link.cutOffSince = since
+        return context.now >= since + 3 * context.settings.leaderlessNanoseconds
     }
 
     private func retireIfOutranked(_ link: Link) -> Bool {
