@@ -43,7 +43,12 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public var hasUsers: Bool { keyspace.access.hasUsers }
 
     /// Whether an unfinished import makes the keyspace reject reads and writes.
-    public var isImporting: Bool { keyspace.isImporting }
+    ///
+    /// A mirror's first snapshot counts from before its download, and also in a keyspace with users.
+    public var isImporting: Bool {
+        keyspace.isImporting
+            || keyspace.isMirror && keyspace.revision == .initial && keyspace.contentImportID == nil
+    }
 
     public var viewByteCount: Int { account?.view?.byteCount ?? 0 }
 

@@ -50,6 +50,16 @@ def test_a_copy_of_etcd_has_its_history_and_leases(single, tmp_path):
     with RealEtcd(tmp_path) as etcd, etcd.client() as source, Operator(tmp_path) as operator:
         words, target = sides(etcd.address, single.endpoints), single.etcd()
         compacted = write_history(source)
+        # Before its first snapshot, the copy must not pass for an empty keyspace.
+        operator.env["TMPDIR"] = str(tmp_path / "missing")
+        mirror = operator.start(*words, "--keep-revisions")
+        wait_for_log(mirror, "set TMPDIR")
+        for read in (lambda: target.get(b"a"), lambda: target.kv.Txn(rpc.TxnRequest())):
+            with pytest.raises(grpc.RpcError, match="has not finished"):
+                read()
+        assert "incomplete" in operator.cli("mirror", "status", *words).stdout
+        mirror.stop()
+        del operator.env["TMPDIR"]
         mirror = operator.start(*words, "--keep-revisions")
         wait_until_equal(source, target)
         write_history(source)

@@ -167,8 +167,9 @@ final class KVHandler: CallHandler {
     }
 
     private func read(_ call: Call, _ request: TxnRequest) {
-        guard let keyspace = calls.requireMachine(call)?.keyspace else { return }
-        if keyspace.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
+        guard let machine = calls.requireMachine(call) else { return }
+        if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
+        let keyspace = machine.keyspace
         let login = call.login
         let header = calls.header(call, revision: 0)
         let isSlow = keyspace.keysHeld > Limits.keysInTransactionOnLoopMax && request.readsRanges
