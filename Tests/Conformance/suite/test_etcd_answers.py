@@ -217,6 +217,11 @@ def test_a_burst_of_gzip_requests_is_bounded(client):
     assert grpc_call(client, large, method="KV/Range") == [0, ""]
 
 
+def test_a_client_that_expects_it_is_told_to_continue(client):
+    response = client.request("POST", "/v3/kv/range", b'{"key":"YQ=="}', {"expect": "100-continue"})
+    assert (response.interim, response.headers[":status"]) == ({":status": "100"}, "200")
+
+
 def test_json_streams_share_a_connection_with_grpc(client):
     def watchers():
         page = client.request("GET", "/metrics").body

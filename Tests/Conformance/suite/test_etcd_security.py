@@ -11,9 +11,11 @@ import grpc
 import pytest
 
 from harness import Authority, EtcdClient, Node, free_port, rpc, run, wait_until
+from harness.certificates import P256
 from harness.http2 import HTTP2Client
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
+PSS = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"]
 
 
 class Member(Node):
@@ -82,7 +84,10 @@ def test_clients_are_filtered_by_host_name_and_revocation(cluster, tmp_path):
     good, lost = ca.issue("good", "DNS:*.apps.test"), ca.issue("lost", "IP:127.0.0.9")
     below, hidden = listed.issue("below", "IP:127.0.0.9"), unlisted.issue("hidden", "IP:127.0.0.9")
     Path(hidden.cert).write_text(Path(hidden.cert).read_text() + Path(unlisted.cert).read_text())
-    bundle.write_text(Path(ca.cert).read_text() + Path(listed.cert).read_text())
+    rsa = Authority(tmp_path, "rsa")
+    rsa._create("rsa", "/CN=rsa", ["rsa:2048", *PSS])
+    pss = rsa.issue("pss", "IP:127.0.0.9", key_type=[*P256, *PSS, "-sha384"])
+    bundle.write_text("".join(Path(each.cert).read_text() for each in (ca, listed, rsa)))
     node.settings |= {"trusted-ca-file": bundle, "client-cert-allowed-hostname": "web.apps.test,127.0.0.9"}
     node.settings["client-crl-file"] = ca.cert
     assert "not a complete certificate revocation list" in run(*node.command, check=False).stderr
@@ -92,12 +97,12 @@ def test_clients_are_filtered_by_host_name_and_revocation(cluster, tmp_path):
     node.start()
     assert not any(map(node.accepts, (ca.issue("web.apps.test"), hidden, None)))
     assert "kvs" not in node.call("kv/range", good, key="YQ==")
-    assert all(map(node.accepts, (good, lost, below)))
+    assert all(map(node.accepts, (good, lost, below, pss)))
     node.logs("names no allowed host")
 
     with node.connect(lost) as revoked, node.connect(good) as kept:
         revoked.request("GET", "/version")
-        crl.write_text(revocations(listed) + revocations(ca, lost, listed))
+        crl.write_text(revocations(listed) + revocations(ca, lost, listed) + revocations(rsa, pss))
         node.process.send_signal(signal.SIGHUP)
         with pytest.raises(ConnectionError):
             revoked.read_until(lambda: False)
@@ -105,7 +110,7 @@ def test_clients_are_filtered_by_host_name_and_revocation(cluster, tmp_path):
     crl.write_text("")
     node.process.send_signal(signal.SIGHUP)
     node.logs("the previous files stay in use")
-    assert [node.accepts(each) for each in (good, lost, below)] == [True, False, False]
+    assert [node.accepts(each) for each in (good, lost, below, pss)] == [True, False, False, False]
 
 
 def test_peers_are_filtered_by_common_name_and_revocation(cluster, tmp_path):

@@ -59,6 +59,9 @@ final class HTTP2Gateway {
             uploads[stream] = Upload(request: request, method: method, headBytes: headBytes)
             uploadBytes += headBytes
             advance(stream, isComplete: !hasBody)
+            if request.expectsContinue, uploads[stream] != nil {
+                http.respondHeaders(stream, status: 100, [])
+            }
         } catch {
             respond(error.response, to: head, on: stream)
         }

@@ -97,7 +97,7 @@ extension HTTP2Connection {
         endStream: Bool = false
     ) -> Bool {
         guard let slot = openSlot(stream), !streams[slot].areHeadersSent else { return false }
-        streams[slot].areHeadersSent = true
+        streams[slot].areHeadersSent = status >= 200  // Another head follows an interim one.
         var block: [UInt8] = []
         encoder.begin(into: &block)
         encoder.encode(HeaderField(":status", ByteSlice("\(status)")), .none, into: &block)

@@ -13,6 +13,7 @@ import h2.events
 class Response:
     stream: int
     headers: dict = field(default_factory=dict)
+    interim: dict | None = None
     body: bytes = b""
     is_complete: bool = False
 
@@ -71,6 +72,8 @@ class HTTP2Client:
             match event:
                 case h2.events.ResponseReceived() | h2.events.TrailersReceived():
                     self._responses[event.stream_id].headers |= dict(event.headers)
+                case h2.events.InformationalResponseReceived():
+                    self._responses[event.stream_id].interim = dict(event.headers)
                 case h2.events.DataReceived():
                     self._responses[event.stream_id].body += event.data
                     self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
