@@ -52,6 +52,7 @@ final class ServerObserver: ShardObserver {
 
     func didTick(_ shard: Shard) {
         housekeeping?.peers.passTick(of: shard)
+        if let warning = housekeeping?.peers.checkNames(on: shard) { log.tell(warning) }
         // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.
         housekeeping?.trimmer.passTick(
             recordBytes: shard.recordBytes,

@@ -7,7 +7,7 @@ from harness import rpc, wait_until
 from ports import free_port
 
 
-def restart_with(cluster, ports, names_joiners=False):
+def restart_with(cluster, ports, names_joiners=False, flags=()):
     def entries(nodes):
         return ",".join(f"{node.name}={node.peer}" for node in nodes)
 
@@ -18,7 +18,7 @@ def restart_with(cluster, ports, names_joiners=False):
     for node in founders:
         node.membership = ["--cluster", entries(founders)]
     for node in cluster.nodes:
-        node.flags = ["--peer-addresses", entries(cluster.nodes)] if names_joiners else []
+        node.flags = ["--peer-addresses", entries(cluster.nodes)] if names_joiners else list(flags)
     client = cluster.start().etcd()
 
     def are_recorded():
@@ -35,7 +35,8 @@ def test_founders_take_new_and_each_others_addresses(make_cluster):
     cluster = make_cluster(3)
     cluster.etcd().put(b"k", b"v")
     first, second, _ = (node.ports["peer"] for node in cluster.nodes)
-    restart_with(cluster, [second, first, free_port()])
+    restart_with(cluster, [second, first, free_port()], flags=["--peer-addresses", f"N2=127.0.0.1:{first}"])
+    wait_until(lambda: "unknown=N2" in cluster.nodes[0].log, "a warning about the misspelt name")
 
 
 @pytest.mark.long

@@ -29,6 +29,7 @@ final class PeerDirectory {
     private var shown: [PeerAddress] = []
     private var searches: [Search] = []
     private var connected: Set<NodeID> = []
+    private var hasCheckedNames = false
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
     private var source: (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID])?
@@ -71,6 +72,29 @@ final class PeerDirectory {
         for peer in shown where !peers.contains(peer) { connected.remove(peer.node) }
         shown = peers
         transport?.connect(to: peers, removed: shard.removedNodes)
+    }
+
+    /// Returns a warning, at most once, if `--peer-addresses` has names that no member has.
+    func checkNames(on shard: Shard) -> LogRecord? {
+        guard !named.isEmpty, !hasCheckedNames,
+            !shard.controlPlane.cluster.isReplaying
+                || shard.controlPlane.cluster.hasAppliedKnownCommits,
+            let image = shard.metadata, image.isFounded
+        else { return nil }
+        let known = image.members.compactMap { image.node($0.id)?.name }
+        guard known.count == image.members.count else { return nil }
+        hasCheckedNames = true
+        let exact = Set(known.map { ExactName($0) })
+        let unknown = named.map(\.name).filter { !exact.contains(ExactName($0)) }
+        guard !unknown.isEmpty else { return nil }
+        return LogRecord(
+            .warn,
+            "--peer-addresses names unknown members",
+            [
+                .text("unknown", unknown.joined(separator: ",")),
+                .text("members", known.sorted().joined(separator: ",")),
+            ]
+        )
     }
 
     /// Follows the connections; returns a warning if a member was not found at its recorded address.
