@@ -53,7 +53,7 @@ let table = """
     GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
     ObjectStorage       Bytes Digests |
     OutboundHTTP        Bytes Sockets UserInput AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL
-    PKI                 Crypto SwiftASN1 X509
+    PKI                 Crypto CryptoExtras SwiftASN1 X509
     S3Storage           Bytes Digests JSON ObjectStorage OutboundHTTP UserInput XML Crypto NIOHTTP1
                         NIOSSL | NIOCore NIOPosix
     Sockets             Bytes NIOCore NIOPosix NIOSSL
