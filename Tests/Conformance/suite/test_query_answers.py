@@ -168,6 +168,12 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "count(*) FROM w a JOIN w b ON a.timestamp > b.value->>'ms' LEFT JOIN w c USING (key);",
         "DISTINCT value->>'ms' < timestamp late FROM w ORDER BY timestamp > value->>'ms' DESC NULLS LAST",
         "max(time) OVER (PARTITION BY key) IN ('2026-01-01 12:00', '2027') FROM w",
+        "(max(time), 1) = ('2026-01-01 12:00', 1) FROM w",
+        "count(*) FROM w WHERE (time, offset) > ('2026-01-01 12:00', -1)",
+        "(timestamp, time) BETWEEN (value->>'ms', '') AND (SELECT max(timestamp), max(time) t FROM w) FROM w",
+        "(time, 1) IN (VALUES ('2025', 1), ('2026-01-01 12:00', 1)) AND time NOT IN (VALUES ('')) FROM w",
+        "'2026-01-01 12:00' IN (SELECT DISTINCT max(time) AS t FROM w)",
+        "'2026-01-01 12:00' IN (time, '') AND ('2026-01-01 12:00', 1) IN ((time, 1), ('', 2)) FROM w",
     ):
         assert query("SELECT " + true)["rows"] == [[1]], true
     for mixed in (
@@ -181,6 +187,15 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "max(time) > value ->> 'ms'",
         "max(time) > unixepoch() - 60",
         "time < timestamp",
+        "(timestamp, offset) > ('2026-01-01', 0)",
+        "((0, time)) > (0, value ->> 'ms')",
+        "(timestamp, 0) BETWEEN (0, 0) AND ('2027-01-01', 0)",
+        "(timestamp, 0) IN (VALUES (1, 0), ('2026-01-01', 0))",
+        "(time, 0) = (SELECT timestamp, 0 FROM w)",
+        "(timestamp, 0) IN (SELECT value ->> 'at', 0 FROM w)",
+        "timestamp IN (SELECT value ->> 'at' FROM w)",
+        "CASE (timestamp, 0) WHEN ('2026-01-01', 0) THEN 1 END",
+        "(WITH c(since) AS (VALUES ('2026-01-01')) SELECT timestamp > since FROM c)",
         "[timestamp] / 1000 > '2026-01-01'",
         "timestamp > '2026-' || '01-01'",
         "timestamp BETWEEN 0 AND strftime('%Y-%m-%d')",

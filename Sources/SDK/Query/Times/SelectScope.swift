@@ -7,10 +7,13 @@ struct SelectScope {
         var name: String
         var kind: TimeKind
         var isHidden = false
+
+        /// What computes it in its own `SELECT`; empty for `*` and for several rows or queries.
+        var expression: SQLNode.List = []
     }
 
     private static let clauses: Set = [
-        "select", "values", "from", "where", "group", "having", "window", "order", "limit",
+        "select", "from", "where", "group", "having", "window", "order", "limit",
     ]
     private static let joinTypes: Set = [
         "natural", "left", "right", "full", "outer", "inner", "cross",
@@ -55,10 +58,15 @@ struct SelectScope {
         let results = body.parts(["union", "intersect", "except"]).map {
             scope.columns(ofSelect: $0.nodes)
         }
-        var merged = results[0]
+        return Self.merge(results)
+    }
+
+    private static func merge(_ results: [[Column]]) -> [Column] {
+        var merged = results.first ?? []
         for other in results.dropFirst() {
-            for (index, column) in zip(merged.indices, other)
-            where merged[index].kind != column.kind {
+            for (index, column) in zip(merged.indices, other) {
+                merged[index].expression = []
+                guard merged[index].kind != column.kind else { continue }
                 let kind = TimeKind(anyOf: [merged[index].kind, column.kind])
                 merged[index].kind = kind == .dynamic ? .other : kind
             }
@@ -80,7 +88,17 @@ struct SelectScope {
         }
     }
 
+    private func columns(ofRow row: SQLNode) -> [Column] {
+        row.children.items.enumerated().map { index, item in
+            let kind = comparisons.kind(of: item, in: self)
+            return Column(name: "column\(index + 1)", kind: kind, expression: item)
+        }
+    }
+
     private func columns(ofSelect nodes: SQLNode.List) -> [Column] {
+        if nodes.first?.word == "values" {
+            return Self.merge(nodes.filter { $0.word == "(" }.map { columns(ofRow: $0) })
+        }
         let clauses = nodes.parts(Self.clauses)
         var conditions = clauses.filter { $0.lead != "select" && $0.lead != "from" }.map(\.nodes)
         let from = clauses.first { $0.lead == "from" }?.nodes ?? []
@@ -113,7 +131,8 @@ struct SelectScope {
         let isNamed = expression.count < nodes.count || nodes.count == (before == "." ? 3 : 1)
         return Column(
             name: isNamed ? nodes.last?.name ?? "" : "",
-            kind: comparisons.kind(of: expression, in: self)
+            kind: comparisons.kind(of: expression, in: self),
+            expression: expression
         )
     }
 
@@ -142,6 +161,7 @@ struct SelectScope {
             let alias = source.last { $0.word != "(" }?.name
             for var column in found {
                 column.table = alias ?? column.table
+                column.expression = []
                 all.append(column)
             }
         }

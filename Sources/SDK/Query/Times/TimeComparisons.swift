@@ -8,8 +8,11 @@ final class TimeComparisons {
     private struct Operand {
         let kind: TimeKind
 
-        /// Empty for the rows of a subquery, which cannot be rewritten.
+        /// Empty for a subquery's column that cannot be rewritten.
         let nodes: SQLNode.List
+
+        /// The parts of a row value, such as `(time, offset)`.
+        var fields: [Operand] = []
     }
 
     private static let separators: Set = [
@@ -60,10 +63,12 @@ final class TimeComparisons {
         var subjectOfBetween: Operand?
         for (_, term) in terms {
             let sides = term.parts(Self.relations)
-            let left = Operand(
-                kind: kind(ofOperand: sides[0].nodes, scope) ?? .other,
-                nodes: sides[0].nodes
-            )
+            let left =
+                enclosed(sides[0].nodes, scope)
+                ?? Operand(
+                    kind: kind(ofOperand: sides[0].nodes, scope) ?? .other,
+                    nodes: sides[0].nodes
+                )
             if terms.count == 1, sides.count == 1 { return left.kind }
             let subject = subjectOfBetween.take()
             if let subject { compare(subject, left) }
@@ -74,6 +79,7 @@ final class TimeComparisons {
                     continue
                 }
                 for other in others { compare(left, other) }
+                for other in others where relation == "in" { collate(left, like: other) }
                 if relation == "between" { subjectOfBetween = left }
             }
         }
@@ -93,14 +99,41 @@ final class TimeComparisons {
     }
 
     private func operand(_ nodes: SQLNode.List, _ scope: SelectScope) -> Operand {
-        Operand(kind: kind(of: nodes, in: scope), nodes: nodes)
+        enclosed(nodes, scope) ?? Operand(kind: kind(of: nodes, in: scope), nodes: nodes)
+    }
+
+    /// Nil unless the nodes are one pair of parentheses.
+    private func enclosed(_ nodes: SQLNode.List, _ scope: SelectScope) -> Operand? {
+        guard nodes.count == 1, let group = nodes.first, group.word == "(" else { return nil }
+        let inner = content(of: group, scope)
+        // A scalar subquery does not pass its column's collation on.
+        let kind = group.isSubquery && inner.kind.isTime ? .time : inner.kind
+        return Operand(kind: kind, nodes: nodes, fields: inner.fields)
+    }
+
+    /// The single value, or the row, that parentheses hold.
+    private func content(of group: SQLNode, _ scope: SelectScope) -> Operand {
+        let fields: [Operand] =
+            if group.isSubquery {
+                scope.columns(ofQuery: group.children).map {
+                    Operand(kind: $0.kind, nodes: $0.expression)
+                }
+            } else {
+                group.children.items.map { operand($0, scope) }
+            }
+        return fields.count == 1 ? fields[0] : Operand(kind: .other, nodes: [], fields: fields)
     }
 
     private func members(of nodes: SQLNode.List, _ scope: SelectScope) -> [Operand] {
-        guard let list = nodes.first, !list.isSubquery else {
+        guard nodes.count == 1, let list = nodes.first, list.word == "(" else {
             return [Operand(kind: kind(of: nodes, in: scope), nodes: [])]
         }
-        return list.children.items.map { operand($0, scope) }
+        guard list.isSubquery else { return list.children.items.map { operand($0, scope) } }
+        let rows = list.children.dropFirst().items
+        guard list.children.first?.word == "values", rows.allSatisfy({ $0.count == 1 }) else {
+            return [content(of: list, scope)]
+        }
+        return rows.joined().map { content(of: $0, scope) }
     }
 
     /// Nil for syntax that is not understood, or has a collation of its own, and must stay as it is.
@@ -129,14 +162,9 @@ final class TimeComparisons {
             return .number
         }
         guard let second else {
-            if first.isSubquery {
-                let columns = scope.columns(ofQuery: first.children)
-                guard columns.count == 1 else { return .other }
-                return columns[0].kind.isTime ? .time : columns[0].kind
-            }
             if let text = bytes.literal { return TimeKind(literal: text) }
             switch first.word {
-            case "(": return kind(of: first.children, in: scope)
+            case "(": return enclosed(nodes, scope)?.kind
             case "case": return kind(ofCase: first.children, scope)
             case "current_date", "current_timestamp": return .date(isOtherFormat: false)
             default:
@@ -192,6 +220,7 @@ final class TimeComparisons {
     }
 
     private func compare(_ left: Operand, _ right: Operand) {
+        for (own, other) in zip(left.fields, right.fields) { compare(own, other) }
         for (own, other) in [(left, right), (right, left)] {
             if own.kind == .timestamp {
                 // SQLite orders every number before any text.
@@ -207,6 +236,13 @@ final class TimeComparisons {
                 }
             }
         }
+    }
+
+    /// A list after `IN` is compared in the collation of the left side only.
+    private func collate(_ left: Operand, like member: Operand) {
+        for (own, other) in zip(left.fields, member.fields) { collate(own, like: other) }
+        guard member.kind.isTime, case .date = left.kind else { return }
+        enclose(left, "", " COLLATE \(TimeCollation.name) ")
     }
 
     private func enclose(_ operand: Operand, _ prefix: String, _ suffix: String) {
