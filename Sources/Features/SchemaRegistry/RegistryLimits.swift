@@ -21,9 +21,8 @@ enum RegistryLimits {
     /// The text in one response to `GET /schemas`.
     static let listedBytes = 16 << 20
 
-    /// Parsed schemas that a node caches for all tenants, and the size of their text.
+    /// Parsed schemas that a node caches for the tenant, if they fit in its memory.
     static let parsedSchemas = 4_096
-    static let parsedSchemaBytes = 16 << 20
 
     /// The time for one request's comparisons, and for its attempts to commit.
     static let requestDuration = Duration.seconds(20)

@@ -14,10 +14,11 @@ public import MartletSystemKeyspaces
 /// function of that, and commits it with a transaction that fails if anything has changed since.
 public final class SchemaRegistry: APIRoutes {
     private let views: ViewCache<RegistryView>
-    private let parsed = ParsedSchemaCache()
+    private let parsed: ParsedSchemaCache
     private let turns = WriteTurns()
 
-    public init(_ keyspaces: SystemKeyspaces) {
+    public init(_ keyspaces: SystemKeyspaces, parsedBytesMax: Int) {
+        parsed = ParsedSchemaCache(bytesMax: parsedBytesMax)
         views = keyspaces.cache(of: RegistryView.self, in: .schemas)
     }
 

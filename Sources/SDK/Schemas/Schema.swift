@@ -43,6 +43,7 @@ public final class Schema: Sendable {
     public let normalized: String
 
     let model: Model
+    let modelBytes: Int
     let references: [Reference]
 
     /// Parses a schema.
@@ -71,6 +72,7 @@ public final class Schema: Sendable {
         } catch {
             throw error as? SchemaError ?? SchemaError("invalid descriptor: \(error)")
         }
+        modelBytes = model.heapBytes
         // A registry parses the stored text again, so that has to stay within the limit too.
         try SchemaLimits.checkSize(of: canonical, "the schema's canonical form")
         try SchemaLimits.checkSize(of: normalized, "the schema's normalized form")

@@ -110,3 +110,32 @@ def test_many_tiny_values_are_rejected_by_the_size_of_their_view(make_cluster):
     api.delete("flag-sets/a")
     wait_until(lambda: node.metric(COUNTED) < MIB, "the view to be credited")
     client.put(b"sets/b", value)
+
+
+PARSED = {
+    "AVRO": lambda name: lines({"type": "fixed", "name": name, "size": 1, "x": [[[[0]]]] * 5_000}),
+    "JSON": lambda name: lines({"title": name, "items": [{"items": {}}] * 3_000}),
+    "PROTOBUF": lambda name: f"package {name * 40};" + "".join(f"message M{n}{{}}" for n in range(2_000)),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", PARSED)
+def test_parsed_schemas_stay_within_their_budget(make_cluster, kind):
+    """Each has about 40 kB of text, and takes about a megabyte; the budget is 8 MiB."""
+    cluster = make_cluster(1, flags=[*OPEN_API, "--memory", "128MiB", "--shards", "1"])
+    node, headers = cluster.nodes[0], {"Content-Type": "application/json"}
+    api = AdminAPI(f"http://{node.http}")
+    wait_until(lambda: api.send("PUT", "/config", '{"compatibility":"FULL"}', headers)[0] == 200, "the view")
+    entries, header = {}, lines({"format": kind, "references": []})
+    for n in range(1, 61):
+        entries |= {f"schemas/{n}": f"{header}\n{PARSED[kind](f's{n}')}", f"subjects/s{n}": subject(n, 1)}
+    store(cluster.etcd(keyspace="__martlet_schemas"), entries)
+    sizes = []
+    for n in range(1, 61):
+        reply = api.send(
+            "POST", f"/compatibility/subjects/s{n}/versions", lines({"schema": '"int"'}), headers
+        )
+        assert json.loads(reply[2]) == {"is_compatible": False}
+        sizes.append(status_mib(node, "RssAnon"))
+    assert sizes[-1] - sizes[0] < 28

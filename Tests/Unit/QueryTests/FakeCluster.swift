@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletClientCore
+import MartletJSON
 import MartletKafkaWire
 import MartletKeyspaceModel
 import MartletModel
@@ -24,7 +25,7 @@ final class FakeCluster: QuerySource, TopicSource {
     var startOffset: Int64 = 0
     var keys: [ByteSlice: ByteSlice] = [:]
     var revision: Int64 = 7
-    var decoders: [Int32: SchemaDecoder] = [:]
+    var decoders: [Int32: @Sendable ([UInt8]) throws -> JSONValue] = [:]
 
     /// Runs before each fetch and range request.
     var beforeRead: () -> Void = {}
@@ -95,7 +96,7 @@ final class FakeCluster: QuerySource, TopicSource {
 
     func decoder(ofSchema id: Int32) -> SchemaDecoder? {
         schemaLookups += 1
-        return decoders[id]
+        return decoders[id].map { SchemaDecoder(memoryBytes: 0, decode: $0) }
     }
 
     /// Creates a topic whose record `n` has the time `n` seconds and the value `{"n":n}`.

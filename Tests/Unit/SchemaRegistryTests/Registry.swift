@@ -12,7 +12,7 @@ final class Registry {
     private(set) var view = RegistryView()
     private(set) var stored: [String: String] = [:]
     private var revision: Int64 = 1
-    private let cache = ParsedSchemaCache()
+    private let cache = ParsedSchemaCache(bytesMax: 64 << 20)
 
     var snapshot: RegistrySnapshot { RegistrySnapshot(view: view, tenant: .default, cache: cache) }
 

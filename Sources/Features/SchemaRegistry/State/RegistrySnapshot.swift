@@ -1,31 +1,6 @@
 internal import MartletBytes
-internal import MartletClient
 internal import MartletController
 internal import MartletSchemas
-internal import Synchronization
-
-/// A node's parsed schemas, for all tenants.
-final class ParsedSchemaCache: Sendable {
-    /// Identifies a schema's references too: they cannot be permanently deleted before it is.
-    struct Key: Hashable {
-        let tenant: TenantID
-        let revision: Int64
-        let fingerprint: ByteSlice
-    }
-
-    private let table = Mutex(
-        LRUTable<Key, Schema>(
-            countMax: RegistryLimits.parsedSchemas,
-            costMax: RegistryLimits.parsedSchemaBytes
-        )
-    )
-
-    subscript(key: Key) -> Schema? { table.withLock { $0.use(key) } }
-
-    func insert(_ schema: Schema, for key: Key, cost: Int) {
-        table.withLock { $0.insert(schema, for: key, cost: cost) }
-    }
-}
 
 /// A tenant's registry at one revision, whose schemas are parsed when they are needed.
 struct RegistrySnapshot: Sendable {
@@ -78,10 +53,7 @@ struct RegistrySnapshot: Sendable {
         }
         let schema = try parse(entry.schema, &visited)
         visited[id] = schema
-        // A parsed schema holds its own copy of what it references.
-        let parts = referencedVersions(of: entry.schema).values.compactMap { view.schemas[$0] }
-        let cost = (parts + [entry]).reduce(0) { $0 + $1.schema.text.utf8.count }
-        cache.insert(schema, for: key, cost: cost)
+        cache.insert(schema, for: key)
         return schema
     }
 

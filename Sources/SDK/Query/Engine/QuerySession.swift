@@ -19,6 +19,7 @@ final class QuerySession {
     private var extents: [String: [Int32: Range<Int64>]] = [:]
     private var revisions: [String?: Int64] = [:]
     private var decoders: [Int32: SchemaDecoder?] = [:]
+    private var decoderBytes = 0
     private var heldBytes = 0
 
     var columns: [String] = []
@@ -87,9 +88,11 @@ final class QuerySession {
 
     func decoder(ofSchema id: Int32) throws -> SchemaDecoder? {
         if let known = decoders[id] { return known }
-        if decoders.count >= Limits.schemasMax { decoders = [:] }
+        let isTooLarge = query.limits != nil && decoderBytes > Limits.schemaBytesMax
+        if isTooLarge || decoders.count >= Limits.schemasMax { (decoders, decoderBytes) = ([:], 0) }
         let decoder = try call { .decoder(schemaID: id, $0) }
         decoders[id] = .some(decoder)
+        decoderBytes += decoder?.memoryBytes ?? 0
         return decoder
     }
 

@@ -1,10 +1,13 @@
 package import MartletClientCore
-package import MartletJSON
+internal import MartletJSON
 package import MartletKeyspaceModel
 internal import MartletRecords
 
 /// Converts a key or value in Confluent's wire format, including its five-byte header, to JSON.
-package typealias SchemaDecoder = @Sendable ([UInt8]) throws -> JSONValue
+package struct SchemaDecoder: Sendable {
+    let memoryBytes: Int
+    let decode: @Sendable ([UInt8]) throws -> JSONValue
+}
 
 /// The cluster that a query reads; calls never overlap.
 package protocol QuerySource {

@@ -165,7 +165,8 @@ final class TopicCursor: TableCursor {
     private func decoded(_ bytes: ByteSlice?) throws -> SQLValue {
         guard let bytes else { return .null }
         guard let id = bytes.schemaID else { return .text(bytes) }
-        guard let decode = try session.decoder(ofSchema: id), let json = try? decode(bytes.array)
+        guard let decode = try session.decoder(ofSchema: id)?.decode,
+            let json = try? decode(bytes.array)
         else {
             session.statistics.undecodedValues += 1
             return .text(bytes)

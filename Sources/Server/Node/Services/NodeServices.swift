@@ -40,7 +40,7 @@ final class NodeServices: Sendable {
         self.cache = cache
         cache.start(with: keyspaces)
         flags = FlagService(keyspaces)
-        schemas = SchemaRegistry(keyspaces)
+        schemas = SchemaRegistry(keyspaces, parsedBytesMax: configuration.serviceBufferBytes / 2)
         let dns = configuration.dns
         let hosts = HostResolver(log: log) { dns.resolves($0, for: $1) }
         discovery = DiscoveryService(keyspaces, domain: dns.domain, hosts: hosts)

@@ -12,7 +12,7 @@ package struct LRUTable<Name: Hashable, Value> {
     private var nodes: [Name: Node] = [:]
     private var oldest: Name?
     private var newest: Name?
-    private var totalCost = 0
+    package private(set) var totalCost = 0
 
     package init(countMax: Int, costMax: Int) {
         self.countMax = countMax
@@ -45,6 +45,8 @@ package struct LRUTable<Name: Hashable, Value> {
         if let newer = node.newer { nodes[newer]?.older = node.older } else { newest = node.older }
         totalCost -= node.cost
     }
+
+    package mutating func removeOldest() { if let oldest { remove(oldest) } }
 
     mutating func removeAll() { self = LRUTable(countMax: countMax, costMax: costMax) }
 }
