@@ -73,11 +73,9 @@ import Testing
     }
 
     @Test func aLoadReportSurvivesTheWire() throws {
-        var report = LoadReport([
-            GroupID(1024): GroupLoad(bytes: 1 << 40),
-            GroupID(1025): GroupLoad(bytes: 0, copiedPercent: 0),
-        ])
-        report.loads[GroupID(1025)]?.viewBytes = 300
+        var load = GroupLoad(bytes: 0, copiedPercent: 0)
+        load.viewBytes = 300
+        let report = LoadReport([GroupID(1024): GroupLoad(bytes: 1 << 40), GroupID(1025): load])
         #expect(try LoadReport(decoding: report.encoded) == report)
         #expect(throws: DecodeError.self) { try LoadReport(decoding: InSyncReport().encoded) }
     }
