@@ -37,7 +37,7 @@ import Testing
             configuration,
             node: node,
             runtime: runtime,
-            cache: configuration.cacheNode(),
+            cache: configuration.cacheNode(shardCount: 1),
             log: log
         )
         let options = AdminService.Options(nodeName: "", version: "", hosts: [])
