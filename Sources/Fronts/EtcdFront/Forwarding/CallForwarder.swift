@@ -374,12 +374,16 @@ extension CallForwarder {
     /// A lease would expire before its link times out, so renewals leave a failing holder much sooner.
     private func superviseKeepAlive(_ id: SlotID) {
         guard let call = calls[id], let link = forwarded[id]?.link else { return }
+        // Leases run out while the keyspace has a leader, and a doubled timeout would outlast them.
+        if link.seemsCutOff { keepAlives[id]?.resetBackoff() }
         let isLate = keepAlives[id]?.hasExpired(
             isWaiting: forwarded[id]?.replayBytes != 0,
             at: context.now,
             timeoutNanoseconds: context.settings.connectTimeoutNanoseconds
         )
-        guard isLate == true || links.hasLostHolder(link) else { return }
+        guard isLate == true || links.hasLostHolder(link) || links.hasMissedElection(link) else {
+            return
+        }
         detach(call)?.send(.cancel, of: call)
         links.retire(link)
         failOverKeepAlive(call)

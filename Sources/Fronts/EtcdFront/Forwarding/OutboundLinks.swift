@@ -32,6 +32,9 @@ final class OutboundLinks {
         /// Since when this node has known a leader while the holder has reported none.
         fileprivate var cutOffSince: Instant?
 
+        /// The last leader's term when the holder was chosen, or when it last had a leader.
+        fileprivate var term = Term.zero
+
         fileprivate init(
             id: UInt64,
             group: GroupID,
@@ -50,6 +53,7 @@ final class OutboundLinks {
             self.usedAt = usedAt
         }
 
+        var seemsCutOff: Bool { cutOffSince != nil }
         var bufferedBytes: Int { transport?.bufferedBytes ?? 0 }
         var throttle: LinkThrottle? { transport?.throttle }
 
@@ -119,12 +123,22 @@ final class OutboundLinks {
     func retire(_ link: Link) {
         guard current[link.group] === link else { return }
         current[link.group] = nil
-        connect(to: link.group, avoiding: link.failedHolders + [link.holder], usedAt: link.usedAt)
+        // Those that failed for lack of a leader may have elected one since.
+        let failed = hasMissedElection(link) ? [] : link.failedHolders
+        connect(to: link.group, avoiding: failed + [link.holder], usedAt: link.usedAt)
     }
 
     /// Whether the link's holder has fallen silent or disconnected since it was chosen.
     func hasLostHolder(_ link: Link) -> Bool {
         link.rank != .unreachable && locator.rank(of: link.holder, for: link.group) == .unreachable
+    }
+
+    /// Whether another node has won an election of which the link's holder reports nothing.
+    func hasMissedElection(_ link: Link) -> Bool {
+        guard link.leaderlessSince != nil, let leader = context.shard.leader(of: link.group) else {
+            return false
+        }
+        return leader.node != link.holder && leader.term > link.term
     }
 
     func tick() {
@@ -154,6 +168,7 @@ final class OutboundLinks {
             createdAt: context.now,
             usedAt: usedAt
         )
+        link.term = context.shard.lastTerm(of: group)
         byID[link.id] = link
         current[group] = link
         ordered.append(link)
@@ -200,8 +215,12 @@ final class OutboundLinks {
             return sender.send(.connect, id: link.id, about: link.group, to: link.holder)
         }
         if transport.hasTimedOut || isCutOff(link) { return fail(link) }
-        if let since = link.leaderlessSince, now >= since + context.settings.leaderlessNanoseconds {
-            retire(link)
+        if let since = link.leaderlessSince {
+            if now >= since + context.settings.leaderlessNanoseconds || hasMissedElection(link) {
+                retire(link)
+            }
+        } else {
+            link.term = context.shard.lastTerm(of: link.group)
         }
         transport.flush()
     }

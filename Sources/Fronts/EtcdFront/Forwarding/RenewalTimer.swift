@@ -8,6 +8,8 @@ struct RenewalTimer {
     private var waitingSince: Instant?
     private var doublings = 0
 
+    mutating func resetBackoff() { doublings = 0 }
+
     /// Called at every tick; each expiry doubles the timeout, so that a slow cluster gets to answer.
     mutating func hasExpired(isWaiting: Bool, at now: Instant, timeoutNanoseconds: UInt64) -> Bool {
         waitingSince = isWaiting ? waitingSince ?? now : nil
