@@ -8,8 +8,8 @@ struct ConnectionPermits {
         let tenant: TenantID
         let permit: QuotaPermit
 
-        /// The call that acquired the permit.
-        let call: SlotID
+        /// The call that acquired the permit; nil if that was on another shard.
+        var call: SlotID?
     }
 
     private var held: [Held] = []
@@ -30,4 +30,7 @@ struct ConnectionPermits {
 
     /// Returns the permit of a call that was denied, so that a stranger cannot use up a quota.
     mutating func release(acquiredBy call: SlotID) { held.removeAll { $0.call == call } }
+
+    /// Keeps the permits of a connection that changes its shard, where call IDs start again.
+    mutating func forgetCalls() { for index in held.indices { held[index].call = nil } }
 }

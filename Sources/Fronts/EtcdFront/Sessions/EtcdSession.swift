@@ -85,6 +85,7 @@ public final class EtcdSession: ProtocolSession {
         guard let former else { return }
         (missingPrefaceBytes, formerSlot) = (0, former.slot)
         (connection.permits, connection.affinity) = (former.permits, former.affinity)
+        connection.permits.forgetCalls()
     }
 
     /// Whether the session has no call and no output, so that it can continue on another shard.
