@@ -1,15 +1,23 @@
 """`mirror run --keep-revisions` makes a copy that clients cannot tell from its source."""
 
+import tarfile
 import time
 from types import SimpleNamespace
 
 import grpc
 import pytest
 
+from fixtures import revision_mirrors
 from harness import rpc, wait_until
 from harness.kubernetes import KUBE_APISERVER, APIServer
 from harness.mirror import Operator, wait_for_log
 from harness.real_etcd import RealEtcd, describe
+
+
+@pytest.fixture(scope="module")
+def single(make_module_cluster, tmp_path_factory):
+    flags = ["--backup-store", tmp_path_factory.mktemp("backups"), "--admin-api", "anonymous"]
+    return make_module_cluster(1, flags=flags)
 
 
 def sides(source, target, keyspaces="default"):
@@ -57,6 +65,11 @@ def test_a_copy_of_etcd_has_its_history_and_leases(single, tmp_path):
         for read in (lambda: target.get(b"a"), lambda: target.kv.Txn(rpc.TxnRequest())):
             with pytest.raises(grpc.RpcError, match="has not finished"):
                 read()
+        with pytest.raises(grpc.RpcError, match="has not finished"):
+            next(target.maintenance.Snapshot(rpc.SnapshotRequest()))
+        assert "importing" in single.cli("keyspace", "list").stdout
+        backup = operator.cli("backup", "create", "--endpoints", single.nodes[0].http)
+        assert "keyspace default is left out" in backup.stdout + backup.stderr
         assert "incomplete" in operator.cli("mirror", "status", *words).stdout
         mirror.stop()
         del operator.env["TMPDIR"]
@@ -80,6 +93,23 @@ def test_a_copy_of_etcd_has_its_history_and_leases(single, tmp_path):
         operator.cli("mirror", "promote", *words)
         assert target.put(b"k", b"v", lease=without_keys).header.revision == last + 1
         wait_for_log(operator.start(*words), "everything is promoted")
+
+
+def test_stored_snapshots_keep_the_state_of_their_mirrors(make_cluster, tmp_path):
+    cluster = make_cluster(1, start=False)
+    with tarfile.open(revision_mirrors.ARCHIVE) as archive:
+        archive.extractall(cluster.folder)
+    address = cluster.start().endpoints
+    following, promoted = (cluster.etcd(keyspace=name) for name in ("following", "promoted"))
+    assert following.get(b"k") == promoted.get(b"k") == b"stored"
+    with pytest.raises(grpc.RpcError, match="read-only mirror"):
+        grant(following, 60)
+    assert promoted.put(b"k", b"own").header.revision == 3
+    cluster.etcd().put(b"k", b"later")
+    with Operator(tmp_path) as operator:
+        operator.start(*sides(address, address, "default=following"))
+        wait_for_log(operator.start(*sides(address, address, "default=promoted")), "everything is promoted")
+        wait_until_equal(cluster.etcd(), following)
 
 
 @pytest.mark.long

@@ -29,11 +29,12 @@ extension KeyspaceReport {
     /// The state of this shard's replica; empty if it has none.
     init(of group: GroupID, on shard: Shard) {
         self.init(leader: shard.status(group)?.leader)
-        guard let keyspace = shard.keyspace(group)?.keyspace else { return }
+        guard let machine = shard.keyspace(group) else { return }
+        let keyspace = machine.keyspace
         revision = keyspace.revision.number
         byteCount = Int64(keyspace.byteCount)
         alarms = keyspace.alarms.names
-        isImporting = keyspace.isImporting
+        isImporting = machine.isImporting
         if shard.metadata?.identity != nil, !isImporting { origin = keyspace.contentImportID ?? 0 }
     }
 

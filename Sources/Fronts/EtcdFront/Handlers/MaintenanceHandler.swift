@@ -33,6 +33,7 @@ final class MaintenanceHandler: CallHandler {
         case .snapshot:
             // As in etcd, a follower's snapshot may lack the latest writes.
             guard let machine = calls.requireMachine(call) else { return }
+            if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
             guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
             responses.stream(call, StreamedResponse(snapshotOf: machine.keyspace))
         case .moveLeader:
