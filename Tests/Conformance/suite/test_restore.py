@@ -100,6 +100,21 @@ def test_a_topic_is_not_replaced_with_an_invalid_setting_or_under_its_consumers(
     assert values(root, "used") == [b"old"]
 
 
+def test_a_repeat_restores_the_offsets_that_failed(root):
+    produce(root, create_topic(root, "billed"), [b"old"])
+    with closing(Consumer(root.kafka_config({"group.id": "biller"}))) as consumer:
+        consumer.commit(offsets=[TopicPartition("billed", 0, 1)], asynchronous=False)
+        command = ["restore", backup(root, "create")["id"], "--topic", "billed", "--as", "billed-again"]
+        root.cli("group", "delete", "biller", "--yes")
+        root.cli("queue", "reset", "biller", "--topic", "billed", "--to", "start", "--yes", role="kafka")
+        for flags in ([], ["--skip-existing"]):
+            assert "a share group has its ID" in backup(root, *command, *flags, code=1)["failures"][0]
+        root.cli("queue", "delete", "biller", "--yes", role="kafka")
+        backup(root, *command, "--skip-existing")
+        assert consumer.committed([TopicPartition("billed-again", 0)], 60)[0].offset == 1
+    assert produce(root, "billed-again", [b"new"])[0].offset() == 1
+
+
 def test_a_mirrors_keyspace_is_not_replaced(tenants, root):
     admin = tenants.create_tenant("standby")
     command = ["restore", backup(root, "create")["id"], "--keyspace", "standby/default", "--replace"]

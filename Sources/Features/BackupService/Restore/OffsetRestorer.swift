@@ -43,7 +43,7 @@ struct OffsetRestorer: Sendable {
         return found
     }
 
-    /// Returns the topics that lack offsets which another attempt could restore.
+    /// Returns the topics that lack offsets; they must stay unfinished, or a repeat would skip them.
     func restore(_ tenant: BackupCatalog.Tenant) async throws -> Set<String> {
         let groups =
             tenant.groups.map { ($0, false) } + (tenant.shareGroups ?? []).map { ($0, true) }
@@ -51,28 +51,36 @@ struct OffsetRestorer: Sendable {
             (group, isShared) -> [String] in
             let id = ByteSlice([UInt8](group.id))
             let offsets = group.offsets.filter { partitions[$0.topic] != nil }
-            var isRetriable = false
-            try await restorer.report.attempt("group \(tenant.qualify(id.text))") {
+            let isRestored = try await restorer.report.attempt("group \(tenant.qualify(id.text))") {
                 do {
                     try await restore(offsets, of: id, isShared: isShared)
                 } catch KafkaClientError.refused(let code, _) where Self.inUse.contains(code) {
                     if isCopy {
                         return restorer.job.note("group \(id) has members, so it got no offsets")
                     }
-                    isRetriable = true
                     throw BackupError(
                         failure: "its offsets cannot be restored",
                         cause: "the group has members",
                         fix: "stop its consumers"
                     )
-                } catch {
-                    isRetriable = !RestoreReport.isPermanent(error)
-                    throw error
+                } catch KafkaClientError.refused(.groupIDNotFound, _) {
+                    throw BackupError(
+                        failure: "its offsets cannot be restored",
+                        cause: "a \(isShared ? "consumer" : "share") group has its ID",
+                        fix: "delete that with 'martlet \(isShared ? "group" : "queue") delete'"
+                    )
                 }
             }
-            return isRetriable ? offsets.map(\.topic) : []
+            return isRestored ? [] : offsets.map(\.topic)
         }
-        return Set(waiting.joined())
+        let topics = Set(waiting.joined())
+        if !topics.isEmpty {
+            restorer.job.note(
+                "to open a topic without the offsets that failed, run "
+                    + "'martlet mirror promote --topics NAME --force'"
+            )
+        }
+        return topics
     }
 
     private func restore(

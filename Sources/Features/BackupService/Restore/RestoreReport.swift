@@ -55,7 +55,7 @@ final class RestoreReport: Sendable {
     }
 
     /// Whether an error is about the item itself, unlike an outage of the cluster or the store.
-    static func isPermanent(_ error: any Error) -> Bool {
+    private static func isPermanent(_ error: any Error) -> Bool {
         switch error {
         case let error as ClientError: !error.isTransient
         case KafkaClientError.refused(let code, _): !code.isRetriable
