@@ -29,7 +29,11 @@ extension Channel {
                 value: AdaptiveRecvByteBufferAllocator(upTo: readBytesMax)
             )
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try prepare(channel) }
+                channel.eventLoop.makeCompletedFuture {
+                    try prepare(channel)
+                    // This throws if a handler has closed the channel, which NIO must not register then.
+                    _ = try channel.syncOptions?.getOption(.autoRead)
+                }
             }
             .withConnectedSocket(duplicate)
     }

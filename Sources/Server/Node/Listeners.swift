@@ -197,6 +197,8 @@ struct Listeners: Sendable {
                 requiresPassword: listener.requiresPassword
             )
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
+            session.isFromOwnAddress =
+                channel.remoteAddress?.ipAddress == channel.localAddress?.ipAddress
             if let identifying, listener.tls?.clientAuthority != nil {
                 session.identifyByCertificate { [weak identifying] in
                     identifying?.peerCommonName

@@ -28,6 +28,9 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     /// Whether the client is a node's own, whose names are stored ones or were screened by another front.
     public var isInternal = false
 
+    /// Whether the client has the address that it connected to, and so runs on the node's machine.
+    public var isFromOwnAddress = false
+
     /// Non-nil while the session is in the ``SessionRegistry``.
     private(set) var client: ClientConnection?
 
@@ -53,7 +56,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private var replies = ReplyQueue()
 
     private var loginDeadline = Instant.zero
-    private var idleDeadline = Instant.zero
+    private var lingerDeadline = Instant.zero
+
+    /// When the client last sent something, or was last seen waiting for the node.
+    private var lastActivity = Instant.zero
     private var lastWrite = Instant.zero
 
     /// Whether the client has sent records, which subjects it to producer backpressure.
@@ -104,7 +110,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         host = channel.peer?.host ?? ""
         login.tracked = channel.peer?.tracked
         isPrivate = isPrivate || channel.peer?.isLoopback == true
-        idleDeadline = context.now + limits.idleNanoseconds
+        lastActivity = context.now
         loginDeadline = context.now + Limits.loginNanosecondsMax
     }
 
@@ -117,7 +123,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         guard client != nil, phase == .serving else { return }
         let limits = limits
-        idleDeadline = context.now + limits.idleNanoseconds
+        lastActivity = context.now
         context.counters.receivedBytes &+= UInt64(bytes.count)
         front.login.readCertificate(of: self)
         // A client may send nothing after its login but one long request.
@@ -173,7 +179,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         countBytes()
         if phase == .closing, replies.isEmpty {
             phase = .lingering
-            idleDeadline = context.now + Limits.lingerNanosecondsMax
+            lingerDeadline = context.now + Limits.lingerNanosecondsMax
             channel.closeOutput()
         }
         if isReadPaused { channel.resumeReading() }
@@ -200,7 +206,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     /// Applies `max.connections` and its variants; local clients are exempt, so that an admin can undo them.
     private func claimAddress(of peer: SessionPeer?) -> Bool {
-        guard !isInternal, let peer, !peer.isLoopback,
+        guard !isInternal, !isFromOwnAddress, let peer, !peer.isLoopback,
             let address = HostAddress(String(peer.host.prefix { $0 != "%" }))
         else { return true }
         addressPermit = context.shared.addresses.admit(
@@ -296,9 +302,17 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             return abort()
         }
         if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
-        guard now >= idleDeadline, replies.openCount == 0 else { return }
+        if isWaitingForNode { lastActivity = now }
         // A client that reads slowly is not idle.
-        if phase == .lingering || now >= lastWrite + limits.idleNanoseconds { close() }
+        let idleDeadline = max(lastActivity, lastWrite) + limits.idleNanoseconds
+        if now >= (phase == .lingering ? lingerDeadline : idleDeadline) { close() }
+    }
+
+    /// Whether the node, and not a client that has stopped reading, holds up a request or a response.
+    private var isWaitingForNode: Bool {
+        guard replies.openCount == 0 else { return true }
+        return (isReadPaused || !backlog.isEmpty || !replies.isEmpty)
+            && channel?.isWritable != false
     }
 
     private var limits: ConnectionLimits { isInternal ? .builtIn : context.metadata.limits }

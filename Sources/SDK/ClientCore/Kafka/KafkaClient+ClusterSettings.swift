@@ -9,24 +9,28 @@ extension KafkaClient {
     public func clusterSettings() async throws(KafkaClientError) -> [DescribeConfigsResponse.Config]
     {
         // The cluster resource omits defaults, and a broker's resource is served only by that broker.
-        try await persist { () async throws(KafkaClientError) in
-            let broker = try await metadata(of: []).controllerID
-            let resource = DescribeConfigsRequest.Resource(
-                resourceType: Self.brokerResource,
-                resourceName: "\(broker)",
-                configurationKeys: nil
-            )
+        try await persist { () async throws(KafkaClientError) -> [DescribeConfigsResponse.Config] in
+            let cluster = try await metadata(of: [])
             let request = DescribeConfigsRequest(
-                resources: [resource],
+                resources: cluster.brokers.map {
+                    DescribeConfigsRequest.Resource(
+                        resourceType: Self.brokerResource,
+                        resourceName: "\($0.nodeID)",
+                        configurationKeys: nil
+                    )
+                },
                 includeSynonyms: true,
                 includeDocumentation: true
             )
-            let response: DescribeConfigsResponse = try await call(request, at: broker)
-            guard let found = response.resources.first else {
-                throw KafkaClientError.invalidResponse("DescribeConfigs without the broker")
+            // A connection limit may shut out all but the connected node, which may not be listed yet.
+            for node: Int32? in [nil, cluster.controllerID] {
+                let response: DescribeConfigsResponse = try await call(request, at: node)
+                guard let own = response.resources.first(where: { $0.errorCode != .invalidRequest })
+                else { continue }
+                try own.errorCode.check(own.errorMessage, about: "broker \(own.resourceName)")
+                return own.configs.filter { !$0.readOnly }.sorted { $0.name < $1.name }
             }
-            try found.errorCode.check(found.errorMessage, about: "broker \(broker)")
-            return found.configs.filter { !$0.readOnly }.sorted { $0.name < $1.name }
+            throw KafkaClientError.invalidResponse("DescribeConfigs without the broker")
         }
     }
 
