@@ -222,6 +222,17 @@ def test_a_client_that_expects_it_is_told_to_continue(client):
     assert (response.interim, response.headers[":status"]) == ({":status": "100"}, "200")
 
 
+def test_an_error_waits_for_the_end_of_a_bounded_upload(client):
+    for method, path, mebibytes, status, is_cut_short in [
+        ("POST", "/absent", 9, "404", False),
+        ("PUT", "/v3/kv/put", 9, "405", False),
+        ("POST", "/v3/kv/put", 9, "413", False),
+        ("POST", "/v3/kv/put", 64, "413", True),
+    ]:
+        response = client.request(method, path, bytes(mebibytes << 20))
+        assert (response.headers[":status"], response.unsent_bytes > 0) == (status, is_cut_short)
+
+
 def test_json_streams_share_a_connection_with_grpc(client):
     def watchers():
         page = client.request("GET", "/metrics").body

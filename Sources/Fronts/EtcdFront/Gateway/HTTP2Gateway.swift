@@ -6,13 +6,29 @@ internal import MartletHTTP2Wire
 ///
 /// Gateway calls share the `ClientConnection`, and so the limits, of the gRPC calls beside them.
 final class HTTP2Gateway {
-    /// A gateway request whose body is arriving.
+    /// A request whose body is arriving.
+    ///
+    /// Even an error waits for its end: an earlier one resets the stream, and curl 7.88 then drops it.
     private struct Upload {
         let request: HTTP1Request
-        let method: EtcdMethod
+
+        /// Nil unless the path is the gateway's.
+        let method: EtcdMethod?
         let headBytes: Int
         var body: [UInt8] = []
+
+        /// Includes the bytes that were discarded.
+        var receivedBytes = 0
+
+        var size: Int { max(request.contentLength, receivedBytes) }
+
+        func isCall(within limit: Int) -> Bool {
+            method != nil && request.head.method == "POST" && size <= limit
+        }
     }
+
+    /// An unwanted body is read to its end if it is within this multiple of the limit.
+    private static let discardFactor = 4
 
     private let front: EtcdFront
     private let connection: ClientConnection
@@ -48,13 +64,7 @@ final class HTTP2Gateway {
         let head = currentHead
         do throws(HTTP1RequestError) {
             let request = try HTTP1Request(head, isHTTP10: false)
-            guard let method = GatewayRoutes.method(of: RequestTarget(head.target).path) else {
-                return try probe(head, on: stream)
-            }
-            guard head.method == "POST" else {
-                return respond(.methodNotAllowed(allowing: "POST"), to: head, on: stream)
-            }
-            guard request.contentLength <= limits.gatewayBodyBytes else { throw .bodyTooLarge }
+            let method = GatewayRoutes.method(of: RequestTarget(head.target).path)
             let headBytes = HTTP1Event.head(head, isHTTP10: false).byteCount
             uploads[stream] = Upload(request: request, method: method, headBytes: headBytes)
             uploadBytes += headBytes
@@ -70,8 +80,11 @@ final class HTTP2Gateway {
     /// Takes a part of a request body; false if the stream is a gRPC call.
     func receive(_ bytes: UnsafeRawBufferPointer, isLast: Bool, on stream: StreamID) -> Bool {
         guard uploads[stream] != nil else { return probes.contains(stream) }
-        uploads[stream]?.body += bytes
-        uploadBytes += bytes.count
+        uploads[stream]?.receivedBytes += bytes.count
+        if uploads[stream]?.isCall(within: limits.gatewayBodyBytes) == true {
+            uploads[stream]?.body += bytes
+            uploadBytes += bytes.count
+        }
         advance(stream, isComplete: isLast)
         return true
     }
@@ -116,8 +129,10 @@ final class HTTP2Gateway {
         return head
     }
 
-    private func probe(_ head: ProbeRequest, on stream: StreamID) throws(HTTP1RequestError) {
-        guard probes.count < Limits.probesPerConnectionMax else { throw .overloaded }
+    private func probe(_ head: ProbeRequest, on stream: StreamID) {
+        guard probes.count < Limits.probesPerConnectionMax else {
+            return respond(HTTP1RequestError.overloaded.response, to: head, on: stream)
+        }
         probes.insert(stream)
         let client = ProbeClient(host: connection.host, certificateName: certificateName)
         front.probes.respond(to: head, from: client) { [self] response in
@@ -141,18 +156,30 @@ final class HTTP2Gateway {
 
     private func advance(_ stream: StreamID, isComplete: Bool) {
         guard let upload = uploads[stream] else { return }
-        if upload.body.count > limits.gatewayBodyBytes {
-            respond(HTTP1RequestError.bodyTooLarge.response, to: upload.request.head, on: stream)
-        } else if isComplete {
+        let limit = limits.gatewayBodyBytes
+        let skipsBody = upload.request.expectsContinue || upload.size / Self.discardFactor > limit
+        if isComplete || skipsBody && !upload.isCall(within: limit) {
             forget(stream)
-            call(upload, on: stream)
+            route(upload, on: stream)
         } else if uploadBytes > limits.gatheredBytes || connection.charges.exceedsRequestShare {
             respond(HTTP1RequestError.overloaded.response, to: upload.request.head, on: stream)
         }
     }
 
-    private func call(_ upload: Upload, on stream: StreamID) {
-        let (request, method, sink) = (upload.request, upload.method, StreamSink(http, stream))
+    private func route(_ upload: Upload, on stream: StreamID) {
+        let head = upload.request.head
+        guard let method = upload.method else { return probe(head, on: stream) }
+        if upload.isCall(within: limits.gatewayBodyBytes) {
+            call(method, with: upload, on: stream)
+        } else if head.method == "POST" {
+            respond(HTTP1RequestError.bodyTooLarge.response, to: head, on: stream)
+        } else {
+            respond(.methodNotAllowed(allowing: "POST"), to: head, on: stream)
+        }
+    }
+
+    private func call(_ method: EtcdMethod, with upload: Upload, on stream: StreamID) {
+        let (request, sink) = (upload.request, StreamSink(http, stream))
         responses[stream] = GatewayResponse(to: request, method, on: sink, limits: limits)
         do throws(GRPCStatus) {
             let converted = try GatewayCall(

@@ -16,6 +16,7 @@ class Response:
     interim: dict | None = None
     body: bytes = b""
     is_complete: bool = False
+    unsent_bytes: int = 0
 
 
 class HTTP2Client:
@@ -50,6 +51,7 @@ class HTTP2Client:
                 rest = rest[size:]
             else:
                 self._exchange()
+        response.unsent_bytes = len(rest)
         return response
 
     def request(self, *arguments):
