@@ -8,21 +8,33 @@ public struct RevocationList: Sendable, Equatable {
     fileprivate let issuer: String
     fileprivate var serials: Set<ArraySlice<UInt8>> = []
 
-    public init(pem: String) throws { try self.init(der: PEMDocument(pemString: pem).derBytes) }
-
     public init(der: [UInt8]) throws {
-        guard let content = try DER.parse(der).fields().first else { throw MalformedDER() }
-        // After the optional version: the algorithm, the issuer, one or two times, and the entries.
-        let fields = Array(try content.fields().drop { $0.identifier == .integer })
-        guard fields.count >= 3, [.utcTime, .generalizedTime].contains(fields[2].identifier)
-        else { throw MalformedDER() }
-        issuer = try DistinguishedName(derEncoded: fields[1]).description
-        guard let entries = fields[3...].first(where: { $0.identifier == .sequence }) else {
-            return
+        var file = DERReader(der[...])
+        var signed = DERReader(try file.read(.sequence).content)
+        var fields = DERReader(try signed.read(.sequence).content)
+        _ = try signed.read(.sequence)
+        _ = try signed.read(.bitString)
+
+        // The version, the algorithm, the issuer, one or two times, the entries and the extensions.
+        _ = try fields.readIfPresent(.integer)
+        _ = try fields.read(.sequence)
+        let name = try DER.parse(fields.read(.sequence).encoded)
+        issuer = try DistinguishedName(derEncoded: name).description
+        if try fields.readIfPresent(.utcTime) == nil { _ = try fields.read(.generalizedTime) }
+        if try fields.readIfPresent(.utcTime) == nil {
+            _ = try fields.readIfPresent(.generalizedTime)
         }
-        for entry in try entries.fields() {
-            guard let serial = try entry.fields().first else { throw MalformedDER() }
-            serials.insert(try serial.serialNumber())
+        var entries = DERReader(try fields.readIfPresent(.sequence)?.content ?? [])
+        _ = try fields.readIfPresent(.explicitZero)
+        guard file.isAtEnd, signed.isAtEnd, fields.isAtEnd else { throw MalformedDER() }
+
+        while !entries.isAtEnd {
+            var entry = DERReader(try entries.read(.sequence).content)
+            serials.insert(try entry.read(.integer).content.drop { $0 == 0 })
+            if try entry.readIfPresent(.utcTime) == nil { _ = try entry.read(.generalizedTime) }
+            _ = try entry.readIfPresent(.sequence)
+            // A damaged length must not hide the entries that follow.
+            guard entry.isAtEnd else { throw MalformedDER() }
         }
     }
 }

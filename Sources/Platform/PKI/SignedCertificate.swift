@@ -54,8 +54,6 @@ struct SignedCertificate: Sendable, Equatable {
     }
 }
 
-struct MalformedDER: Error {}
-
 extension ASN1Node {
     func fields() throws -> [ASN1Node] {
         guard identifier == .sequence, case .constructed(let children) = content else {

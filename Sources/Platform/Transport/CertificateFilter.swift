@@ -71,12 +71,17 @@ public final class CertificateFilter: Sendable {
         return channel.eventLoop.makeFailedFuture(Rejection(description: reason))
     }
 
-    /// As in Go, the last common name counts, and it is never a host name.
+    /// Every common name must be allowed, because the user is the first here and the last in etcd.
+    ///
+    /// As in Go, a common name is never a host name.
     private func nameProblem(of certificate: NIOSSLCertificate) -> String? {
-        let name = certificate.subjectName.last { $0.type == .commonName }?.value ?? ""
-        guard
-            commonNames.isEmpty || commonNames.contains(where: { $0.utf8.elementsEqual(name.utf8) })
-        else { return "the certificate's common name '\(name)' is not allowed" }
+        let names: [String] = certificate.subjectName.filter { $0.type == .commonName }.map(\.value)
+        let name = names.first ?? ""
+        for claimed in names.isEmpty ? [name] : names where !commonNames.isEmpty {
+            guard commonNames.contains(where: { $0.utf8.elementsEqual(claimed.utf8) }) else {
+                return "the certificate's common name '\(claimed)' is not allowed"
+            }
+        }
         let hasHosts = !certificate._subjectAlternativeNames().isEmpty
         guard
             hostnames.isEmpty

@@ -69,8 +69,9 @@ def start(*nodes):
 
 
 def revocations(ca, *revoked):
-    """A CRL in PEM."""
-    (ca.folder / "index").write_text("")
+    """A CRL in PEM, with other entries before those of `revoked`."""
+    row = "R\t400101000000Z\t250101000000Z,keyCompromise\t{:04X}\tunknown\t/CN=other\n"
+    (ca.folder / "index").write_text("".join(map(row.format, range(256, 2256) if revoked else [])))
     (ca.folder / "crl.conf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\n")
     command = ["openssl", "ca", "-config", "crl.conf", "-cert", ca.cert, "-keyfile", ca.key]
     for identity in revoked:
@@ -89,11 +90,15 @@ def test_clients_are_filtered_by_host_name_and_revocation(cluster, tmp_path):
     pss = rsa.issue("pss", "IP:127.0.0.9", key_type=[*P256, *PSS, "-sha384"])
     bundle.write_text("".join(Path(each.cert).read_text() for each in (ca, listed, rsa)))
     node.settings |= {"trusted-ca-file": bundle, "client-cert-allowed-hostname": "web.apps.test,127.0.0.9"}
-    node.settings["client-crl-file"] = ca.cert
-    assert "not a complete certificate revocation list" in run(*node.command, check=False).stderr
-
     node.settings["client-crl-file"] = crl
     run("openssl", "crl", "-outform", "DER", "-out", crl, input=revocations(ca, unlisted))
+    der = crl.read_bytes()
+    # The entries follow the last time; with another tag, they must not count as absent.
+    hiding = der.replace(b"Z\x30", b"Z\x31", 1)
+    for damaged in (Path(ca.cert).read_bytes(), der[:2], der[:-1], der + der, hiding):
+        crl.write_bytes(damaged)
+        assert "not a complete certificate revocation list" in run(*node.command, check=False).stderr
+    crl.write_bytes(der)
     node.start()
     assert not any(map(node.accepts, (ca.issue("web.apps.test"), hidden, None)))
     assert "kvs" not in node.call("kv/range", good, key="YQ==")
@@ -111,6 +116,14 @@ def test_clients_are_filtered_by_host_name_and_revocation(cluster, tmp_path):
     node.process.send_signal(signal.SIGHUP)
     node.logs("the previous files stay in use")
     assert [node.accepts(each) for each in (good, lost, below, pss)] == [True, False, False, False]
+
+
+def test_every_common_name_must_be_allowed(cluster, tmp_path):
+    ca, node = Authority(tmp_path), Member(cluster, "a")
+    node.settings |= {"trusted-ca-file": ca.cert, "client-cert-allowed-cn": "app"}
+    node.start()
+    subjects = ("/CN=app", "/CN=root/CN=app", "/CN=app/CN=root", "/O=app")
+    assert [each for each in subjects if node.accepts(ca.issue("client", subject=each))] == ["/CN=app"]
 
 
 def test_peers_are_filtered_by_common_name_and_revocation(cluster, tmp_path):

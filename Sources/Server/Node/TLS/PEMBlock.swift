@@ -1,6 +1,8 @@
+internal import FoundationEssentials
+
 /// The text between a `-----BEGIN` line and its `-----END` line (RFC 7468).
 ///
-/// BoringSSL decodes the contents. This type only finds the blocks, because BoringSSL skips a block that is
+/// BoringSSL decodes certificates and keys. This type finds the blocks, because BoringSSL skips one that is
 /// indented or follows a byte order mark, and does not say what a file holds instead.
 struct PEMBlock: Equatable {
     let label: String
@@ -42,6 +44,9 @@ struct PEMBlock: Equatable {
     var isEncrypted: Bool {
         label.hasPrefix("ENCRYPTED") || body.starts(with: "Proc-Type:4,ENCRYPTED".utf8)
     }
+
+    /// Nil if the body is not base64.
+    var der: [UInt8]? { Data(base64Encoded: Data(body)).map { [UInt8]($0) } }
 
     /// The block in the strict form that BoringSSL reads.
     var canonical: [UInt8] {

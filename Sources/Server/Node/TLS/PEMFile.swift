@@ -75,12 +75,9 @@ public struct PEMFile {
         option: String
     ) throws(CLIError) -> [RevocationList] {
         let file = try PEMFile(path, option: option)
-        let texts = file.blocks.filter { $0.label == "X509 CRL" }.map {
-            String(decoding: $0.canonical, as: UTF8.self)
-        }
+        let lists: [[UInt8]] = file.blocks.filter { $0.label == "X509 CRL" }.map { $0.der ?? [] }
         do {
-            return try texts.isEmpty
-                ? [RevocationList(der: file.bytes)] : texts.map(RevocationList.init(pem:))
+            return try (lists.isEmpty ? [file.bytes] : lists).map(RevocationList.init(der:))
         } catch {
             throw file.unusable(
                 "the file is not a complete certificate revocation list in PEM or DER",
