@@ -36,3 +36,5 @@ podTemplate:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # Variables of the operator itself, such as MARTLET_USE_PROXY and HTTPS_PROXY.
+  env: []

@@ -4,6 +4,8 @@ internal import Glibc
 internal import MartletUserInput
 
 /// How `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` route the connections to a server, by Go's rules.
+///
+/// They apply only with `MARTLET_USE_PROXY`, because hosts often set them for other programs.
 enum ProxyRoute: Sendable {
     case direct
     case tunnel(HTTPClient.Configuration.Proxy, variable: String)
@@ -11,11 +13,17 @@ enum ProxyRoute: Sendable {
     /// A direct TLS connection to an IP address: in a tunnel, NIOSSL would verify the proxy's address.
     case bypass(variable: String)
 
+    /// A direct connection, because `MARTLET_USE_PROXY` is off.
+    case ignored(variable: String)
+
+    private static let switchName = "MARTLET_USE_PROXY"
+
     init(to url: String, environment: [String: String]) throws(CLIError) {
         func variable(_ name: String) -> (name: String, value: String)? {
             [name, name.lowercased()].map { ($0, environment[$0]?.trimmed ?? "") }
                 .first { !$0.1.isEmpty }
         }
+        let usesProxy = try Self.isSwitchedOn(in: environment)
         self = .direct
         guard let url = URL(string: url), let host = url.host()?.lowercased() else { return }
         let usesTLS = url.scheme?.lowercased() == "https"
@@ -26,7 +34,9 @@ enum ProxyRoute: Sendable {
             !Address(host: host, port: 80).isLoopback,
             !exclusions.contains(where: { Self.matches($0, host: host, port: port) })
         else { return }
-        if usesTLS, Self.bits(of: host[...]) != nil {
+        if !usesProxy {
+            self = .ignored(variable: proxy.name)
+        } else if usesTLS, Self.bits(of: host[...]) != nil {
             self = .bypass(variable: proxy.name)
         } else {
             self = .tunnel(try Self.proxy(at: proxy.value, in: proxy.name), variable: proxy.name)
@@ -41,6 +51,23 @@ enum ProxyRoute: Sendable {
             "\(variable) selected the proxy \(proxy.host):\(proxy.port), which NO_PROXY can bypass"
         case .bypass(let variable):
             "\(variable) is not supported for an IP address: use a host name if the proxy is needed"
+        case .ignored(let variable):
+            "\(variable) is ignored: set \(Self.switchName)=true if the proxy is needed"
+        }
+    }
+
+    /// Accepts the same spellings as a node's settings.
+    private static func isSwitchedOn(in environment: [String: String]) throws(CLIError) -> Bool {
+        switch environment[switchName]?.trimmed.lowercased() ?? "" {
+        case "true", "t", "1", "yes", "on": return true
+        case "", "false", "f", "0", "no", "off": return false
+        default:
+            throw CLIError(
+                failure: "invalid value in \(switchName)",
+                cause:
+                    "expected true or false; the proxy's URL belongs in HTTPS_PROXY or HTTP_PROXY",
+                fix: "\(switchName)=true"
+            )
         }
     }
 

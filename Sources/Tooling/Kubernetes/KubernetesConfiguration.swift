@@ -127,7 +127,8 @@ extension KubernetesConfiguration {
             throw Failure(
                 description: "the kubeconfig field '\(name)' is not supported: "
                     + (name == "proxy-url"
-                        ? "set HTTPS_PROXY" : "use a token or a client certificate")
+                        ? "set HTTPS_PROXY and MARTLET_USE_PROXY=true"
+                        : "use a token or a client certificate")
             )
         }
         guard let url = cluster["server"]?.string, url.contains(/^https?:\/\/./) else {

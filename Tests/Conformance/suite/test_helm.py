@@ -99,7 +99,8 @@ def test_both_charts_work_as_subcharts_on_openshift(tmp_path):
     """The parent has conditions, aliases, global values, and a template with a common name."""
     aliases = {"martlet": "eventBus", "martlet-operator": "bus_operator"}
     needs = [{"name": n, "version": "*", "alias": a, "condition": f"{a}.enabled"} for n, a in aliases.items()]
-    values = {alias: {"enabled": True, "openshift": True} for alias in aliases.values()}
+    pod = {"env": [{"name": "MARTLET_USE_PROXY", "value": "true"}]}
+    values = {alias: {"enabled": True, "openshift": True, "podTemplate": pod} for alias in aliases.values()}
     values["eventBus"]["service"] = {"ipFamilyPolicy": "PreferDualStack"}
     shutil.copytree(CHART.parent, tmp_path / "charts")
     (tmp_path / "templates").mkdir()
@@ -112,6 +113,8 @@ def test_both_charts_work_as_subcharts_on_openshift(tmp_path):
     text = run(program("helm"), "template", "shop", tmp_path, f"--kubeconfig={os.devnull}").stdout
     objects = list(filter(None, yaml.safe_load_all(text)))
     assert all(re.fullmatch("shop-[-.a-z0-9]+", item["metadata"]["name"]) for item in objects)
+    pods = [item["spec"]["template"] for item in objects if item["kind"] in ("Deployment", "StatefulSet")]
+    assert [each["spec"]["containers"][0]["env"][-1] for each in pods] == pod["env"] * 2
     assert "--openshift" in text and not re.search("(runAsUser|runAsGroup|fsGroup):", text)
     services = [item["spec"] for item in objects if item["kind"] == "Service"]
     assert {service["ipFamilyPolicy"] for service in services} == {"PreferDualStack"}

@@ -17,6 +17,7 @@ from harness.vault import VAULT, Vault
 
 CLEAN = {name: "" for name in os.environ if name.startswith(("AWS_", "SSL_CERT_", "VAULT_"))}
 KEYS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "hunter2"}
+USE_PROXY = {"MARTLET_USE_PROXY": "true"}
 PROXY_LOGIN = "Basic " + base64.b64encode(b"me:hunter2@").decode()
 
 
@@ -67,6 +68,21 @@ def test_trust_variables(issuer, tmp_path):
             assert text in check(server.url, env=KEYS | env)
 
 
+def test_proxies_are_an_explicit_choice(issuer):
+    with MockServer(reached) as plain, MockServer(reached, issuer.issue("s3")) as untrusted:
+        for server, switch, text in (
+            (plain, "", "Reached"),
+            (plain, "False", "Reached"),
+            (plain, "1", "cannot use the proxy in HTTP_PROXY"),
+            (plain, "me:hunter2", "invalid value in MARTLET_USE_PROXY"),
+            (untrusted, "", "HTTPS_PROXY is ignored: set MARTLET_USE_PROXY=true"),
+        ):
+            env = dict.fromkeys(["HTTP_PROXY", "HTTPS_PROXY"], plain.url.replace("http", "socks5"))
+            # This spelling of 127.0.0.1 needs no DNS, and is not exempt from proxies.
+            url = server.url.replace("127.0.0.1", "0x7f000001")
+            assert text in check(url, env=KEYS | env | {"MARTLET_USE_PROXY": switch})
+
+
 def test_every_service_is_reached_through_a_proxy(make_cluster, issuer, tmp_path):
     key = SigningKey(tmp_path, "key", "ES256")
     (secret := tmp_path / "secret").write_text("hunter2\r\n")
@@ -89,13 +105,14 @@ def test_every_service_is_reached_through_a_proxy(make_cluster, issuer, tmp_path
     with MockServer(answer, identity) as server, MockServer(connect) as proxy:
         url = f"https://services.localhost:{server.server_port}"
         env = {"SSL_CERT_FILE": issuer.cert, "HTTPS_PROXY": proxy.url.replace("//", "//me:hunter2%40@")}
+        env |= USE_PROXY
         sts = {"AWS_WEB_IDENTITY_TOKEN_FILE": str(secret), "AWS_ROLE_ARN": "r", "AWS_ENDPOINT_URL_STS": url}
         assert "Reached" in check(url, env=env | KEYS)
         assert "Reached" in check(server.url, env=env | sts)
         assert "for another name" in check(url.replace("services", "other"), env=env | KEYS)
         for scheme, text in (("http", "user name and password"), ("socks5", "SOCKS")):
             wrong = proxy.url.replace("http://", f"{scheme}://me:hunter2@")
-            assert text in check(url, env=KEYS | {"https_proxy": wrong})
+            assert text in check(url, env=KEYS | USE_PROXY | {"https_proxy": wrong})
 
         flags = [*oidc_flags(f"{url}/jwks"), f"--oidc-jwks-token-file={secret}"]
         flags += vault_flags(address=url, key="team/transit/martlet", token_file=secret)
@@ -112,7 +129,7 @@ def test_every_service_is_reached_through_a_proxy(make_cluster, issuer, tmp_path
         wait_until(lambda: "/v1/traces" in [each.path for each in server.requests], "spans")
         wait_until(lambda: "cannot renew the Vault token" in node.log, "the warning")
         node.kill()
-        assert "hunter2" not in node.log
+        assert "hunter2" not in node.log and "MARTLET_USE_PROXY" not in node.log
         assert all("martlet" in each.headers["User-Agent"].lower() for each in server.requests)
         # The server closes each connection, so every request needs a tunnel, as do the two failures above.
         assert len(proxy.requests) >= len(server.requests) + 2

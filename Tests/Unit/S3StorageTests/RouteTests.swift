@@ -25,7 +25,7 @@ struct RouteTests {
     func proxyVariables(url: String, exclusions: String, expected: String) throws {
         let variables = [
             "HTTPS_PROXY": "http://u:p@tls.test:3128/", "http_proxy": "plain.test",
-            "no_proxy": exclusions,
+            "no_proxy": exclusions, "MARTLET_USE_PROXY": "true",
         ]
         let note = try ProxyRoute(to: url, environment: variables).note ?? "direct"
         #expect(note.contains(expected))

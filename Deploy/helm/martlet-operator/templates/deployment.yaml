@@ -64,6 +64,9 @@ spec:
             - name: HOSTNAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- with .Values.podTemplate.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: http, containerPort: 8081}
           livenessProbe:

@@ -11,7 +11,7 @@ struct EnvironmentSource {
         prefix: "MARTLET_",
         unrelated: [
             "PASSWORD", "PASSWORD_FILE", "USER", "ENDPOINTS", "CONTEXT", "CONTEXTS", "MODULES",
-            "VERSION", "SYNCED",
+            "VERSION", "SYNCED", "USE_PROXY",
         ]
     )
     static let etcd = EnvironmentSource(
