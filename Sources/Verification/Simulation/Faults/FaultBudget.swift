@@ -101,6 +101,16 @@ final class FaultBudget: SimulationComponent {
         return survives(without: damaged, asKnownTo: members, leaving: leaving + [member])
     }
 
+    /// Whether a voter that has joined would remain after the change and all requested removals.
+    ///
+    /// The API checks this, but a record that is proposed directly could leave a joiner nobody to ask.
+    func keepsStartedMember(after change: ClusterRecord) -> Bool {
+        guard case .memberRemoved(let member) = change else { return true }
+        return (cluster.leaderMetadata?.votingMembers ?? []).contains {
+            $0 != member && !leaving.contains($0) && cluster.node($0)?.isAdmitted == true
+        }
+    }
+
     /// Whether the node is, or may become, the only voter of a group, so that no peer would detect
     /// an older copy of its disk.
     func decidesAlone(_ node: SimulatedNode) -> Bool {

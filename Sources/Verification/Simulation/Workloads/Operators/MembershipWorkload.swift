@@ -47,7 +47,9 @@ final class MembershipWorkload: SimulationComponent, Workload {
     private func request(_ change: ClusterRecord, on node: SimulatedNode) {
         // The front rejects changes while the cluster is unhealthy. A direct proposal stands for a
         // request that passed this check just before a failure.
-        if options.proposesMemberChanges, faultRandom.happens(permille: 500) {
+        if options.proposesMemberChanges, faultRandom.happens(permille: 500),
+            host.budget.keepsStartedMember(after: change)
+        {
             log("node \(node.id) proposes \(change)")
             node.process?.home.call { $0.propose(change) }
         } else {
