@@ -390,7 +390,7 @@ def test_the_slow_request_log_needs_no_tracing(lone):
 
     def has_suppressed():
         for _ in range(20):
-            client.get(KEY, serializable=True)
+            client.get(KEY)
         return any("suppressed" in record for record in log_records(node, "slow request"))
 
     wait_until(has_suppressed, "the rate limit", interval=0)
