@@ -25,7 +25,7 @@ os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 import isolation  # noqa: E402
 
 KEPT = ROOT / ".build-robustness"
-PAGE = ROOT / "docs/reference/robustness.md"
+PAGE = ROOT / "docs/design/robustness.md"
 BEGIN, END = "<!-- robustness: begin -->", "<!-- robustness: end -->"
 
 

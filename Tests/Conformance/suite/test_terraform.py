@@ -199,6 +199,6 @@ def test_the_reference_is_the_providers_schema(tofu, tmp_path):
     tables = "\n".join(reference_table(title, section["block"]) for title, section in sections)
     page = ROOT / "docs/reference/terraform.md"
     expected = page.read_text().partition("## ")[0] + tables
-    if os.environ.get("REWRITE"):
+    if os.environ.get("DOCS_REWRITE") == "1":
         page.write_text(expected)
     assert page.read_text() == expected

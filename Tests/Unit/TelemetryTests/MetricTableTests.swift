@@ -4,27 +4,14 @@ import Testing
 @testable import MartletTelemetry
 
 @Suite struct MetricTableTests {
-    private var reference: [String] {
-        get throws {
-            let root = URL(filePath: #filePath).deletingLastPathComponent()
-                .appending(path: "../../../docs/reference/metrics.md").standardized
-            return try String(contentsOf: root, encoding: .utf8)
-                .split(separator: "\n").map(String.init).filter { $0.hasPrefix("| `") }
-        }
-    }
-
-    @Test func theReferenceShowsTheTable() throws {
-        let rows = Metric.all.map { metric in
-            let labels = metric.labels.isEmpty ? "–" : metric.labels.joined(separator: ", ")
-            return "| `\(metric.name)` | \(metric.kind) | \(labels) | \(metric.help) |"
-        }
-        let shown = try reference.filter { $0.split(separator: "|").count == 4 }
-        #expect(shown == rows)
-    }
-
     /// What the page says is absent is not in the table.
     @Test func whatIsSaidToBeAbsentIs() throws {
-        let absent = try reference.filter { $0.split(separator: "|").count == 2 }
+        let page = URL(filePath: #filePath).deletingLastPathComponent()
+            .appending(path: "../../../docs/design/etcd-differences.md").standardized
+        let sections = try String(contentsOf: page, encoding: .utf8).components(separatedBy: "## ")
+        let section: String = sections.first { $0.hasPrefix("etcd metrics") } ?? ""
+        let rows: [String] = section.components(separatedBy: "\n")
+        let absent = rows.filter { $0.hasPrefix("| `") }
             .flatMap { $0.split(separator: "|")[0].matches(of: /`([^`]+)`/).map { $0.output.1 } }
         #expect(absent.count > 20)
         for name in absent {

@@ -102,7 +102,7 @@ def routes(node):
 def metrics(node):
     """Each metric's type and labels, and whether an idle node has it."""
     exported = re.findall(r"^# TYPE (\w+)", node.get("/metrics")[1], re.M)
-    # MetricTableTests compares this page with the node's table of metrics.
+    # test_reference.py compares this page with the node's table of metrics.
     page = (ROOT / "docs/reference/metrics.md").read_text()
     for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \| (.*?) \|", page, re.M):
         yield _line(f"metric {name} {kind}", re.findall(r"\w+", labels) + ["(idle)"] * (name in exported))
