@@ -46,6 +46,9 @@ enum Limits {
     static let prefixBytes = 256
     static let delayMilliseconds = 10...60_000
 
+    /// Plain `SET`s of write-through keys that share a commit.
+    static let blindWritesPerRound = 1_024
+
     /// Unflushed writes of one prefix on one node, beyond which they are flushed at once.
     static let unflushedKeys = 8_192
     static let unflushedBytes = 8 << 20

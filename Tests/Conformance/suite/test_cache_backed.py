@@ -63,6 +63,25 @@ def test_overwrites_leave_room_and_history_unless_told_to_compact(cluster):
     etcd.put(b"other", b"x" * 100_000)
 
 
+def test_pipelined_sets_of_many_clients_share_a_commit(cluster):
+    cluster.cli("keyspace", "create", "wide")
+    back(cluster, "wide:", keyspace="wide")
+    caches(cluster)[0].set("wide:first", 1)
+    connections = [caches(cluster)[0].connection_pool.make_connection() for _ in range(12)]
+    keys = [[f"wide:{{one}}{client}-{number}" for number in range(100)] for client in range(12)]
+    # Each deadline needs a lease, which also keeps the first round busy while the others arrive.
+    sets = [[("SET", key, key, "EX", random.randint(600, 900)) for key in own] for own in keys]
+    requests = [connections[0].pack_commands(each) for each in sets]
+    for connection in connections:
+        connection.connect()
+    for connection, request in zip(connections, requests, strict=True):
+        connection.send_packed_command(request)
+    assert {connection.read_response() for connection in connections for _ in range(100)} == {b"OK"}
+    stored = cluster.etcd(keyspace="wide").prefix(b"wide:{")
+    assert {entry.value.decode() for entry in stored} == set(itertools.chain(*keys))
+    assert len({entry.mod_revision for entry in stored}) < len(connections)
+
+
 def test_a_full_keyspace_serves_reads_and_deletions(cluster):
     cluster.cli("keyspace", "create", "full")
     cache, etcd = caches(cluster)[0], cluster.etcd(keyspace="full")

@@ -35,6 +35,11 @@ struct BackingJob: Sendable {
 
     var hasWrites: Bool { operations.contains(where: \.isWrite) }
 
+    /// Whether no operation depends on its key's value.
+    var isBlind: Bool {
+        foreignKeys.isEmpty && operations.allSatisfy { $0.command.isBlindWrite($0.request) }
+    }
+
     /// Keeps the first units, at least one, that fit the limits; the sender sends the others again.
     mutating func trim(toOperations operationsMax: Int, bytes bytesMax: Int) {
         var (units, count, keys, bytes) = (0, 0, 0, 0)
@@ -85,6 +90,13 @@ final class Backing: Sendable {
 
     /// The keys of one transaction; the fence takes one more operation.
     var operationsMax: Int { max(1, node.settings.transactionOperationsMax - 1) }
+
+    /// The keys of a transaction that compares none of them, and so can nest its writes.
+    private var blindWritesMax: Int {
+        let listLength = min(operationsMax / 2, Limits.blindWritesPerRound)
+        return rule.mode == .writeThrough
+            ? min(listLength * listLength, Limits.blindWritesPerRound) : 0
+    }
 
     /// Runs `body` with a connection to the rule's keyspace.
     func connect(_ body: (KeyspaceCalls, Identity) async throws -> Void) async throws {
@@ -197,12 +209,14 @@ final class Backing: Sendable {
     func takeJobs(operationsMax: Int, bytesMax: Int) -> [BackingJob] {
         state.withLock { state in
             var taken: [BackingJob] = []
-            var (count, bytes) = (0, 0)
+            var (count, bytes, areBlind) = (0, 0, true)
             for var job in state.jobs {
                 job.trim(toOperations: job.isSuspect ? 0 : operationsMax, bytes: bytesMax)
                 count += job.operations.reduce(0) { $0 + $1.keyCount }
                 bytes += job.batch.body.count
-                let fits = count <= operationsMax && bytes <= bytesMax
+                areBlind = areBlind && job.operations.count <= operationsMax && job.isBlind
+                let fits =
+                    count <= max(operationsMax, areBlind ? blindWritesMax : 0) && bytes <= bytesMax
                 guard taken.isEmpty || fits && !job.isSuspect && !taken[0].isSuspect else { break }
                 taken.append(job)
             }

@@ -185,7 +185,15 @@ actor BackingWorker {
             let conditions = round.keysToCompare.map { ($0, readings[$0]?.modRevision ?? 0) }
             try await grantLeases(for: outcome.writes, fence: fence, calls)
             round.isCommitting = true
-            committed = try await commit(outcome.writes, if: conditions, fence: fence, calls)
+            // One unit has the same limit whatever its commands.
+            let flatMax = round.jobs.count > 1 ? operationsMax : .max
+            committed = try await commit(
+                outcome.writes,
+                if: conditions,
+                fence: fence,
+                nestingAbove: flatMax,
+                calls
+            )
             round.isCommitting = false
             guard committed != nil else { return nil }
         }
@@ -256,10 +264,16 @@ actor BackingWorker {
         _ writes: [KeyspaceCalls.Write],
         if conditions: [KeyspaceCalls.Condition],
         fence: KeyspaceCalls.Fence,
+        nestingAbove flatMax: Int = .max,
         _ calls: KeyspaceCalls
     ) async throws -> Int64? {
         do {
-            let revision = try await calls.commit(writes, if: conditions, fence: fence)
+            let revision = try await calls.commit(
+                writes,
+                if: conditions,
+                fence: fence,
+                nestingAbove: flatMax
+            )
             // Deleting what is absent makes no revision, and the latest is then another client's.
             if let revision, writes.contains(where: { $0.value != nil }) {
                 coherence.noteOwnWrite(at: revision)

@@ -61,6 +61,7 @@ struct KeyspaceCalls: Sendable {
 
     static let fenceKey: ByteSlice = "__martlet_cache_fence"
     static let timeoutSeconds: Int64 = 4
+    private static let concurrentGrantsMax = 128
 
     /// The fence, and the markers of retired leases under it.
     private static let readFence = RequestOp(
@@ -154,15 +155,18 @@ struct KeyspaceCalls: Sendable {
     }
 
     /// Returns the revision of the writes, or nil if the fence or a key has changed.
+    ///
+    /// More than `flatMax` writes go into nested transactions, and must have no conditions.
     func commit(
         _ writes: [Write],
         if conditions: [Condition],
-        fence: Fence
+        fence: Fence,
+        nestingAbove flatMax: Int
     ) async throws(ClientError) -> Int64? {
         let compares = (conditions + [(Self.fenceKey, fence.revision)]).map {
             Compare(target: .mod, key: $0.key, targetUnion: .modRevision($0.modRevision))
         }
-        let operations = writes.map { key, value in
+        var operations = writes.map { key, value in
             guard let value else {
                 return RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
             }
@@ -170,6 +174,14 @@ struct KeyspaceCalls: Sendable {
             return RequestOp(
                 request: .requestPut(PutRequest(key: key, value: value.bytes, lease: lease))
             )
+        }
+        if operations.count > flatMax {
+            // Each list of a transaction uses up that much of the limit of those within it.
+            let length = flatMax / 2
+            operations = stride(from: 0, to: operations.count, by: length).map {
+                let list = Array(operations[$0...].prefix(length))
+                return RequestOp(request: .requestTxn(TxnRequest(success: list)))
+            }
         }
         let response: TxnResponse = try await client.call(
             .txn,
@@ -180,10 +192,12 @@ struct KeyspaceCalls: Sendable {
 
     /// Grants the leases for these deadlines, unless they exist.
     func grantLeases(until deadlines: Set<Int64>, now: Int64) async throws {
-        try await withThrowingDiscardingTaskGroup { tasks in
-            for deadline in deadlines {
+        try await withThrowingTaskGroup(of: Void.self) { tasks in
+            for (number, deadline) in deadlines.enumerated() {
+                if number >= Self.concurrentGrantsMax { try await tasks.next() }
                 tasks.addTask { try await grantLease(until: deadline, now: now) }
             }
+            try await tasks.waitForAll()
         }
     }
 
