@@ -3,7 +3,9 @@ internal import Synchronization
 /// Decides which payloads of a journal may be referenced instead of copied.
 public struct ExtentPolicy: Sendable {
     /// The smallest payload; smaller ones would fragment both reads and free space.
-    public var payloadBytesMin = 64 << 10
+    ///
+    /// A producer with the common `batch.size` of 64 KiB sends batches just below that size.
+    public var payloadBytesMin = 48 << 10
 
     /// The share of a file that such payloads must fill, because a referenced file is not recycled.
     public var percentMin = 50
