@@ -29,6 +29,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     /// Whether a command was applied since the watchers were last notified.
     private var hasChanges = false
 
+    /// When the watches' retained changes are dropped.
+    private var retainedUntil = Tick.zero
+
     /// The compacted changes that one tick frees: a few milliseconds of work at most.
     private static let changesSweptPerTick = 500
 
@@ -46,8 +49,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     ///
     /// A mirror's first snapshot counts from before its download, and also in a keyspace with users.
     public var isImporting: Bool {
-        keyspace.isImporting
-            || keyspace.isMirror && keyspace.revision == .initial && keyspace.contentImportID == nil
+        inspect {
+            $0.isImporting || $0.isMirror && $0.revision == .initial && $0.contentImportID == nil
+        }
     }
 
     public var viewByteCount: Int { account?.view?.byteCount ?? 0 }
@@ -59,6 +63,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         // Watchers get the events that a compaction is about to discard.
         if header.kind == .compact || header.kind == .expireHistory {
             collectWatchEvents()
+            retainChanges(compactedBy: committed.body, in: replica)
             account?.view?.follow(keyspace)
         }
         // A command that does not decode is skipped, on every replica alike.
@@ -75,7 +80,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         service.logs?.noteApplied(byteCount: byteCount)
         hasChanges = true
         let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
-        let (wasImporting, revision) = (keyspace.isImporting, keyspace.revision)
+        let (wasImporting, revision) = inspect { ($0.isImporting, $0.revision) }
         let result = keyspace.apply(command, at: header.time, by: header.login)
         // Watchers catch up with imported history at their own pace, as after a snapshot.
         let isReplaced =
@@ -88,7 +93,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
-        if let limit = service.settings.quotaBytes {
+        if let limit = service.settings.quotaBytes, inspect({ $0.byteCount }) > limit {
             quota.check(keyspace, after: header.kind, limit)
         }
         if header.kind == .expireLeases {
@@ -96,6 +101,16 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             leases.didApplyExpiry(of: keyspace, in: replica, service.engine)
         }
         if let waiter = committed.waiter { service.output.complete(waiter, with: result) }
+    }
+
+    /// Lends the keyspace to `body`, which must not use this machine.
+    ///
+    /// Calling a method on ``keyspace`` copies it first, which retains each of its tables.
+    public func inspect<Value, Failure: Error>(
+        _ body: (Keyspace) throws(Failure) -> Value
+    ) throws(Failure) -> Value {
+        func lend(_ keyspace: inout Keyspace) throws(Failure) -> Value { try body(keyspace) }
+        return try lend(&keyspace)
     }
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
@@ -118,6 +133,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func isIdle(in replica: Replica) -> Bool {
         !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
             && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
+            && watches.retained.isEmpty
     }
 
     public func didOpen(_ replica: Replica) {
@@ -160,6 +176,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
         }
         if keyspace.isCompacting { keyspace.sweep(limit: Self.changesSweptPerTick) }
+        if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
         account?.tick(keyspace)
     }
 
@@ -172,6 +189,16 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         else { return }
         let request = CompactionRequest(revision: revision.number)
         service.engine.proposals.propose(.expireHistory, body: request.encoded, in: replica)
+    }
+
+    /// Only a keyspace on a subset of the members has watches that change their replica.
+    private func retainChanges(compactedBy body: ByteSlice, in replica: Replica) {
+        guard replica.placement.replicas != nil,
+            let request = try? CompactionRequest(decoding: body)
+        else { return }
+        let context = service.engine.context
+        watches.retained.extend(through: Revision(request.revision), of: keyspace)
+        retainedUntil = context.tick + context.settings.requestTimeoutTicks
     }
 
     private func collectWatchEvents() {

@@ -31,7 +31,7 @@ public struct EvictionPolicy: Sendable {
     mutating func noteAccess(to entry: inout Entry, now: Int64) {
         clock = max(clock + 1, UInt64(clamping: now) &* Self.ticksPerMillisecond)
         if kind == .lfu, entry.lastUsed != 0 {
-            let frequency = frequency(of: entry)
+            let frequency = decayed(entry.frequency, since: entry.lastUsed)
             let steps = max(0, Int(frequency) - Int(Self.initialFrequency))
             let rises = frequency < .max && random(below: steps * Self.frequencyFactor + 1) == 0
             entry.frequency = rises ? frequency + 1 : frequency
@@ -40,8 +40,8 @@ public struct EvictionPolicy: Sendable {
     }
 
     /// The entry with the lowest rank is evicted.
-    func rank(of entry: borrowing Entry) -> (UInt8, UInt64) {
-        (kind == .lfu ? frequency(of: entry) : 0, entry.lastUsed)
+    func rank(frequency: UInt8, lastUsed: UInt64) -> (UInt8, UInt64) {
+        (kind == .lfu ? decayed(frequency, since: lastUsed) : 0, lastUsed)
     }
 
     /// SplitMix64, scaled to the bound.
@@ -53,9 +53,9 @@ public struct EvictionPolicy: Sendable {
     }
 
     /// The frequency falls by one for each idle minute.
-    private func frequency(of entry: borrowing Entry) -> UInt8 {
+    private func decayed(_ frequency: UInt8, since lastUsed: UInt64) -> UInt8 {
         // Another view of the store may have a later clock.
-        let decay = (clock - min(clock, entry.lastUsed)) / Self.ticksPerDecay
-        return entry.frequency - min(entry.frequency, UInt8(clamping: decay))
+        let decay = (clock - min(clock, lastUsed)) / Self.ticksPerDecay
+        return frequency - min(frequency, UInt8(clamping: decay))
     }
 }

@@ -418,7 +418,11 @@ extension Store {
             guard let table = spaces[place].tables[index] else {
                 preconditionFailure("sizes are wrong")
             }
-            let rank = policy.rank(of: table.entries[position])
+            // Passing the entry would retain its bytes, at the cost of a cache miss.
+            let rank = policy.rank(
+                frequency: table.entries[position].frequency,
+                lastUsed: table.entries[position].lastUsed
+            )
             // The key that was just written stays, even if LFU ranks it lowest.
             if rank.1 == policy.clock, skipsLeft > 0 {
                 skipsLeft -= 1

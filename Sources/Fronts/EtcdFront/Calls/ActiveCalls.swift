@@ -97,7 +97,8 @@ enum CallOrigin {
 ///
 /// Every method does nothing for a call that has ended, so late results need no special care.
 final class ActiveCalls {
-    private struct Entry {
+    /// A class, because reading one field through the table would copy a struct.
+    private final class Entry {
         var call: Call
         let origin: CallOrigin
         let arrivedAt: Instant
@@ -110,6 +111,12 @@ final class ActiveCalls {
 
         /// Whether the node that forwards the call has asked for no more output.
         var isPaused = false
+
+        init(call: Call, origin: CallOrigin, arrivedAt: Instant) {
+            self.call = call
+            self.origin = origin
+            self.arrivedAt = arrivedAt
+        }
     }
 
     let context: ShardContext

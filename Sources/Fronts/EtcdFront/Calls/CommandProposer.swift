@@ -91,7 +91,7 @@ struct CommandProposer {
         let (shard, group) = (context.shard, call.group)
         if growth > 0, !calls.mayGrow(call) { return .exceeded }
         guard growth > 0, let quota = shard.quotaBytes, let machine = shard.keyspace(group),
-            machine.keyspace.byteCount + growth > quota
+            machine.inspect({ $0.byteCount }) + growth > quota
         else { return .fits }
         if machine.keyspace.alarms.isShortOfSpace { return .exceeded }
         let alarm = AlarmRequest(action: .activate, memberID: shard.node.number, alarm: .noSpace)

@@ -108,7 +108,9 @@ final class KVHandler: CallHandler {
             if call.method == .rangeStream { return try stream(call, request, machine.keyspace) }
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
-            let short = try machine.keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
+            let short = try machine.inspect { (keyspace) throws(KeyspaceError) in
+                try keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
+            }
             guard var response = short else {
                 return responses.reply(call, longRange: request, in: machine.keyspace)
             }

@@ -121,13 +121,11 @@ final class HPACKDecoder {
     }
 
     func field(named name: String) -> HeaderEntry? {
-        var name = name
-        return name.withUTF8 { wanted in
-            fields.first { field in
-                field.nameRange.count == wanted.count
-                    && arena[field.nameRange].elementsEqual(wanted)
-            }
+        let count = name.utf8.count
+        for field in fields where field.nameRange.count == count {
+            if arena[field.nameRange].elementsEqual(name.utf8) { return field }
         }
+        return nil
     }
 
     private func keep(_ entry: HeaderEntry) {
