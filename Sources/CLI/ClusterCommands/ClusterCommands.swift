@@ -9,6 +9,7 @@ package enum ClusterCommands {
     package static let quota: any ParsableCommand.Type = QuotaCommand.self
     package static let apply: any ParsableCommand.Type = Apply.self
     package static let diff: any ParsableCommand.Type = Diff.self
+    package static let export: any ParsableCommand.Type = Export.self
     package static let cluster: any ParsableCommand.Type = Cluster.self
     package static let doctor: any ParsableCommand.Type = DoctorCommand.self
     package static let top: any ParsableCommand.Type = Top.self

@@ -60,20 +60,6 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
     /// The same ACL with every default filled in, as the cluster lists it.
     public var normalized: ACLRule { ACLRule(message) }
 
-    /// The normalized ACL without the tenant's own prefix, which the cluster does not store.
-    func normalized(in tenant: String) -> ACLRule {
-        var rule = normalized
-        guard tenant != TenantName.ofDefault else { return rule }
-        func local(_ name: String) -> String {
-            ExactName(name).removing(prefix: tenant + "/") ?? name
-        }
-        rule.user = local(rule.user)
-        if resourceType == .topic || resourceType == .keyspace {
-            rule.resourceName = rule.resourceName.map(local)
-        }
-        return rule
-    }
-
     /// Names are compared by their bytes, as the cluster does.
     public static func == (left: ACLRule, right: ACLRule) -> Bool {
         left.names == right.names && left.prefix == right.prefix && left.deny == right.deny

@@ -72,3 +72,16 @@ public struct ManifestError: Error, Equatable {
         throw ManifestError("\(kind) '\(name)' is declared twice")
     }
 }
+
+/// The response to `GET /api/v1/export`.
+public struct ExportResponse: Codable, Sendable {
+    public let tenants: [TenantResource]
+
+    /// The names of the suspended tenants; a manifest has no field for that.
+    public let suspended: [String]
+
+    public init(tenants: [TenantResource], suspended: [String]) {
+        self.tenants = tenants
+        self.suspended = suspended
+    }
+}

@@ -38,7 +38,14 @@ public struct TenantPlanner {
     ) throws(ManifestError) -> [PlannedChange] {
         var empty = TenantState()
         empty.resources.keyspaces = [KeyspaceResource(name: KeyspaceName.ofDefault)]
-        var planner = TenantPlanner(tenant: tenant, desired: desired, state: state ?? empty)
+        var planner = TenantPlanner(
+            tenant: tenant,
+            desired: try desired.normalized(
+                in: tenant,
+                storedACLs: Set(state?.resources.acls ?? [])
+            ),
+            state: (state ?? empty).moved(to: desired.regions)
+        )
         if state == nil { planner.createTenant() } else { planner.updateTenant() }
         planner.planUserQuotas()
         try planner.planUsers()
@@ -111,13 +118,14 @@ public struct TenantPlanner {
         let existing = Set(current.users?.map { ExactName($0.name) } ?? [])
         for user in users {
             if !existing.contains(ExactName(user.name)) {
-                guard user.password != nil else {
+                guard let password = user.password ?? user.initialPassword else {
                     throw ManifestError(
-                        "user \(user.name) does not exist yet, so it needs a password",
+                        "user \(user.name) of tenant \(tenant) does not exist yet, so it needs a password",
                         isConflict: true
                     )
                 }
-                add(.create, .user, user.name, [], .setPassword(user, isNew: true))
+                let new = UserResource(name: user.name, password: password)
+                add(.create, .user, user.name, [], .setPassword(new, isNew: true))
             } else if state.changedPasswords.contains(user.name) {
                 let field = Change.Field(name: "password", from: "(old)", to: "(new)")
                 add(.update, .user, user.name, [field], .setPassword(user, isNew: false))
@@ -198,7 +206,7 @@ public struct TenantPlanner {
     }
 
     private mutating func planACLs() {
-        guard let acls = desired.acls?.map({ $0.normalized(in: tenant) }) else { return }
+        guard let acls = desired.acls else { return }
         var known = Set(current.acls ?? [])
         for acl in acls where known.insert(acl).inserted {
             add(.create, .acl, "\(acl)", [], .addACL(acl))

@@ -1,5 +1,6 @@
 public import MartletClientCore
 internal import MartletController
+internal import MartletUserInput
 
 /// A topic; the cluster's defaults apply to what is nil when it is created.
 public struct TopicResource: Codable, Sendable, Equatable {
@@ -30,22 +31,25 @@ public struct TopicResource: Codable, Sendable, Equatable {
 
     /// Removes the regions if they are those that the topic gets from its tenant without naming any.
     public mutating func omitRegions(inheritedFrom tenantRegions: [String]) {
-        let regions = settings?[Self.regionsSetting]?.split(separator: ",").map(String.init)
-        if regions.map(Set.init) == Set(tenantRegions) { settings?[Self.regionsSetting] = nil }
+        if Set(regions) == Set(tenantRegions) { settings?[Self.regionsSetting] = nil }
+    }
+
+    var regions: [String] {
+        settings?[Self.regionsSetting]?.split(separator: ",").map(String.init) ?? []
     }
 
     /// Takes the values of `wanted` that the cluster has stored in another spelling.
     ///
-    /// The cluster trims values and the items of lists, and stores `true` and `false` in lower case.
+    /// The cluster trims values and list items, converts units, and stores `true` and `false` in lower case.
     public mutating func adoptSpelling(of wanted: [String: String]) {
         for (name, value) in wanted {
             let items = value.split(separator: ",", omittingEmptySubsequences: false)
-            let trimmed = items.map {
-                $0.split(whereSeparator: \.isWhitespace).joined(separator: " ")
-            }
-            .joined(separator: ",")
-            let stored = Bool(trimmed.lowercased()).map { "\($0)" } ?? trimmed
-            if settings?[name] == stored { settings?[name] = value }
+            let list = items.map(\.trimmed).joined(separator: ",")
+            let forms = [
+                Bool(list.lowercased()).map { "\($0)" } ?? list,
+                SettingUnit.plain(value.trimmed, of: name),
+            ]
+            if let stored = settings?[name], forms.contains(stored) { settings?[name] = value }
         }
     }
 

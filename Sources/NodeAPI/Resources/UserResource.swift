@@ -9,6 +9,9 @@ public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertibl
     /// Nil keeps the password of an existing user.
     public var password: String?
 
+    /// The password with which `apply` creates the user; it never changes an existing user's.
+    public var initialPassword: String?
+
     public init(name: String, password: String? = nil) {
         self.name = name
         self.password = password
@@ -25,7 +28,9 @@ public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertibl
                 "invalid user name '\(name)': declare a user under its tenant, without a prefix"
             )
         }
-        if let password { try Self.validate(password: password) }
+        for case let password? in [password, initialPassword] {
+            try Self.validate(password: password)
+        }
     }
 
     /// SASL/PLAIN separates its fields by NUL.

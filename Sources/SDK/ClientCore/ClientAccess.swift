@@ -27,9 +27,17 @@ public struct ClientAccess: Sendable {
         public var name: String
         public var password: String
 
-        public init(name: String, password: String) {
+        /// Overrides `BrokerSettings.passwordMechanism` for this user.
+        public var mechanism: BrokerSettings.PasswordMechanism?
+
+        public init(
+            name: String,
+            password: String,
+            mechanism: BrokerSettings.PasswordMechanism? = nil
+        ) {
             self.name = name
             self.password = password
+            self.mechanism = mechanism
         }
     }
 

@@ -12,6 +12,13 @@ extension AdminClient {
         return try await call(request)
     }
 
+    /// Returns one tenant, or for nil all that the caller administers, without passwords.
+    public func export(tenant: String?) async throws(AdminError) -> ExportResponse {
+        var request = AdminRequest(.GET, "export", query: ["tenant": tenant])
+        request.isLong = true
+        return try await call(request)
+    }
+
     /// Creates and changes what `desired` lists in an existing tenant, and returns the changes.
     ///
     /// It deletes no resource, and fails with `notFound` if the tenant does not exist.

@@ -35,7 +35,7 @@ struct BoltFile {
 
     /// Chooses the valid meta page with the later transaction, as bbolt does.
     init(byteCount: Int, read: @escaping EtcdSnapshot.Read) throws(EtcdSnapshotError) {
-        let metas = Self.metas(read)
+        let metas = try Self.metas(read)
         guard let meta = metas.max(by: { $0.transaction < $1.transaction }) else {
             throw .malformed("both meta pages are invalid")
         }
@@ -45,16 +45,19 @@ struct BoltFile {
     }
 
     /// Whether the file starts like a bbolt database, or has a valid second meta page.
-    static func isBolt(_ read: EtcdSnapshot.Read) -> Bool {
-        var reader = ByteReader(read(pageHeaderBytes, 4))
-        return (try? reader.integer(UInt32.self)) == magic || !metas(read).isEmpty
+    static func isBolt(_ read: EtcdSnapshot.Read) throws(EtcdSnapshotError) -> Bool {
+        var reader = ByteReader(try read(pageHeaderBytes, 4))
+        if (try? reader.integer(UInt32.self)) == magic { return true }
+        return try !metas(read).isEmpty
     }
 
-    private static func metas(_ read: EtcdSnapshot.Read) -> [Meta] {
-        let first = try? meta(in: read(pageHeaderBytes, metaBytes))
+    private static func metas(_ read: EtcdSnapshot.Read) throws(EtcdSnapshotError) -> [Meta] {
+        let start = try read(pageHeaderBytes, metaBytes)
+        let first = try? meta(in: start)
         // Without the first, only the position of the second tells the page size.
         for size in first.map({ [$0.pageSize] }) ?? pageSizes {
-            let second = try? meta(in: read(size + pageHeaderBytes, metaBytes))
+            let bytes = try read(size + pageHeaderBytes, metaBytes)
+            let second = try? meta(in: bytes)
             if let second, second.pageSize == size { return [first, second].compactMap(\.self) }
         }
         return first.map { [$0] } ?? []
@@ -102,7 +105,7 @@ struct BoltFile {
     func page(_ id: UInt64, budget: inout Int) throws(EtcdSnapshotError) -> ByteSlice {
         guard id >= 2, id < meta.pageCount else { throw .malformed("page \(id) is out of range") }
         let offset = Int(id) * meta.pageSize
-        let first = read(offset, meta.pageSize)
+        let first = try read(offset, meta.pageSize)
         guard first.count == meta.pageSize else { throw .truncated }
         var reader = ByteReader(first)
         guard (try? reader.integer(UInt64.self)) == id, (try? reader.skip(4)) != nil,
@@ -113,7 +116,7 @@ struct BoltFile {
         guard overflow > 0 else { return first }
         let count = (Int(overflow) + 1) * meta.pageSize
         guard count <= Limits.pageBytesMax else { throw .malformed("page \(id) is too large") }
-        let whole = read(offset, count)
+        let whole = try read(offset, count)
         guard whole.count == count else { throw .truncated }
         return whole
     }

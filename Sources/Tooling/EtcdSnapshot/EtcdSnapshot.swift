@@ -17,8 +17,8 @@ public import MartletKeyspaceWire
 ///
 /// Members and alarms describe the old cluster, and are left out. The file is untrusted.
 public struct EtcdSnapshot {
-    /// Returns up to `count` bytes at `offset`; fewer only at the end of the file or after an error.
-    public typealias Read = (_ offset: Int, _ count: Int) -> ByteSlice
+    /// Returns up to `count` bytes at `offset`; fewer only at the end of the file.
+    public typealias Read = (_ offset: Int, _ count: Int) throws(EtcdSnapshotError) -> ByteSlice
 
     /// The SHA-256 digest of the database.
     public let digest: ByteSlice
@@ -34,7 +34,9 @@ public struct EtcdSnapshot {
     private var versions: BoltCursor
 
     /// Whether a file is a bbolt database, which may still be damaged.
-    public static func recognizes(_ read: Read) -> Bool { BoltFile.isBolt(read) }
+    public static func recognizes(_ read: Read) throws(EtcdSnapshotError) -> Bool {
+        try BoltFile.isBolt(read)
+    }
 
     /// Verifies the digest, which reads the whole file once, and then reads the users and roles.
     public init(byteCount: Int, read: @escaping Read) throws(EtcdSnapshotError) {
@@ -43,7 +45,7 @@ public struct EtcdSnapshot {
         guard hasDigest || byteCount % 512 == 0 else { throw .truncated }
         let end = byteCount - byteCount % 512
         digest = try Self.digest(ofFirst: end, read)
-        if hasDigest, read(end, SHA256.byteCount) != digest { throw .damaged }
+        if hasDigest, try read(end, SHA256.byteCount) != digest { throw .damaged }
         let file = try BoltFile(byteCount: end, read: read)
         let buckets = try file.buckets(
             named: ["key", "meta", "lease", "auth", "authUsers", "authRoles"]
@@ -85,7 +87,7 @@ public struct EtcdSnapshot {
         var hash = SHA256()
         var offset = 0
         while offset < count {
-            let bytes = read(offset, min(Limits.bytesHashedAtOnce, count - offset))
+            let bytes = try read(offset, min(Limits.bytesHashedAtOnce, count - offset))
             guard !bytes.isEmpty else { throw .truncated }
             hash.add(bytes)
             offset += bytes.count

@@ -33,14 +33,21 @@ public struct YAMLNode: Sendable, Equatable {
     /// - Throws: `YAMLError` for invalid syntax, duplicate keys, several documents, aliases that add
     ///   too much, or more than `depthMax` levels of nesting.
     public static func parse(_ text: String, depthMax: Int = 16) throws(YAMLError) -> YAMLNode {
-        var events = try YAMLEvent.read(text, depthMax: depthMax)[...]
-        guard !events.isEmpty else { return YAMLNode(content: .null, line: 1) }
-        let root = try node(from: &events)
+        let all = try documents(text, depthMax: depthMax)
         // A trailing `---` starts an empty document, which is harmless.
-        if let extra = events.first(where: { $0.kind != .null }) {
+        if let extra = all.dropFirst().first(where: { $0.content != .null }) {
             throw YAMLError(line: extra.line, reason: "expected one document, found a second")
         }
-        return root
+        return all.first ?? YAMLNode(content: .null, line: 1)
+    }
+
+    /// Parses every document; the limits on aliases apply to all of them together.
+    public static func documents(_ text: String, depthMax: Int = 16) throws(YAMLError) -> [YAMLNode]
+    {
+        var events = try YAMLEvent.read(text, depthMax: depthMax)[...]
+        var roots: [YAMLNode] = []
+        while !events.isEmpty { roots.append(try node(from: &events)) }
+        return roots
     }
 
     private static func node(

@@ -116,6 +116,14 @@ def test_only_prune_deletes_and_only_what_the_file_manages(tenants, martlet):
     assert martlet("diff", everything, "--prune", account=tenants.admin) == "no changes\n"
 
 
+def test_the_requested_number_of_replicas_is_compared(tenants, martlet):
+    admin = tenants.create_tenant("counted")
+    for fields in "replicas: 2", "settings: {replication.factor: auto}", "settings: {replication.factor: 2}":
+        text = f"topics: [{{name: t, {fields}}}]"
+        assert "topic counted/t" in martlet("apply", text, account=admin)
+        assert martlet("diff", text, account=admin) == "no changes\n"
+
+
 def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
     admin = tenants.create_tenant("strict")
     create_topic(admin, "wide", 2)

@@ -2,16 +2,20 @@
 package struct Context: Equatable {
     /// The keys of the contexts file, in the order in which they are written.
     package enum Field: String, CaseIterable {
+        case endpoints
         case etcdEndpoints = "etcd-endpoints"
         case kafkaEndpoints = "kafka-endpoints"
         case httpEndpoints = "http-endpoints"
         case cacert, cert, key, user
         case passwordFile = "password-file"
         case tokenFile = "token-file"
+        case saslMechanism = "sasl-mechanism"
         case keyspace
 
         /// A list is held as comma-separated text, as on the command line.
-        var isList: Bool { Service.allCases.contains { $0.contextField == self } }
+        var isList: Bool {
+            self == .endpoints || Service.allCases.contains { $0.contextField == self }
+        }
         package var isPath: Bool {
             [.cacert, .cert, .key, .passwordFile, .tokenFile].contains(self)
         }

@@ -15,8 +15,14 @@ package struct ContextList: Equatable {
             cause: names.isEmpty
                 ? "no contexts are saved" : "the contexts are \(names.joined(separator: ", "))",
             fix: Suggestion.nearest(to: name, among: names).map { "martlet context use \($0)" }
-                ?? "martlet context create \(name) --etcd-endpoints HOST:PORT --kafka-endpoints HOST:PORT"
+                ?? "martlet context create \(name) --endpoints HOST:PORT"
         )
+    }
+
+    /// The files that any context names.
+    var files: Set<String> {
+        let fields = Context.Field.allCases.filter(\.isPath)
+        return Set(contexts.flatMap { context in fields.compactMap { context[$0] } })
     }
 
     package var yaml: String {
@@ -97,7 +103,8 @@ extension ContextList {
             CLIError(
                 failure: "invalid contexts file \(path):\(line)",
                 cause: cause,
-                fix: "correct that line, or delete the file and run: martlet context create"
+                fix:
+                    "correct that line, or delete the file and run: martlet context create NAME --endpoints HOST:PORT"
             )
         }
     }

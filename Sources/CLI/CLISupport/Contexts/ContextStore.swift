@@ -51,8 +51,7 @@ package struct ContextStore {
         return file.hasPrefix("/") ? file : "\(directory)/\(file.trimmingPrefix("./"))"
     }
 
-    /// Changes the file atomically, under a lock so that concurrent changes are not lost.
-    package func update(_ change: (inout ContextList) throws -> Void) throws {
+    private func requirePath() throws(CLIError) -> String {
         guard let path else {
             throw CLIError(
                 failure: "cannot locate the contexts file",
@@ -60,6 +59,32 @@ package struct ContextStore {
                 fix: "export MARTLET_CONTEXTS=FILE"
             )
         }
+        return path
+    }
+
+    /// Where the passwords and keys of imported contexts are kept.
+    private func importDirectory() throws(CLIError) -> String {
+        absolute(try requirePath() + ".imported", from: FileManager.default.currentDirectoryPath)
+    }
+
+    /// Writes a file that only this user can read, and returns its path.
+    package func saveImported(_ content: String, as field: Context.Field) throws -> String {
+        let directory = try importDirectory()
+        try createDirectory(directory)
+        let file = "\(directory)/\(UUID().uuidString).\(field.rawValue)"
+        try replace(file, with: Array((content + "\n").utf8))
+        return file
+    }
+
+    /// Deletes those of the files that `saveImported` has written.
+    package func removeImported(among files: some Sequence<String>) {
+        let directory = try? importDirectory()
+        for file in files where FilePath(file).directory == directory { unlink(file) }
+    }
+
+    /// Changes the file atomically, under a lock so that concurrent changes are not lost.
+    package func update(_ change: (inout ContextList) throws -> Void) throws {
+        let path = try requirePath()
         // A symbolic link, as dotfile managers create, must survive the rename.
         let target = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
         let directory = FilePath(target).directory
@@ -70,9 +95,11 @@ package struct ContextStore {
         // Some network file systems cannot lock directories; the rename is atomic regardless.
         _ = flock(lock, LOCK_EX)
         var list = try load()
+        let files = list.files
         try change(&list)
         try replace(target, with: Array(list.yaml.utf8))
         _ = fsync(lock)
+        removeImported(among: files.subtracting(list.files))
     }
 
     private func createDirectory(_ directory: String) throws(CommandFailure) {

@@ -8,7 +8,10 @@ import MartletResources
 struct ManifestOptions: ParsableArguments {
     @Option(
         name: [.customShort("f"), .customLong("file")],
-        help: ArgumentHelp("A YAML file, or - for standard input. Repeatable.", valueName: "file"),
+        help: ArgumentHelp(
+            "A YAML file, a directory of them, or - for standard input. Repeatable.",
+            valueName: "file"
+        ),
         completion: .file()
     )
     var files: [String]
@@ -17,21 +20,18 @@ struct ManifestOptions: ParsableArguments {
     var prune = false
 
     func request() throws(CLIError) -> ApplyRequest {
-        ApplyRequest(
-            Manifest(tenants: try files.map(ManifestFile.read).flatMap(\.self)),
-            prune: prune
-        )
+        ApplyRequest(try ManifestSources.read(files, prune: prune), prune: prune)
     }
 }
 
 struct Apply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Make tenants, keyspaces, topics, users, ACLs and quotas match a YAML file.",
+        abstract: "Make tenants, keyspaces, topics, users, ACLs and quotas match YAML files.",
         discussion: """
-            This command uses the admin API on the HTTP port. Without --prune it deletes no resource, \
+            Without --prune this command deletes no resource, \
             but a topic's new settings can delete records. On a terminal it asks before either.
 
-            A file:
+            'martlet export' prints the current state. A file:
               topics:
                 - name: orders
                   partitions: 6

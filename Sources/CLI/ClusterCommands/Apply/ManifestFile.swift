@@ -11,20 +11,13 @@ struct ManifestFile {
     ]
 
     /// The fields that name an ACL's resource; each also has a form that ends in `-prefix`.
-    private static let resourceTypes: [ACLRule.ResourceType] = [
-        .topic, .group, .keyspace, .transactionalID, .subject, .flagSet, .service, .cacheKey,
-    ]
+    private static let resourceTypes = ACLRule.ResourceType.allCases
 
     /// What a relative `password-file` is relative to; empty for the working directory.
     private let directory: String
     private let environment: [String: String]
 
-    /// Reads a file, or standard input for `-`.
-    static func read(_ path: String) throws(CLIError) -> [TenantResource] {
-        let text = try TextFile.read(path == "-" ? "/dev/stdin" : path)
-        return try parse(text, file: path == "-" ? "standard input" : path)
-    }
-
+    /// Returns the tenants of every document; a file without one is an error.
     static func parse(
         _ text: String,
         file: String,
@@ -32,16 +25,27 @@ struct ManifestFile {
     ) throws(CLIError) -> [TenantResource] {
         let directory = file.lastIndex(of: "/").map { String(file[...$0]) } ?? ""
         let reader = ManifestFile(directory: directory, environment: environment)
-        let root = try YAMLField.document(text, file: file)
-        try root.expectFields(["tenants"] + tenantFields)
+        let roots = try YAMLField.documents(text, file: file)
+        guard !roots.isEmpty else {
+            throw CLIError(
+                failure: "\(file):1: invalid document",
+                cause: "it is empty, as after a failed download or export",
+                fix: "restore or remove the file; to declare nothing, write {}"
+            )
+        }
+        return try roots.map(reader.tenants).flatMap(\.self)
+    }
+
+    private func tenants(in root: YAMLField) throws(CLIError) -> [TenantResource] {
+        try root.expectFields(["tenants"] + Self.tenantFields, allowsExtensions: true)
         var tenants: [TenantResource] = []
-        if tenantFields.contains(where: { root[$0] != nil }) {
-            tenants.append(try reader.tenant(root, name: nil))
+        if Self.tenantFields.contains(where: { root[$0] != nil }) {
+            tenants.append(try tenant(root, name: nil))
         }
         for field in try root["tenants"]?.items() ?? [] {
-            try field.expectFields(["name"] + tenantFields)
+            try field.expectFields(["name"] + Self.tenantFields)
             tenants.append(
-                try reader.tenant(field, name: field.required("name", example: "acme").text())
+                try tenant(field, name: field.required("name", example: "acme").text())
             )
         }
         return tenants
@@ -116,7 +120,7 @@ struct ManifestFile {
 
     /// A password is never in the file itself, which is meant for version control.
     private func user(_ field: YAMLField) throws(CLIError) -> UserResource {
-        try field.expectFields(["name", "password-file", "password-env"])
+        try field.expectFields(["name", "password-file", "password-env", "initial-password-file"])
         var user = UserResource(name: try field.required("name", example: "alice").text())
         if let path = try field["password-file"]?.text() {
             guard field["password-env"] == nil else {
@@ -125,7 +129,7 @@ struct ManifestFile {
                     fix: "remove one of them"
                 )
             }
-            user.password = try Password.read(from: path.hasPrefix("/") ? path : directory + path)
+            user.password = try Password.read(from: resolve(path))
         } else if let variable = field["password-env"] {
             guard let password = environment[try variable.text()], !password.isEmpty else {
                 throw variable.invalid(
@@ -138,14 +142,26 @@ struct ManifestFile {
             }
             user.password = password
         }
+        if let initial = field["initial-password-file"] {
+            guard user.password == nil else {
+                throw initial.invalid("the user has another password", fix: "remove one of them")
+            }
+            // The server rejects a new user without a password.
+            let path = resolve(try initial.text())
+            if FileManager.default.fileExists(atPath: path) {
+                user.initialPassword = try Password.read(from: path)
+            }
+        }
         try field.check(user.validate)
         return user
     }
 
+    private func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : directory + path }
+
     /// One entry stands for a rule for each of its operations.
     private func acls(_ field: YAMLField) throws(CLIError) -> [ACLRule] {
         let names =
-            Self.resourceTypes.flatMap { [$0.rawValue, $0.rawValue + "-prefix"] } + ["cluster"]
+            Self.resourceTypes.flatMap { [$0.rawValue, $0.rawValue + "-prefix"] }
         try field.expectFields(["allow", "deny", "operations", "host"] + names)
         guard let subject = field["allow"] ?? field["deny"],
             field["allow"] == nil || field["deny"] == nil
@@ -157,7 +173,7 @@ struct ManifestFile {
         }
         let given = names.filter { field[$0] != nil }
         guard given.count == 1, let resource = field[given[0]],
-            try field["cluster"]?.flag() != false
+            try (field["cluster"] ?? field["cluster-prefix"])?.flag() != false
         else {
             throw field.invalid(
                 "an ACL needs exactly one of \(names.joined(separator: ", "))",

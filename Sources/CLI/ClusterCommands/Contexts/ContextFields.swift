@@ -5,6 +5,14 @@ import FoundationEssentials
 
 /// The options of `context create` and `context set`, one per field.
 struct ContextFields: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Any client addresses of the nodes. Repeatable.",
+            valueName: "host:port,..."
+        )
+    )
+    var endpoints: [String] = []
+
     @Option(help: ArgumentHelp("The etcd endpoints. Repeatable.", valueName: "host:port,..."))
     var etcdEndpoints: [String] = []
 
@@ -13,7 +21,7 @@ struct ContextFields: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The HTTP endpoints, for apply and diff. Repeatable.",
+            "The HTTP endpoints. Repeatable.",
             valueName: "host:port,..."
         )
     )
@@ -21,6 +29,9 @@ struct ContextFields: ParsableArguments {
 
     @Option(help: "The keyspace for kv, snapshot and bench commands.")
     var keyspace: String?
+
+    @Option(help: SASLMechanismName.help)
+    var saslMechanism: String?
 
     @OptionGroup var tls: TLSOptions
     @OptionGroup var login: LoginOptions
@@ -34,7 +45,8 @@ struct ContextFields: ParsableArguments {
         }
         let all: [Context.Field: String?] = [
             .etcdEndpoints: list(etcdEndpoints), .kafkaEndpoints: list(kafkaEndpoints),
-            .httpEndpoints: list(httpEndpoints),
+            .httpEndpoints: list(httpEndpoints), .endpoints: list(endpoints),
+            .saslMechanism: saslMechanism,
             .cacert: tls.cacert, .cert: tls.cert, .key: tls.key, .user: login.name,
             .passwordFile: login.passwordFile, .tokenFile: login.tokenFile, .keyspace: keyspace,
         ]
@@ -42,8 +54,16 @@ struct ContextFields: ParsableArguments {
     }
 
     /// Sets the given fields, with absolute paths, and checks the result.
-    func apply(to context: inout Context, in store: ContextStore) throws(CLIError) {
+    static func apply(
+        _ given: [Context.Field: String],
+        to context: inout Context,
+        in store: ContextStore
+    ) throws(CLIError) {
         let directory = FileManager.default.currentDirectoryPath
+        // The addresses of a single protocol would take precedence.
+        if given[.endpoints]?.isEmpty == false {
+            for service in Service.allCases { context[service.contextField] = nil }
+        }
         for field in Context.Field.allCases {
             guard var text = given[field] else { continue }
             if field.isPath, !text.isEmpty {
@@ -58,11 +78,14 @@ struct ContextFields: ParsableArguments {
     }
 
     private static func check(_ context: Context) throws(CLIError) {
-        guard Service.allCases.contains(where: { context[$0.contextField] != nil }) else {
+        guard
+            context[.endpoints] != nil
+                || Service.allCases.contains(where: { context[$0.contextField] != nil })
+        else {
             throw CLIError(
                 failure: "context '\(context.name)' would have no endpoints",
-                cause: "a context needs etcd, Kafka or HTTP endpoints",
-                fix: "add --etcd-endpoints HOST:2379 --kafka-endpoints HOST:9092"
+                cause: "a context needs the address of a node",
+                fix: "add --endpoints HOST:PORT"
             )
         }
         guard context[.user] == nil || context[.tokenFile] == nil else {
@@ -74,6 +97,17 @@ struct ContextFields: ParsableArguments {
         }
         let tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])
         try tls.checkCombination()
+        if try context.mechanism() == .plain, !tls.isEnabled {
+            Output.warn("PLAIN sends the password unencrypted: use TLS, with --cacert")
+        }
+        if let text = context[.endpoints] {
+            _ = try EndpointList.parse(
+                text,
+                of: .etcd,
+                option: "--endpoints",
+                hasTLS: tls.isEnabled
+            )
+        }
         for service in Service.allCases {
             guard let text = context[service.contextField] else { continue }
             let option = "--\(service.contextField.rawValue)"

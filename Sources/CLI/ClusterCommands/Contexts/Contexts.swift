@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletUserInput
+import NIOSSL
 
 struct Contexts: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -12,9 +13,9 @@ struct Contexts: ParsableCommand {
             ~/.config/martlet/contexts.yaml, or in the file named by MARTLET_CONTEXTS.
 
             Examples:
-              martlet context create prod --etcd-endpoints n1:2379,n2:2379 \\
-                --kafka-endpoints n1:9092,n2:9092 --cacert ca.pem \\
+              martlet context create prod --endpoints n1:2379,n2:2379 --cacert ca.pem \\
                 --user alice --password-file alice.txt
+              martlet context create old --properties client.properties
               martlet context use prod
               martlet topic list --context staging
             """,
@@ -31,6 +32,20 @@ struct Contexts: ParsableCommand {
         @Argument(help: "The context's name.")
         var name: String
 
+        @Option(
+            help: ArgumentHelp(
+                "Take the brokers, TLS files and login from a Java or librdkafka client's properties.",
+                valueName: "file"
+            ),
+            completion: .file()
+        )
+        var properties: String?
+
+        @Option(
+            help: ArgumentHelp("Skip this setting of --properties. Repeatable.", valueName: "name")
+        )
+        var ignoreProperty: [String] = []
+
         @OptionGroup var fields: ContextFields
         @OptionGroup var output: OutputOptions
 
@@ -38,19 +53,46 @@ struct Contexts: ParsableCommand {
             guard !name.isEmpty, name.utf8.count <= 253, TerminalText.escape(name) == name else {
                 throw ValidationError("A context's name has 1 to 253 printable characters.")
             }
+            if properties == nil, !ignoreProperty.isEmpty {
+                throw ValidationError("--ignore-property needs --properties.")
+            }
         }
 
         func run() throws {
             let store = ContextStore()
+            guard let properties else { return try create(fields.given, in: store) }
+            let settings = try KafkaClientSettings(
+                path: properties,
+                ignoring: ignoreProperty,
+                options: fields.given
+            )
+            var given = settings.fields
+            do {
+                for (field, text) in settings.contents {
+                    given[field] = try store.saveImported(text, as: field)
+                }
+                let tls = ClientTLS(cacert: given[.cacert], cert: given[.cert], key: given[.key])
+                _ = try tls.configuration(protocols: [])
+                try create(given, in: store)
+            } catch {
+                store.removeImported(among: settings.contents.keys.compactMap { given[$0] })
+                throw error
+            }
+            if case let names = settings.unusedNames, !names.isEmpty {
+                Output.note("a context does not use \(names.joined(separator: ", "))")
+            }
+        }
+
+        private func create(_ given: [Context.Field: String], in store: ContextStore) throws {
             var context = Context(name: name)
-            try fields.apply(to: &context, in: store)
+            try ContextFields.apply(given, to: &context, in: store)
             var isCurrent = false
             try store.update { list in
                 guard !list.contexts.contains(where: { $0.name == name }) else {
                     throw CommandFailure(
                         failure: "context '\(name)' already exists",
                         cause: "'create' does not overwrite a context",
-                        fix: "change it with: martlet context set \(name)"
+                        fix: "change it with: martlet context set \(name) --endpoints HOST:PORT"
                     )
                 }
                 isCurrent = list.contexts.isEmpty
@@ -90,7 +132,7 @@ struct Contexts: ParsableCommand {
             try store.update { list in
                 context = try store.context(name, in: list)
                 isCurrent = store.currentName(in: list) == context.name
-                try fields.apply(to: &context, in: store)
+                try ContextFields.apply(fields.given, to: &context, in: store)
                 list.contexts = list.contexts.map { $0.name == context.name ? context : $0 }
             }
             output.show(
@@ -137,14 +179,17 @@ struct Contexts: ParsableCommand {
             let store = ContextStore()
             let list = try store.load()
             let current = store.currentName(in: list)
-            let shown: [Context.Field] = [.etcdEndpoints, .kafkaEndpoints, .user, .keyspace]
+            let shown: [Context.Field] = [
+                .etcdEndpoints, .kafkaEndpoints, .user, .keyspace, .endpoints,
+            ]
             let rows = list.contexts.map { context in
                 [context.name == current ? "*" : "", context.name]
                     + shown.map { context[$0] ?? "-" }
             }
             output.show(
                 .list(list.contexts.map { $0.summary(isCurrent: $0.name == current) }),
-                table: [["CURRENT", "NAME", "ETCD", "KAFKA", "USER", "KEYSPACE"]] + rows
+                table: [["CURRENT", "NAME", "ETCD", "KAFKA", "USER", "KEYSPACE", "ENDPOINTS"]]
+                    + rows
             )
         }
     }
@@ -185,7 +230,8 @@ struct Contexts: ParsableCommand {
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a context. The cluster and the files that it names are not affected."
+            abstract:
+                "Delete a context and the secrets imported for it. The cluster and your own files are not affected."
         )
 
         @Argument(help: "The context's name.")
@@ -229,7 +275,9 @@ extension ContextStore {
             throw CommandFailure(
                 failure: "there is no current context",
                 cause: list.contexts.isEmpty ? "no contexts are saved" : "none was selected",
-                fix: "martlet context \(list.contexts.isEmpty ? "create" : "use") NAME"
+                fix: list.contexts.isEmpty
+                    ? "martlet context create NAME --endpoints HOST:PORT"
+                    : "martlet context use NAME"
             )
         }
         return try list.context(named: name)

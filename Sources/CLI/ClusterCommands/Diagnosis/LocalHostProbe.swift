@@ -1,4 +1,6 @@
+import MartletBytes
 import MartletCLISupport
+import MartletEnvironment
 import MartletNode
 import Glibc
 import MartletDiagnosticReports
@@ -65,29 +67,26 @@ struct LocalHostProbe {
         }
     }
 
-    /// Appends to a file that is unlinked at once, so that even an interrupted probe leaves nothing.
     private func probeSyncs(into syncs: SyncLatencyTracker) -> Verdict? {
-        func failure() -> Verdict {
-            Verdict(
+        let clock = SystemClock()
+        let block = ByteSlice([UInt8](repeating: 0x5a, count: Self.writeBytes))
+        do {
+            let file = try ScratchFile(in: directory)
+            let deadline = clock.now + Self.nanosecondsMax
+            for _ in 0..<Self.syncCount where clock.now < deadline {
+                try file.append(block)
+                let start = clock.now
+                try file.sync()
+                let end = clock.now
+                syncs.endWrite(syncNanoseconds: end.number - start.number, at: end)
+            }
+            return nil
+        } catch {
+            return Verdict(
                 .critical,
-                "cannot write to \(directory): \(String(cString: strerror(errno)))",
+                "cannot write to \(directory): \(error)",
                 fix: "run this command as the node's user, and check the mount and its free space"
             )
         }
-        var path = Array("\(directory)/.martlet-doctor-XXXXXX".utf8CString)
-        let file = mkstemp(&path)
-        guard file >= 0 else { return failure() }
-        defer { close(file) }
-        unlink(path)
-        let (clock, block) = (SystemClock(), [UInt8](repeating: 0x5a, count: Self.writeBytes))
-        let deadline = clock.now + Self.nanosecondsMax
-        for _ in 0..<Self.syncCount where clock.now < deadline {
-            guard Output.write(block, to: file) else { return failure() }
-            let start = clock.now
-            guard fdatasync(file) == 0 else { return failure() }
-            let end = clock.now
-            syncs.endWrite(syncNanoseconds: end.number - start.number, at: end)
-        }
-        return nil
     }
 }

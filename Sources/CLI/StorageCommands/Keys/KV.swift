@@ -77,8 +77,8 @@ struct KV: AsyncParsableCommand {
         @Argument(help: "The key.")
         var key: ByteArgument
 
-        @Argument(help: "The value.")
-        var value: ByteArgument
+        @Argument(help: "The value. (default: standard input, byte for byte)")
+        var value: ByteArgument?
 
         @Option(help: "Attach the key to this lease: hexadecimal as etcdctl prints it, or decimal.")
         var lease: LeaseArgument?
@@ -86,11 +86,30 @@ struct KV: AsyncParsableCommand {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
+        /// This only bounds memory; the server has its own limit for a request.
+        private static let inputBytesMax = 64 << 20
+
+        private static func readValue() throws(CLIError) -> ByteSlice {
+            let input = InputFile()
+            if input.isTerminal { Output.writeError("Enter the value; finish with Ctrl-D.\n") }
+            let bytes = try input.readAll(bytesMax: inputBytesMax, fix: "store a smaller value")
+            // An unset shell variable or a failed command in a pipeline must not erase a value.
+            guard !bytes.isEmpty else {
+                throw CLIError(
+                    failure: "the value is missing",
+                    cause: "none follows the key, and standard input is empty",
+                    fix: "add the value, or '' for an empty one"
+                )
+            }
+            return ByteSlice(bytes)
+        }
+
         func run() async throws {
+            let value = try self.value?.slice ?? Self.readValue()
             try await etcd.withClient(.keyspace) { client, _ in
                 let request = PutRequest(
                     key: key.slice,
-                    value: value.slice,
+                    value: value,
                     lease: try await lease?.resolve(with: client) ?? 0
                 )
                 let response: PutResponse = try await client.call(.put, request)

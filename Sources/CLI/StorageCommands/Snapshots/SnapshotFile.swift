@@ -52,7 +52,7 @@ final class SnapshotFile {
         let read = { ByteSlice((try? disk.read(file, at: $0, count: $1)) ?? []) }
         do {
             if read(0, KeyspaceFile.magic.count) != KeyspaceFile.magic,
-                EtcdSnapshot.recognizes(read)
+                try EtcdSnapshot.recognizes(read)
             {
                 content = .etcd(try EtcdSnapshot(byteCount: byteCount, read: read))
             } else {

@@ -22,6 +22,7 @@ struct Produce: AsyncParsableCommand {
               martlet produce orders first second
               martlet produce orders --key-separator '\\t' < orders.tsv
               martlet consume orders -o json | martlet produce copy --input json
+              martlet produce orders --input csv --key-column id < orders.csv
               martlet produce settings -k color --null
             """
     )
@@ -53,10 +54,16 @@ struct Produce: AsyncParsableCommand {
     )
     var partition: Int32?
 
-    @Option(help: "The input format: a value per line, or JSON as 'consume -o json' prints it.")
+    @Option(
+        help:
+            "The input format: a value per line, JSON as 'consume -o json' prints it, or CSV, whose rows become JSON objects."
+    )
     var input = RecordInput.Format.lines
 
-    @Flag(help: "Split at line feeds only; keep carriage returns and byte order marks.")
+    @Flag(
+        help:
+            "Split at line feeds only; keep carriage returns and byte order marks. In CSV, keep spaces around cells."
+    )
     var raw = false
 
     @Option(
@@ -69,6 +76,7 @@ struct Produce: AsyncParsableCommand {
     @Flag(help: "Write one tombstone: a record with a null value.")
     var null = false
 
+    @OptionGroup(title: "CSV") var csv: CSVOptions
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
@@ -77,19 +85,29 @@ struct Produce: AsyncParsableCommand {
         if recordKey != nil, keySeparator != nil {
             throw ValidationError("--record-key and --key-separator cannot be combined.")
         }
+        if recordKey != nil, csv.keyColumn != nil {
+            throw ValidationError("--record-key and --key-column cannot be combined.")
+        }
+        if input != .csv, csv.isGiven { throw ValidationError("The CSV options need --input csv.") }
+        if input == .csv, null || !values.isEmpty || keySeparator != nil {
+            throw ValidationError(
+                "--input csv reads standard input (< FILE), and takes no values, --null or --key-separator."
+            )
+        }
     }
 
     func run() async throws {
         if input == .json, keySeparator != nil {
             Output.warn("--key-separator has no effect with --input json")
         }
+        let table = try input == .csv ? readTable() : nil
         try await kafka.withClient { client in
             try await client.withWriter(to: topic, compression: compression) { producer in
-                let isTyped = !null && values.isEmpty && isatty(STDIN_FILENO) == 1
+                let isTyped = table == nil && !null && values.isEmpty && isatty(STDIN_FILENO) == 1
                 if isTyped { Output.writeError("Enter one record per line; finish with Ctrl-D.\n") }
                 do {
                     try await Progress.during("writing to \(topic)", if: !isTyped) {
-                        try await write(to: producer)
+                        try await write(table, to: producer)
                     }
                 } catch {
                     if error is KafkaClientError, producer.recordCount > 0 {
@@ -103,7 +121,14 @@ struct Produce: AsyncParsableCommand {
         }
     }
 
-    private func write(to producer: TopicWriter) async throws {
+    private func readTable() throws(CLIError) -> CSVTable {
+        let file = InputFile()
+        if file.isTerminal { Output.writeError("Enter a header and rows; finish with Ctrl-D.\n") }
+        let bytes = try file.readAll(bytesMax: CSVTable.bytesMax, fix: "split the file")
+        return try CSVTable(bytes, csv, keepsSpaces: raw)
+    }
+
+    private func write(_ table: CSVTable?, to producer: TopicWriter) async throws {
         let input = RecordInput(
             format: input,
             keySeparator: RecordInput.separator(keySeparator?.escaped ?? ""),
@@ -114,7 +139,13 @@ struct Produce: AsyncParsableCommand {
         )
         var sender = LineSender(input: input, producer: producer)
         do {
-            if null {
+            if var table {
+                while let row = try table.next() {
+                    var record = input.record(value: row.value)
+                    record.key = row.key ?? record.key
+                    try await producer.send(record)
+                }
+            } else if null {
                 try await producer.send(input.record(value: nil))
             } else if values.isEmpty {
                 try await sendStandardInput(with: &sender)

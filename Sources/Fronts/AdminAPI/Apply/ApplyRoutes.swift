@@ -11,6 +11,7 @@ internal import MartletResources
 /// calls, so a failure leaves the earlier ones in place, and applying again continues from there.
 enum ApplyRoutes {
     static func add(to table: inout RouteTable) {
+        ExportRoutes.add(to: &table)
         table.add(.post, "apply") { request, caller in
             let body = try await request.body(ApplyRequest.self)
             try Manifest(tenants: body.tenants).validate(own: caller.tenantName)

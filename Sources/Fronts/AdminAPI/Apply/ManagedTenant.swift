@@ -68,6 +68,10 @@ struct ManagedTenant {
         // A tenant that does not exist yet has its topics checked in the caller's.
         let isNew = changes.contains { $0.change.kind == .tenant && $0.change.action == .create }
         let client = try await caller.client(forTopicsOf: isNew ? nil : name)
+        // A dry run sees the tenant's present quotas and regions, not those of this plan.
+        let changesLimits = changes.contains {
+            $0.change.kind == .tenant || $0.change.kind == .quotas && $0.change.name.isEmpty
+        }
         for planned in topics {
             do {
                 if case .createTopic(var topic) = planned.operation {
@@ -77,6 +81,9 @@ struct ManagedTenant {
                     try await client.update(update, isDryRun: true)
                 }
             } catch {
+                if changesLimits, case KafkaClientError.refused(.policyViolation, _) = error {
+                    continue
+                }
                 var failure = APIError(error, in: planned.change)
                 if case KafkaClientError.refused(.topicAlreadyExists, _) = error {
                     failure.message += ", but the ACLs do not let this caller describe it"
@@ -173,7 +180,7 @@ struct ManagedTenant {
         let names = Set(
             try await client.perform(ListUsersRequest()).compactMap { localName($0.name) }
         )
-        state.resources.users = names.map { UserResource(name: $0) }
+        state.resources.users = names.sorted().map { UserResource(name: $0) }
         state.caller = prefix.isEmpty ? caller.identity.user : nil
         let image = await caller.node.metadata()
         for user in desired where names.contains(user.name) {
@@ -189,28 +196,52 @@ struct ManagedTenant {
     }
 
     private func topics(among desired: [TopicResource]) async throws -> [TopicResource] {
-        let client = try await caller.client(forTopicsOf: name)
-        let configured = Set(
-            desired.filter { $0.settings != nil || $0.replicas != nil }.map(\.name)
-        )
+        let wanted = Dictionary(desired.map { ($0.name, $0) }) { first, _ in first }
+        let records: [TopicRecord]
+        // A cluster admin may read all of another tenant, even while that is suspended.
+        if !prefix.isEmpty, let image = await caller.node.metadata(),
+            let tenant = image.tenancy[name: name], tenant.isSuspended
+        {
+            records = Array(image.topics(of: tenant))
+        } else {
+            records = try await caller.client(forTopicsOf: name).perform(ListTopics(.current)).map(
+                \.record
+            )
+        }
         var topics: [TopicResource] = []
-        for (found, name) in try await client.perform(ListTopics(.current))
-        where !SystemTopic.isReserved(found.name) {
-            var topic = TopicResource(name: name, partitions: Int32(found.partitions.count))
-            if configured.contains(topic.name) {
-                let own = try await client.perform(DescribeTopicSettings(ByteSlice(name))).filter {
-                    $0.source == .topic
+        for record in records {
+            let name = TenantName.localName(of: record.name)
+            guard wanted[name] != nil || !SystemTopic.isReserved(record.name) else { continue }
+            var topic = TopicResource(name: name, partitions: Int32(record.partitions.count))
+            if let wanted = wanted[name], wanted.settings != nil || wanted.replicas != nil {
+                // This checks the caller's right to read the settings.
+                if prefix.isEmpty {
+                    _ = try await caller.client.perform(DescribeTopicSettings(ByteSlice(name)))
                 }
-                topic.settings = Dictionary(own.map { ($0.name, $0.value ?? "") }) { first, _ in
-                    first
-                }
-                // While replicas move, partitions have more or fewer than the topic is meant to.
-                topic.replicas =
-                    topic.settings?[TopicResource.replicasSetting].flatMap { Int16($0) }
-                    ?? found.partitions.map { Int16($0.holders.count) }.min()
+                topic.settings = Self.settings(of: record, wanted: wanted.settings ?? [:])
+                // The requested count: an even one is rounded up, and moves add replicas for a while.
+                topic.replicas = record.partitions.map {
+                    Int16(
+                        clamping: $0.assignedCount ?? record.replicationFactor ?? $0.replicas.count
+                    )
+                }.min()
             }
             topics.append(topic)
         }
         return topics
+    }
+
+    /// The settings that were made for a topic; a hidden one is included only if it is as wanted.
+    private static func settings(
+        of record: TopicRecord,
+        wanted: [String: String]
+    ) -> [String: String] {
+        var settings = wanted.filter { record.setting($0.key) == $0.value }
+        for definition in TopicSettingDefinition.all {
+            settings[definition.name] = record.setting(definition.name)
+        }
+        settings[TopicResource.replicasSetting] =
+            record.replicationFactor.map { "\($0)" } ?? PlacementPolicy.automaticReplicas
+        return settings
     }
 }

@@ -14,22 +14,37 @@ public struct YAMLField {
             let root = try YAMLNode.parse(text)
             return YAMLField(file: file, path: "", line: root.line, node: root)
         } catch {
-            let fix =
-                if text.contains("\u{a0}") {
-                    "replace the file's non-breaking spaces with spaces"
-                } else if text.contains("```") {
-                    "remove the ``` lines around the YAML"
-                } else if text.split(whereSeparator: \.isNewline).contains(where: isTabIndented) {
-                    "indent with spaces, not tabs"
-                } else {
-                    "check this line and the one before; each field is written 'name: value'"
-                }
-            throw CLIError(
-                failure: "\(file):\(error.line): invalid YAML",
-                cause: error.reason,
-                fix: fix
-            )
+            throw syntaxError(error, in: text, file: file)
         }
+    }
+
+    /// The documents that are not empty.
+    public static func documents(_ text: String, file: String) throws(CLIError) -> [YAMLField] {
+        do throws(YAMLError) {
+            return try YAMLNode.documents(text).filter { $0.content != .null }.map {
+                YAMLField(file: file, path: "", line: $0.line, node: $0)
+            }
+        } catch {
+            throw syntaxError(error, in: text, file: file)
+        }
+    }
+
+    private static func syntaxError(_ error: YAMLError, in text: String, file: String) -> CLIError {
+        let fix =
+            if text.contains("\u{a0}") {
+                "replace the file's non-breaking spaces with spaces"
+            } else if text.contains("```") {
+                "remove the ``` lines around the YAML"
+            } else if text.split(whereSeparator: \.isNewline).contains(where: isTabIndented) {
+                "indent with spaces, not tabs"
+            } else {
+                "check this line and the one before; each field is written 'name: value'"
+            }
+        return CLIError(
+            failure: "\(file):\(error.line): invalid YAML",
+            cause: error.reason,
+            fix: fix
+        )
     }
 
     private static func isTabIndented(_ line: Substring) -> Bool {
@@ -70,7 +85,9 @@ public struct YAMLField {
     }
 
     /// Throws unless this is a mapping whose keys are all `known` and have values.
-    public func expectFields(_ known: [String]) throws(CLIError) {
+    ///
+    /// With `allowsExtensions`, keys that start with `x-` are ignored, so that they can hold anchors.
+    public func expectFields(_ known: [String], allowsExtensions: Bool = false) throws(CLIError) {
         let list = known.joined(separator: ", ")
         guard case .mapping(let entries) = node.content else {
             throw invalid(
@@ -78,7 +95,7 @@ public struct YAMLField {
                 fix: "write each as 'name: value' on its own line, with a space after the colon"
             )
         }
-        for entry in entries {
+        for entry in entries where !allowsExtensions || !entry.key.hasPrefix("x-") {
             guard known.contains(entry.key) else {
                 let similar = Suggestion.nearest(to: entry.key, among: known)
                 let isBadlyIndented = entry.key.contains("\u{a0}")

@@ -35,7 +35,7 @@ extension BrokerConnection {
         let milliseconds: Int64
         if let user = access.user {
             milliseconds =
-                switch settings.passwordMechanism {
+                switch user.mechanism ?? settings.passwordMechanism {
                 case .scramSHA256: try await authenticate(as: user, by: .sha256)
                 case .scramSHA512: try await authenticate(as: user, by: .sha512)
                 case .plain: try await authenticatePlainly(as: user)

@@ -1,10 +1,12 @@
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletEnvironment
 internal import MartletEtcdSnapshot
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletKeyspaceWire
+internal import MartletSystemEnvironment
 
 /// Replaces a copy that keeps revisions with a snapshot of its source, which becomes visible at once.
 struct SnapshotCopy {
@@ -49,11 +51,27 @@ struct SnapshotCopy {
             return try decoder.finish()
         }
         // The pages of etcd's database are in no order.
-        let file = try ScratchFile()
-        try await download { try file.append($0) }
-        var snapshot = try EtcdSnapshot(byteCount: file.byteCount, read: file.read)
+        let file = try await downloadToFile()
+        var snapshot = try EtcdSnapshot(byteCount: file.byteCount) {
+            (offset, count) throws(EtcdSnapshotError) in
+            do { return try file.read(at: offset, count: count) } catch {
+                throw .unreadable("\(error)")
+            }
+        }
         guard snapshot.hasDigest else { throw ClientError.invalidResponse("incomplete snapshot") }
         while let item = try snapshot.next() { try await receive(item) }
+    }
+
+    private func downloadToFile() async throws -> ScratchFile {
+        do {
+            let file = try ScratchFile(in: ScratchFile.defaultDirectory)
+            try await download { try file.append($0) }
+            return file
+        } catch let error as DiskError {
+            throw MirrorError.blocked(
+                "cannot write a temporary file (\(error)): set TMPDIR to another directory"
+            )
+        }
     }
 
     private func download(_ receive: (ByteSlice) async throws -> Void) async throws {

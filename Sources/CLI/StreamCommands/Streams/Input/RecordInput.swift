@@ -5,7 +5,7 @@ import MartletClientCore
 
 /// Converts lines to records.
 struct RecordInput {
-    enum Format: String, ExpressibleByArgument, CaseIterable { case lines, json }
+    enum Format: String, ExpressibleByArgument, CaseIterable { case lines, json, csv }
 
     var format = Format.lines
 
@@ -64,7 +64,7 @@ struct RecordInput {
         onImplicitTombstone: () -> Void = {}
     ) throws(JSONRecord.Invalid) -> ProducedRecord? {
         let isBlank = line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d }
-        guard format == .lines else {
+        guard format != .json else {
             return isBlank
                 ? nil
                 : try JSONRecord.parse(

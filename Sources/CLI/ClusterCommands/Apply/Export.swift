@@ -1,0 +1,114 @@
+import ArgumentParser
+import MartletAdminClient
+import MartletCLISupport
+import MartletKeyspaceModel
+import MartletResources
+
+struct Export: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Print tenants, keyspaces, topics, users, ACLs and quotas as YAML for 'apply'.",
+        discussion: "The output has no passwords and no data."
+    )
+
+    private static let preface = """
+        # To create a missing user, first write its password to its initial-password-file.
+        # Not included: data, cluster settings, user groups, client ID quotas and mirrors.
+
+        """
+
+    @Option(help: "Export only this tenant. (default: all that you administer)")
+    var tenant: String?
+
+    @OptionGroup(title: "Connection") var http: HTTPOptions
+
+    func run() async throws {
+        try await http.withClient { client in
+            let export = try await client.export(tenant: tenant)
+            let document: OutputValue = ["tenants": .list(export.tenants.map(\.document))]
+            try Output.send(line: Self.preface + document.yaml)
+            for name in export.suspended {
+                Output.warn("tenant \(name) is suspended, which the export does not record")
+            }
+        }
+    }
+}
+
+extension TenantResource {
+    /// The tenant as `ManifestFile` reads it.
+    fileprivate var document: OutputValue {
+        .present([
+            "name": name.map(OutputValue.text),
+            "admins": .nonEmpty(admins),
+            "regions": .nonEmpty(regions),
+            "quotas": quotas.map(Self.document(ofQuotas:)),
+            "user-quotas": userQuotas.map { .sorted($0.mapValues(Self.document(ofQuotas:))) },
+            "users": .items(users, document(ofUser:)),
+            "keyspaces": .items(keyspaces, Self.document(ofKeyspace:)),
+            "topics": .items(topics, Self.document(ofTopic:)),
+            "acls": .items(acls, Self.document(ofACL:)),
+        ])
+    }
+
+    private static func document(ofQuotas quotas: QuotaLimits) -> OutputValue {
+        .fields(
+            quotas.limits.map {
+                OutputValue.Field(name: $0.name, value: .text(QuotaArgument.text(of: $0)))
+            }
+        )
+    }
+
+    private func document(ofUser user: UserResource) -> OutputValue {
+        let file = "passwords/\(name ?? "")/\(user.name).txt"
+        return ["name": .text(user.name), "initial-password-file": .text(file)]
+    }
+
+    private static func document(ofKeyspace keyspace: KeyspaceResource) -> OutputValue {
+        .present([
+            "name": .text(keyspace.name), "replicas": .integer(keyspace.replicas),
+            "regions": .nonEmpty(keyspace.regions),
+            "leader-region": .optional(keyspace.leaderRegion),
+        ])
+    }
+
+    private static func document(ofTopic topic: TopicResource) -> OutputValue {
+        .present([
+            "name": .text(topic.name), "partitions": .integer(topic.partitions),
+            "replicas": .integer(topic.replicas),
+            "settings": .sorted((topic.settings ?? [:]).mapValues(OutputValue.text)),
+        ])
+    }
+
+    private static func document(ofACL acl: ACLRule) -> OutputValue {
+        let effect = acl.deny == true ? "deny" : "allow"
+        let resource = acl.resourceType.rawValue + (acl.prefix == true ? "-prefix" : "")
+        let name = acl.resourceName.map(OutputValue.text) ?? .flag(true)
+        return .present([
+            effect: .text(acl.user), "operations": .texts([acl.operation.rawValue]), resource: name,
+            "host": .optional(acl.host == "*" ? nil : acl.host),
+        ])
+    }
+}
+
+extension OutputValue {
+    /// An object of the fields that have a value.
+    fileprivate static func present(_ all: KeyValuePairs<String, OutputValue?>) -> OutputValue {
+        .fields(
+            all.map { Field(name: $0.key, value: $0.value ?? .null) }.filter { $0.value != .null }
+        )
+    }
+
+    fileprivate static func sorted(_ map: [String: OutputValue]) -> OutputValue {
+        .fields(map.sorted { $0.key < $1.key }.map { Field(name: $0.key, value: $0.value) })
+    }
+
+    fileprivate static func nonEmpty(_ list: [String]?) -> OutputValue {
+        if let list, !list.isEmpty { .texts(list) } else { .null }
+    }
+
+    fileprivate static func items<Item>(
+        _ all: [Item]?,
+        _ convert: (Item) -> OutputValue
+    ) -> OutputValue {
+        if let all { .list(all.map(convert)) } else { .null }
+    }
+}

@@ -1,0 +1,76 @@
+import MartletResources
+import MartletUserInput
+
+/// Joins the parts of tenants that several documents declare; their order never decides a value.
+struct ManifestMerger {
+    /// Aliases are bounded in each file, and this bounds the resources and settings of all files.
+    private static let entriesMax = 1_000_000
+
+    private(set) var tenants: [TenantResource] = []
+    private var indexes: [String?: Int] = [:]
+    private var entryCount = 0
+
+    /// For each tenant, the file that declares each resource or field.
+    private var origins: [[String: String]] = []
+
+    mutating func add(_ part: TenantResource, from file: String) throws(CLIError) {
+        let index = indexes[part.name] ?? tenants.count
+        if index == tenants.count {
+            indexes[part.name] = index
+            tenants.append(TenantResource(name: part.name))
+            origins.append([:])
+        }
+        let declarations = Self.declarations(of: part, besides: tenants[index])
+        for subject in declarations {
+            guard let first = origins[index].updateValue(file, forKey: subject) else { continue }
+            throw CLIError(
+                failure:
+                    "\(file): \(subject)\(part.name.map { " of tenant \($0)" } ?? "") is declared twice",
+                cause: "it is already declared in \(first)",
+                fix: "remove one of them"
+            )
+        }
+        entryCount += declarations.count + (part.acls?.count ?? 0)
+        for topic in part.topics ?? [] { entryCount += topic.settings?.count ?? 0 }
+        guard entryCount <= Self.entriesMax else {
+            throw CLIError(
+                failure: "\(file): the manifests are too large",
+                cause: "together they have more than \(Self.entriesMax) resources and settings",
+                fix: "apply the tenants separately"
+            )
+        }
+        Self.merge(part, into: &tenants[index])
+    }
+
+    /// What may be declared only once; a tenant's own field may be repeated with the same value.
+    private static func declarations(
+        of part: TenantResource,
+        besides known: TenantResource
+    ) -> [String] {
+        var all: [String] = []
+        if part.admins != nil, part.admins != known.admins { all.append("the field 'admins'") }
+        if part.regions != nil, part.regions != known.regions { all.append("the field 'regions'") }
+        if part.quotas != nil, part.quotas != known.quotas { all.append("the field 'quotas'") }
+        for user in part.userQuotas?.keys.sorted() ?? [] { all.append("the quota of '\(user)'") }
+        for keyspace in part.keyspaces ?? [] { all.append("keyspace '\(keyspace.name)'") }
+        for topic in part.topics ?? [] { all.append("topic '\(topic.name)'") }
+        for user in part.users ?? [] { all.append("user '\(user.name)'") }
+        return all
+    }
+
+    private static func merge(_ part: TenantResource, into tenant: inout TenantResource) {
+        func append<Item>(_ more: [Item]?, to list: inout [Item]?) {
+            if list == nil { list = more } else { list?.append(contentsOf: more ?? []) }
+        }
+        tenant.admins = part.admins ?? tenant.admins
+        tenant.regions = part.regions ?? tenant.regions
+        tenant.quotas = part.quotas ?? tenant.quotas
+        if let quotas = part.userQuotas {
+            tenant.userQuotas = quotas.merging(tenant.userQuotas ?? [:]) { new, _ in new }
+        }
+        append(part.keyspaces, to: &tenant.keyspaces)
+        append(part.topics, to: &tenant.topics)
+        append(part.users, to: &tenant.users)
+        append(part.acls, to: &tenant.acls)
+    }
+}

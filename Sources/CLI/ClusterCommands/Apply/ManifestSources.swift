@@ -1,0 +1,101 @@
+import FoundationEssentials
+import Glibc
+import MartletCLISupport
+import MartletResources
+import MartletUserInput
+
+/// Reads the files and directories that `-f` names.
+///
+/// Anything unreadable is an error, because pruning would delete the resources that it declares.
+struct ManifestSources {
+    private static let suffixes = [".yaml", ".yml", ".json"]
+
+    private let prune: Bool
+    private var merger = ManifestMerger()
+    private var bytesLeft = 16 << 20
+
+    /// The devices and inodes seen so far, so that links neither repeat a file nor form a cycle.
+    private var visited: Set<[UInt64]> = []
+
+    static func read(_ paths: [String], prune: Bool) throws(CLIError) -> Manifest {
+        var sources = ManifestSources(prune: prune)
+        for path in paths {
+            guard path != "-" else {
+                try sources.read(file: path)
+                continue
+            }
+            guard try sources.visit(path, isNamed: true) else {
+                throw CLIError(
+                    failure: "\(path) contains no manifest",
+                    cause: "no file name below it ends in \(suffixes.joined(separator: ", "))",
+                    fix: "check the directory, or name each file with -f"
+                )
+            }
+        }
+        return Manifest(tenants: sources.merger.tenants)
+    }
+
+    private init(prune: Bool) { self.prune = prune }
+
+    /// Returns false if the path leads to no manifest; a file that `isNamed` needs no suffix.
+    private mutating func visit(_ path: String, isNamed: Bool) throws(CLIError) -> Bool {
+        var status = stat()
+        guard stat(path, &status) == 0 else {
+            throw Self.unreadable(path, String(cString: strerror(errno)))
+        }
+        let type = status.st_mode & S_IFMT
+        if !isNamed, type != S_IFDIR {
+            guard try isManifest(path) else { return false }
+            guard type == S_IFREG else { throw Self.unreadable(path, "it is not a regular file") }
+        }
+        guard visited.insert([UInt64(status.st_dev), UInt64(status.st_ino)]).inserted else {
+            return true
+        }
+        guard type == S_IFDIR else {
+            try read(file: path)
+            return true
+        }
+        guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+            throw Self.unreadable(path, "the directory cannot be listed")
+        }
+        var hasManifest = false
+        for name in names.sorted() where !name.hasPrefix(".") {
+            let child = path.hasSuffix("/") ? path + name : "\(path)/\(name)"
+            if try visit(child, isNamed: false) { hasManifest = true }
+        }
+        return hasManifest
+    }
+
+    private func isManifest(_ path: String) throws(CLIError) -> Bool {
+        let name = FilePath(path).name.lowercased()
+        if Self.suffixes.contains(where: { name.hasSuffix($0) }) { return true }
+        // Such as topics.yaml.txt, as Notepad saves it.
+        guard Self.suffixes.contains(where: { name.contains($0 + ".") }) else { return false }
+        guard !prune else {
+            throw CLIError(
+                failure: "cannot tell whether \(path) is a manifest",
+                cause: "its name does not end in .yaml, so --prune would delete what it declares",
+                fix: "rename it, or move it out of the directory"
+            )
+        }
+        Output.warn("skipping \(path): its name does not end in .yaml")
+        return false
+    }
+
+    private mutating func read(file path: String) throws(CLIError) {
+        let file = try InputFile(path: path)
+        let bytes = try file.readAll(bytesMax: bytesLeft, fix: "apply the tenants separately")
+        bytesLeft -= bytes.count
+        for tenant in try ManifestFile.parse(TextFile.decode(bytes), file: file.name) {
+            try merger.add(tenant, from: file.name)
+        }
+    }
+
+    private static func unreadable(_ path: String, _ cause: String) -> CLIError {
+        CLIError(
+            failure: "cannot read \(path)",
+            cause: cause,
+            fix: "check the path and its permissions: ls -ld \(path)"
+        )
+    }
+}

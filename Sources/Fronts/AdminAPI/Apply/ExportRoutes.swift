@@ -1,0 +1,67 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletAdministration
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletResources
+
+/// The current state as a manifest, read in the same way as `apply` reads it.
+enum ExportRoutes {
+    static func add(to table: inout RouteTable) {
+        table.add(.get, "export", query: ["tenant"]) { request, caller in
+            let summaries: [TenantSummary]
+            if let name = request["tenant"] {
+                summaries = [try await caller.client.perform(DescribeTenantRequest(name: name))]
+            } else {
+                summaries = try await caller.client.perform(ListTenantsRequest())
+            }
+            var tenants: [TenantResource] = []
+            for summary in summaries { tenants.append(try await export(summary.name, for: caller)) }
+            let suspended = summaries.filter(\.isSuspended).map(\.name)
+            return try .json(ExportResponse(tenants: tenants, suspended: suspended))
+        }
+    }
+
+    private static func export(_ name: String, for caller: Caller) async throws -> TenantResource {
+        let image = await caller.node.metadata() ?? caller.metadata
+        let incomplete = APIError(
+            .conflict,
+            "cannot export all of tenant \(name): its ACLs hide a topic or keyspace from this "
+                + "caller, or it has just changed; retry as one of its admins"
+        )
+        guard let record = image.tenancy[name: name] else { throw incomplete }
+        let topics = image.topics(of: record).filter { !SystemTopic.isReserved($0.name) }
+            .map { TenantName.localName(of: $0.name) }
+        let keyspaces = image.keyspaces(of: record).map { TenantName.localName(of: $0.name) }
+            .filter { !KeyspaceName.isSystem($0) }
+        var all = TenantResource(name: name)
+        (all.users, all.keyspaces, all.acls) = ([], [], [])
+        all.topics = topics.map { TopicResource(name: $0, settings: [:]) }
+        // Pruning by an incomplete export would delete the rest.
+        guard let state = try await ManagedTenant(name, for: caller).state(managedBy: all),
+            Set(topics) == Set(state.resources.topics?.map(\.name) ?? []),
+            Set(keyspaces) == Set(state.resources.keyspaces?.map(\.name) ?? [])
+        else { throw incomplete }
+        var tenant = state.resources
+        tenant.name = name
+        tenant.topics = tenant.topics?.map { portable($0, tenantRegions: state.regions) }
+        for index in keyspaces.indices {
+            tenant.keyspaces?[index].omitRegions(inheritedFrom: state.regions)
+        }
+        return tenant
+    }
+
+    /// The topic without what it gets from its tenant, from the cluster's size or from a mirror.
+    private static func portable(_ stored: TopicResource, tenantRegions: [String]) -> TopicResource
+    {
+        var topic = stored
+        topic.omitRegions(inheritedFrom: tenantRegions)
+        topic.settings?[KafkaClient.importSourceSetting] = nil
+        let factor = topic.settings?.removeValue(forKey: TopicResource.replicasSetting)
+        if factor == PlacementPolicy.automaticReplicas { topic.replicas = nil }
+        return topic
+    }
+}
