@@ -21,8 +21,11 @@ struct Demo: AsyncParsableCommand {
     @Option(help: "The first port; each node uses a range of ten.")
     var basePort = 23790
 
-    @Flag(help: "Keep writing sample topics, consumer groups and keys.")
+    @Flag(help: "Fill every service with sample data, and keep writing.")
     var load = false
+
+    @Flag(help: "Require a login, which tenants and the audit log need; the password is printed.")
+    var secure = false
 
     @OptionGroup var log: LogOptions
 
@@ -33,14 +36,20 @@ struct Demo: AsyncParsableCommand {
             let planned = try Output.usage { () throws(CLIError) -> [NodeConfiguration] in
                 try configurations(in: directory.path)
             }
+            let password = String(UInt128.random(in: 0...UInt128.max), radix: 36)
+            let admin = secure ? ClientAccess.User(name: "root", password: password) : nil
             var loading: Task<Void, Never>?
             defer { loading?.cancel() }
             try await Server.run(load ? planned.map(Self.bounded) : planned, stopsOnHangup: true) {
                 running in
-                print(banner(running))
-                guard load else { return }
-                let sample = Self.sampleLoad(for: planned)
-                loading = Task { await sample.run() }
+                let sample = Self.sampleLoad(for: planned, admin: admin)
+                loading = Task { [load, text = banner(running, admin: admin)] in
+                    await sample.secure()
+                    guard !Task.isCancelled else { return }
+                    print(text)
+                    Output.flush()
+                    if load { await sample.run() }
+                }
             }
         } catch let complaint as CLIError {
             var complaint = complaint
@@ -90,6 +99,12 @@ struct Demo: AsyncParsableCommand {
                 log: log
             )
             configuration.adminAPI.mode = .anonymous
+            configuration.ownBackupStore = .directory(path: "\(directory)/store")
+            if load {
+                configuration.listeners.append(
+                    ListenerConfiguration(.resp, address: address(node, 4))
+                )
+            }
             return configuration
         }
     }
@@ -98,16 +113,24 @@ struct Demo: AsyncParsableCommand {
     private static func bounded(_ configuration: NodeConfiguration) -> NodeConfiguration {
         var configuration = configuration
         configuration.historyRetention = .revisions(10_000)
-        configuration.memory = MemoryBudget(configuration.memory.limit, recordBytes: 16 << 20)
+        configuration.memory = MemoryBudget(.ofThisProcess, recordBytes: 16 << 20)
         return configuration
     }
 
-    private static func sampleLoad(for nodes: [NodeConfiguration]) -> SampleLoad {
+    private static func sampleLoad(
+        for nodes: [NodeConfiguration],
+        admin: ClientAccess.User?
+    ) -> SampleLoad {
         func endpoints(_ service: ListenerConfiguration.Service) -> [Endpoint] {
             nodes.flatMap { $0.listeners(of: service) }
                 .map { Endpoint(host: $0.address.host, port: $0.address.port) }
         }
-        return SampleLoad(etcd: endpoints(.etcd), kafka: endpoints(.kafka)) { Output.warn($0) }
+        return SampleLoad(
+            etcd: endpoints(.etcd),
+            kafka: endpoints(.kafka),
+            http: endpoints(.http),
+            admin: admin
+        ) { Output.warn($0) }
     }
 
     private var otherPorts: String {
@@ -115,25 +138,27 @@ struct Demo: AsyncParsableCommand {
         return "martlet demo --base-port \(next < 65_000 ? next : 23_790)"
     }
 
-    private func banner(_ running: [Node]) -> String {
+    private func banner(_ running: [Node], admin: ClientAccess.User?) -> String {
         func addresses(_ service: ListenerConfiguration.Service) -> [String] {
             running.flatMap { $0.configuration.listeners(of: service) }.map { "\($0.address)" }
         }
         let endpoints = addresses(.etcd).joined(separator: ",")
         let brokers = addresses(.kafka).joined(separator: ",")
         let first = addresses(.http).first ?? ""
+        let login = admin.map { " --user \($0.name)" } ?? ""
+        let kcat = admin == nil ? "kcat -b \(brokers) -L\n  " : ""
+        let password = admin.map { "\nLog in as \($0.name) with the password \($0.password)" } ?? ""
         return """
             Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback. Ctrl-C stops the demo and deletes its data. Try:
 
-              martlet kv put --endpoints \(endpoints) hello world
-              etcdctl --endpoints \(endpoints) get hello
-              etcdctl --endpoints \(endpoints) endpoint status -w table
-              martlet topic \(load ? "describe" : "create") --endpoints \(brokers) orders
-              kcat -b \(brokers) -L
-              curl http://\(first)/readyz
-              martlet cluster status --endpoints \(endpoints)
+              martlet kv put --endpoints \(endpoints)\(login) hello world
+              etcdctl --endpoints \(endpoints)\(login) get hello
+              etcdctl --endpoints \(endpoints)\(login) endpoint status -w table
+              martlet topic \(load ? "describe" : "create") --endpoints \(brokers)\(login) orders
+              \(kcat)curl http://\(first)/readyz
+              martlet cluster status --endpoints \(endpoints)\(login)
 
-            Web console: http://\(first)/\(load ? "" : " (martlet demo --load fills it with sample data)")
+            Web console: http://\(first)/\(load ? "" : " (martlet demo --load fills it with sample data)")\(password)
             """
     }
 }

@@ -62,7 +62,7 @@ struct RegistryError: Error, Equatable {
 extension APIError {
     /// The same failure for the routes under `/api/v1`.
     init(registry error: RegistryError) {
-        let codes: [Int: Code] = [403: .forbidden, 404: .notFound, 500: .internal]
+        let codes: [Int: Code] = [403: .forbidden, 404: .notFound, 409: .conflict, 500: .internal]
         self.init(codes[error.code.status] ?? .invalidRequest, error.message)
     }
 }

@@ -92,11 +92,17 @@ static const unsigned char pages_cluster_diagnostics_js[] = {
 static const unsigned char pages_cluster_health_js[] = {
 #embed "console/pages/cluster/health.js"
 };
+static const unsigned char pages_cluster_node_names_js[] = {
+#embed "console/pages/cluster/node-names.js"
+};
 static const unsigned char pages_cluster_nodes_js[] = {
 #embed "console/pages/cluster/nodes.js"
 };
 static const unsigned char pages_cluster_overview_js[] = {
 #embed "console/pages/cluster/overview.js"
+};
+static const unsigned char pages_cluster_storage_js[] = {
+#embed "console/pages/cluster/storage.js"
 };
 static const unsigned char pages_cluster_traffic_charts_js[] = {
 #embed "console/pages/cluster/traffic-charts.js"
@@ -155,11 +161,17 @@ static const unsigned char pages_queues_queues_js[] = {
 static const unsigned char pages_queues_settings_js[] = {
 #embed "console/pages/queues/settings.js"
 };
-static const unsigned char pages_services_service_js[] = {
-#embed "console/pages/services/service.js"
+static const unsigned char pages_recovery_backups_js[] = {
+#embed "console/pages/recovery/backups.js"
 };
-static const unsigned char pages_services_services_js[] = {
-#embed "console/pages/services/services.js"
+static const unsigned char pages_recovery_jobs_js[] = {
+#embed "console/pages/recovery/jobs.js"
+};
+static const unsigned char pages_recovery_mirrors_js[] = {
+#embed "console/pages/recovery/mirrors.js"
+};
+static const unsigned char pages_schemas_register_js[] = {
+#embed "console/pages/schemas/register.js"
 };
 static const unsigned char pages_schemas_subject_js[] = {
 #embed "console/pages/schemas/subject.js"
@@ -167,23 +179,29 @@ static const unsigned char pages_schemas_subject_js[] = {
 static const unsigned char pages_schemas_subjects_js[] = {
 #embed "console/pages/schemas/subjects.js"
 };
+static const unsigned char pages_services_service_js[] = {
+#embed "console/pages/services/service.js"
+};
+static const unsigned char pages_services_services_js[] = {
+#embed "console/pages/services/services.js"
+};
 static const unsigned char pages_topics_links_js[] = {
 #embed "console/pages/topics/links.js"
-};
-static const unsigned char pages_topics_message_details_js[] = {
-#embed "console/pages/topics/message-details.js"
-};
-static const unsigned char pages_topics_message_filters_js[] = {
-#embed "console/pages/topics/message-filters.js"
-};
-static const unsigned char pages_topics_messages_js[] = {
-#embed "console/pages/topics/messages.js"
 };
 static const unsigned char pages_topics_partitions_js[] = {
 #embed "console/pages/topics/partitions.js"
 };
 static const unsigned char pages_topics_produce_js[] = {
 #embed "console/pages/topics/produce.js"
+};
+static const unsigned char pages_topics_record_details_js[] = {
+#embed "console/pages/topics/record-details.js"
+};
+static const unsigned char pages_topics_record_filters_js[] = {
+#embed "console/pages/topics/record-filters.js"
+};
+static const unsigned char pages_topics_records_js[] = {
+#embed "console/pages/topics/records.js"
 };
 static const unsigned char pages_topics_settings_js[] = {
 #embed "console/pages/topics/settings.js"
@@ -294,8 +312,10 @@ static const martlet_asset assets[] = {
     ASSET(pages_cache_key_js, "console/pages/cache/key.js"),
     ASSET(pages_cluster_diagnostics_js, "console/pages/cluster/diagnostics.js"),
     ASSET(pages_cluster_health_js, "console/pages/cluster/health.js"),
+    ASSET(pages_cluster_node_names_js, "console/pages/cluster/node-names.js"),
     ASSET(pages_cluster_nodes_js, "console/pages/cluster/nodes.js"),
     ASSET(pages_cluster_overview_js, "console/pages/cluster/overview.js"),
+    ASSET(pages_cluster_storage_js, "console/pages/cluster/storage.js"),
     ASSET(pages_cluster_traffic_charts_js, "console/pages/cluster/traffic-charts.js"),
     ASSET(pages_flags_edit_js, "console/pages/flags/edit.js"),
     ASSET(pages_flags_flag_set_js, "console/pages/flags/flag-set.js"),
@@ -315,16 +335,20 @@ static const martlet_asset assets[] = {
     ASSET(pages_queues_queue_js, "console/pages/queues/queue.js"),
     ASSET(pages_queues_queues_js, "console/pages/queues/queues.js"),
     ASSET(pages_queues_settings_js, "console/pages/queues/settings.js"),
-    ASSET(pages_services_service_js, "console/pages/services/service.js"),
-    ASSET(pages_services_services_js, "console/pages/services/services.js"),
+    ASSET(pages_recovery_backups_js, "console/pages/recovery/backups.js"),
+    ASSET(pages_recovery_jobs_js, "console/pages/recovery/jobs.js"),
+    ASSET(pages_recovery_mirrors_js, "console/pages/recovery/mirrors.js"),
+    ASSET(pages_schemas_register_js, "console/pages/schemas/register.js"),
     ASSET(pages_schemas_subject_js, "console/pages/schemas/subject.js"),
     ASSET(pages_schemas_subjects_js, "console/pages/schemas/subjects.js"),
+    ASSET(pages_services_service_js, "console/pages/services/service.js"),
+    ASSET(pages_services_services_js, "console/pages/services/services.js"),
     ASSET(pages_topics_links_js, "console/pages/topics/links.js"),
-    ASSET(pages_topics_message_details_js, "console/pages/topics/message-details.js"),
-    ASSET(pages_topics_message_filters_js, "console/pages/topics/message-filters.js"),
-    ASSET(pages_topics_messages_js, "console/pages/topics/messages.js"),
     ASSET(pages_topics_partitions_js, "console/pages/topics/partitions.js"),
     ASSET(pages_topics_produce_js, "console/pages/topics/produce.js"),
+    ASSET(pages_topics_record_details_js, "console/pages/topics/record-details.js"),
+    ASSET(pages_topics_record_filters_js, "console/pages/topics/record-filters.js"),
+    ASSET(pages_topics_records_js, "console/pages/topics/records.js"),
     ASSET(pages_topics_settings_js, "console/pages/topics/settings.js"),
     ASSET(pages_topics_topic_js, "console/pages/topics/topic.js"),
     ASSET(pages_topics_topics_js, "console/pages/topics/topics.js"),

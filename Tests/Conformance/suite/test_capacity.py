@@ -1,21 +1,17 @@
-"""`martlet bench`, workload files, `martlet plan` and the demo's sample load."""
+"""`martlet bench`, workload files and `martlet plan`."""
 
 import json
-import random
 import signal
 from collections import Counter
-from contextlib import closing
 from types import SimpleNamespace
 
-import grpc
 import pytest
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
-from harness import MARTLET, ROOT, EtcdClient, Process, consume, create_topic, run, wait_until
+from harness import MARTLET, ROOT, Process, consume, create_topic, run, wait_until
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.tenants import Tenants
-from ports import FIXTURE_PORTS, PORTS, release_port, reserve_port
 
 MIXED = """
 duration: 3s
@@ -229,54 +225,3 @@ def test_a_run_survives_the_leader_and_cleans_up_after_a_signal(make_cluster, tm
     assert not cluster.etcd().prefix(b"bench/")
     cluster.wait_for_brokers()
     wait_until(lambda: not topics_and_groups(cluster, "bench-"), "the clean-up", ignore=KafkaException)
-
-
-@pytest.fixture
-def base_port():
-    """The first of the ports of a three-node demo."""
-    while True:
-        base = random.SystemRandom().choice(PORTS[:-30])
-        wanted = [base + 10 * node + offset for node in range(3) for offset in range(4)]
-        reserved = [port for port in wanted if port not in FIXTURE_PORTS and reserve_port(port)]
-        if reserved == wanted:
-            yield base
-        for port in reserved:
-            release_port(port)
-        if reserved == wanted:
-            return
-
-
-def test_the_demo_fills_itself(base_port, tmp_path):
-    command = [MARTLET, "demo", "--load", "--base-port", base_port]
-    config = {"bootstrap.servers": f"127.0.0.1:{base_port + 2}", "enable.metrics.push": False, "log_level": 2}
-    demo = SimpleNamespace(kafka_config=lambda extra: config | extra)
-
-    def committed(group):
-        with closing(Consumer(config | {"group.id": group})) as consumer:
-            found = consumer.committed([TopicPartition("orders", number) for number in range(6)], timeout=30)
-        return sum(max(0, partition.offset) for partition in found)
-
-    with (
-        Process(command, tmp_path / "log", {"TMPDIR": str(tmp_path)}) as process,
-        EtcdClient(f"127.0.0.1:{base_port}") as default,
-        EtcdClient(f"127.0.0.1:{base_port}", keyspace="warehouse") as warehouse,
-    ):
-        wait_until(lambda: f"http://127.0.0.1:{base_port + 3}/\n" in process.log, "the console's URL")
-        for client, prefix, is_live in [
-            (default, b"/services/", lambda key: key.lease),
-            (default, b"/flags/", lambda key: key.version > 2),
-            (warehouse, b"/stock/", lambda key: key.version > 1),
-        ]:
-            check = lambda: any(map(is_live, client.prefix(prefix)))  # noqa: B023, E731
-            wait_until(check, f"live keys under {prefix}", ignore=grpc.RpcError)
-        wait_until(
-            lambda: 0 < committed("analytics") < committed("fulfillment") - 300,
-            "a lagging and a current group",
-            ignore=KafkaException,
-            interval=0.5,
-        )
-        order = consume(demo, "orders")[0]
-        assert json.loads(order.value())["order"] == order.key().decode()
-        assert dict(order.headers())["content-type"] == b"application/json"
-        assert process.stop() == 0
-    assert [path.name for path in tmp_path.iterdir()] == ["log"]

@@ -15,15 +15,18 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource
 from playwright.sync_api import expect
 
-from harness import consume, create_topic, produce, rpc, wait_until
-from harness.admin import console_url, with_admin_api
+from harness import Process, consume, create_topic, produce, rpc, wait_until
+from harness.admin import AdminAPI, APIError, console_url, with_admin_api
 from harness.console import SOURCES, Console, chromium
 from harness.consumers import commit_offset, committed_offset
+from harness.mirror import mirror_command
 from harness.oidc import SigningKey, key_set, oidc_flags
+from harness.proxy import PathProxy
+from harness.schemas import avro, framed
 from harness.tenants import Account
 
 MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
-# The columns of the message browser.
+# The columns of the record browser.
 OFFSET, KEY, VALUE = 4, 5, 6
 
 
@@ -42,8 +45,10 @@ def signing_key(tmp_path_factory):
 def tenants(make_module_cluster, signing_key):
     cluster = make_module_cluster(3, secured=True, start=False)
     (cluster.folder / "jwks.json").write_text(key_set(signing_key))
+    (cluster.folder / "backups").mkdir()
     for node in cluster.nodes:
         node.flags += oidc_flags(cluster.folder / "jwks.json")
+        node.flags += ["--backup-store", str(cluster.folder / "backups")]
     return with_admin_api(cluster).degrade()
 
 
@@ -143,6 +148,27 @@ def test_login_returns_to_the_requested_page(visitor, root, signing_key):
     expect(page.locator("html")).to_have_css("color-scheme", "dark")
 
 
+def test_a_proxy_serves_the_console_under_a_path(browser, tenants, root):
+    proxy = PathProxy(tenants.cluster.nodes[0].http, "/tools/martlet", tenants.cluster.ca.issue("proxy"))
+    with proxy, Console(browser, proxy.url + proxy.prefix) as console:
+        console.open("/keyspaces")
+        console.log_in(root)
+        expect(console.rows("Keyspaces").first).to_be_visible()
+        (cookie,) = console.context.cookies()
+        assert (cookie["path"], cookie["secure"]) == ("/tools/martlet/api/v1", True)
+        proxy.headers["X-Forwarded-Prefix"] = proxy.prefix
+        console.page.goto(console.url)
+        console.click("Log out")
+        expect(console.page).to_have_title("Log in to Martlet")
+        assert console.context.cookies() == []
+
+
+def test_a_forwarded_prefix_stays_a_path(root):
+    for prefix, base in {"/a/": "/a", "/": "", "//a.test": "/a.test", "/\\a": ".", '/"><b': "."}.items():
+        page = AdminAPI.of(root).send("GET", "/", headers={"X-Forwarded-Prefix": prefix})[2]
+        assert f'src="{base}/console/main.js"' in page.decode()
+
+
 def test_an_open_cluster_says_how_to_turn_the_console_on(browser, make_cluster):
     with Console(browser, f"http://{make_cluster(1).nodes[0].http}") as console:
         console.open("/topics")
@@ -153,16 +179,24 @@ def test_an_open_cluster_says_how_to_turn_the_console_on(browser, make_cluster):
 def test_overview_shows_health_and_live_traffic(console, etcd):
     console.open("/")
     expect(console.stat("Nodes up")).to_have_text("2 of 3")
-    expect(console.main).to_contain_text("n3 is down")
+    expect(console.main.get_by_label("Health")).to_contain_text(re.compile("n3 is down.*Fix:", re.S))
     chart = console.main.get_by_role("img", name=re.compile("Throughput .* peak of .*[KM]iB"))
     wait_until(lambda: etcd.put(b"traffic", bytes(10_000)) and chart.count(), "the puts to be charted")
     expect(console.row("Busiest keyspaces", "default")).to_be_visible()
+
+
+def test_health_is_not_assumed_without_an_answer(console):
+    console.page.route("**/api/v1/health", lambda route: route.fulfill(status=503))
+    console.open("/nodes")
+    expect(console.main.get_by_label("Health")).to_have_text("Cannot tell the health. HTTP status 503")
 
 
 def test_nodes_are_drained_and_rebalancing_is_paused(console, tenants):
     console.open("/nodes")
     expect(console.column("Nodes", 2)).to_have_text(["Up", "Up", "Down"])
     expect(console.column("Nodes", 9)).to_have_text(["No", "No", "Yes"])
+    used = re.compile(r"\d .iB of ")
+    expect(console.column("Disk and memory", 2)).to_have_text([used, used, "–"])
     console.click("Drain n3")
     console.confirm()
     expect(console.column("Nodes", 2).last).to_contain_text("Drain")
@@ -193,7 +227,7 @@ def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     expect(console.dialog.get_by_role("alert")).to_contain_text("retention.ms")
     console.confirm({"setting value": "3600000"})
     expect(console.stat("Retention time")).to_have_text("1 hour")
-    expect(console.main).to_contain_text("No messages")
+    expect(console.main).to_contain_text("No records")
     wait_until(lambda: partitions() == 2, "the topic")
 
     console.follow("Settings")
@@ -225,12 +259,12 @@ def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     wait_until(lambda: partitions() == 0, "the deletion")
 
 
-def test_messages_are_paged_sought_and_filtered(console, root, name):
+def test_records_are_paged_sought_and_filtered(console, root, name):
     create_topic(root, name, partitions=2)
     earlier = datetime.now(UTC) - timedelta(hours=1)
     produce(root, name, [b"old"], partition=1, timestamp=int(earlier.timestamp() * 1000))
     produce(root, name, [f"message {number}" for number in range(60)], partition=0)
-    values = console.column("Messages", VALUE)
+    values = console.column("Records", VALUE)
 
     console.open(f"/topics/{name}")
     expect(values).to_have_text([f"message {number}" for number in range(59, 9, -1)])
@@ -245,14 +279,14 @@ def test_messages_are_paged_sought_and_filtered(console, root, name):
     expect(values.first).to_have_text("message 0")
     start.select_option("From offset")
     console.main.get_by_label("Offset", exact=True).fill("57")
-    expect(console.column("Messages", OFFSET)).to_have_text(["57", "58", "59"])
+    expect(console.column("Records", OFFSET)).to_have_text(["57", "58", "59"])
     console.main.get_by_role("searchbox").fill("AGE 58")
     expect(values).to_have_text(["message 58"])
     console.open("/blank")
     console.page.go_back()
     expect(values).to_have_text(["message 58"])
     console.main.get_by_label("Partition", exact=True).select_option("Partition 1")
-    expect(console.main).to_contain_text("No messages match")
+    expect(console.main).to_contain_text("No records match")
 
 
 def test_values_are_shown_exactly(console, root, name):
@@ -262,7 +296,8 @@ def test_values_are_shown_exactly(console, root, name):
     produce(root, name, [document, b"\xff\x00AB", large, (b"gone", None)], headers={"trace": "abc"})
     console.open(f"/topics/{name}")
     shown = console.main.get_by_role("group", name="Value", exact=True)
-    expect(console.column("Messages", VALUE).first).to_have_text("null")
+    expect(console.column("Records", VALUE).first).to_have_text("null")
+    expect(console.stat("Size")).to_have_text(re.compile(r"^(9|10)[.\d]* KiB"))
 
     console.click("Partition 0, offset 0")
     pretty = '{\n  "z": 12345678901234567890,\n  "2": 1.50,\n  "z": [\n    {},\n    "\\u00e9,]"\n  ]\n}'
@@ -275,7 +310,7 @@ def test_values_are_shown_exactly(console, root, name):
 
     console.click("Partition 0, offset 2")
     expect(console.main).to_contain_text("Only the first 4 KiB is loaded")
-    console.click("Load the whole message")
+    console.click("Load the whole record")
     expect(shown.first).to_have_text(large)
     with console.page.expect_download() as download:
         console.main.get_by_role("button", name="Download value").first.click()
@@ -284,10 +319,10 @@ def test_values_are_shown_exactly(console, root, name):
 
 def test_live_tail_is_bounded_and_ends_with_its_page(console, root, name):
     create_topic(root, name)
-    values = console.column("Messages", VALUE)
+    values = console.column("Records", VALUE)
     console.open(f"/topics/{name}")
     console.click("Live tail")
-    expect(console.main).to_contain_text("Waiting for messages")
+    expect(console.main).to_contain_text("Waiting for records")
 
     console.click("Produce")
     console.dialog.get_by_role("button", name="Add header").click()
@@ -313,6 +348,101 @@ def test_live_tail_is_bounded_and_ends_with_its_page(console, root, name):
         console.main.get_by_role("searchbox").fill("none")
     with console.page.expect_event("requestfailed", is_long_poll):
         console.follow("Settings")
+
+
+def test_a_schema_is_checked_registered_and_compared(console, root, name):
+    def text(**fields):
+        return avro(**fields)["schema"]
+
+    api = AdminAPI.of(root)
+    console.open("/subjects")
+    console.click("Register schema")
+    console.submit({"Subject": name, "Schema": text(id="long"), "References": "other"})
+    expect(console.dialog.get_by_role("alert")).to_contain_text("NAME=SUBJECT:VERSION")
+    console.submit({"References": ""})
+    expect(console.dialog).to_contain_text("can be registered as version 1")
+    assert api.status("GET", f"subjects/{name}") == 404
+    console.confirm()
+
+    api.post(f"subjects/{name}/versions", avro(id="long", second=("int", 0)))
+    console.click("New version")
+    console.submit()
+    expect(console.dialog).to_contain_text("Version 2 already has this schema")
+    console.submit({"Schema": text(id="string")})
+    expect(console.dialog.get_by_role("alert")).to_contain_text("incompatible")
+    expect(console.dialog.locator("ins")).to_have_text(['"type": "string"'])
+    assert console.accessibility_violations() == []
+    console.submit({"Schema": text(id="long", second=("int", 0), third=("int", 0))})
+    expect(console.dialog).to_contain_text("can be registered as version 3")
+    console.confirm()
+
+    added = console.main.locator("ins").filter(has_text="name")
+    expect(added).to_have_text(['"name": "third",'])
+    console.main.get_by_label("Compare with").select_option("Version 1")
+    expect(added).to_have_text(['"name": "second",', '"name": "third",'])
+
+
+def test_the_filter_searches_decoded_records(console, root, name):
+    api = AdminAPI.of(root)
+    schema = api.post(f"subjects/{name}/versions", avro(text="string", id="long"))["id"]
+    values = [framed(schema, bytes([0, number * 2])) for number in range(30)]
+    # 8,192 letters put the ID beyond what a list shows.
+    long = framed(schema, b"\x80\x80\x01" + b"x" * 8192 + b"\x04")
+    create_topic(root, name)
+    produce(root, name, [*values, framed(schema), framed(1 << 30), long, (values[2], b""), '"id":2'])
+    wanted = [2, *range(20, 30), 32, 33, 34]
+    for order, offsets in (("oldest", wanted), ("newest", wanted[::-1])):
+        found = api.items(f"topics/{name}/messages", decode="schema", filter='"ID":2', order=order, limit=4)
+        assert [record["offset"] for record in found] == offsets
+    console.open(f"/topics/{name}?filter=17")
+    expect(console.column("Records", VALUE)).to_have_text(['{"text":"","id":17}'])
+
+
+@pytest.mark.long
+def test_a_backup_is_taken_restored_from_and_deleted(console, tenants, root, name):
+    create_topic(root, name)
+    produce(root, name, [b"kept"])
+    console.open("/backups")
+    console.click("Back up now")
+    console.confirm()
+    backup = console.column("Backups", 1).text_content()
+
+    console.click(f"Restore from {backup}")
+    console.confirm({"Name": name})
+    expect(console.main.get_by_role("alert")).to_contain_text("exist")
+    console.follow("Backups")
+    console.click(f"Restore from {backup}")
+    console.confirm({"Name": name, "New name": f"{name}-copy"})
+    expect(console.stat("State")).to_have_text("Succeeded")
+    assert [record.value() for record in consume(root, f"{name}-copy")] == [b"kept"]
+
+    (manifest,) = (tenants.cluster.folder / "backups").rglob(f"manifests/{backup}*")
+    damaged = manifest.with_name(manifest.name.replace(backup, "1999"))
+    damaged.write_bytes(manifest.read_bytes())
+    assert [each["id"] for each in AdminAPI.of(root).items("backups", limit=1)] == [backup, "1999"]
+    console.follow("Backups")
+    expect(console.column("Backups", 3)).to_have_text(["Manual", "Unreadable"])
+    damaged.unlink()
+    console.click(f"Delete {backup}")
+    console.confirm({f"Type {backup} to confirm": backup})
+    expect(console.main).to_contain_text("No backups")
+
+
+def test_mirrors_are_listed_in_their_own_tenant(console, tenants, root, acme, name, tmp_path):
+    def lags():
+        return [copy.get("lag") for copy in AdminAPI.of(root).items("mirrors")]
+
+    origin = tenants.create_tenant("origin")
+    create_topic(origin, name)
+    produce(origin, name, [b"copied"])
+    sides = {"source": tenants.certificate(origin.login), "target": tenants.admin}
+    words = ["--topics", name, "--keyspaces", "default=standby", "--refresh-interval", "1"]
+    with Process(mirror_command("run", *words, **sides), tmp_path / "log"):
+        wait_until(lambda: lags() == [0, 0], "both copies", ignore=APIError, interval=0.3)
+    console.open("/mirrors")
+    expect(console.column("Copies", 1)).to_have_text([name, "standby"])
+    expect(console.column("Copies", 4)).to_have_text(["0 offsets", "0 revisions"])
+    assert AdminAPI.of(acme).items("mirrors") == []
 
 
 def test_offsets_are_reset_after_a_preview(console, root, name):
@@ -348,6 +478,7 @@ def test_keys_are_browsed_by_folder_and_watched(console, root, name):
     for key in (b"app/db/host", b"app/db/port", b"app/mode", b"top", b"\xff\xfe"):
         wait_until(lambda key=key: etcd.put(key, b"1"), "the keyspace", ignore=grpc.RpcError)
 
+    expect(console.row("Keyspaces", name).locator("td").nth(2)).to_have_text(re.compile("^n[12]$"))
     console.follow(name)
     expect(console.column("Keys", 1)).to_have_text(["app/", "top", "ff fehex"])
     console.follow("ff fe")
@@ -499,7 +630,7 @@ def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     expect(visitor.column("Topics", 1)).to_have_text(["private", "public"])
     data_pages = ["Topics", "Consumer groups", "Queues", "Schemas", "Keyspaces", "Query"]
     data_pages += ["Feature flags", "Services", "Cache"]
-    expect(menu).to_have_text(["Overview", *data_pages, "Tenants", "Users", "ACLs"])
+    expect(menu).to_have_text(["Overview", "Mirrors", *data_pages, "Tenants", "Users", "ACLs"])
     visitor.open("/tenants")
     expect(visitor.column("Tenants", 1)).to_have_text(["acme"])
     visitor.open("/nodes")
@@ -514,6 +645,29 @@ def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     visitor.submit({"Value": "denied"})
     expect(visitor.dialog.get_by_role("alert")).to_be_visible()
     assert consume(acme, "public") == []
+
+
+def test_charts_open_with_the_history_of_their_own_tenant(console, tenants, root, acme):
+    def history(account):
+        return AdminAPI.of(account).get("traffic", history_ms=600_000)["history"]
+
+    def written(account):
+        return sum(sample["total"]["bytes_in"] * 5 for sample in history(account)["samples"])
+
+    busy = tenants.create_tenant("busy")
+    with busy.etcd(tenants.cluster.nodes[1]) as etcd:
+        wait_until(lambda: etcd.put(b"ready", b""), "the keyspace", ignore=grpc.RpcError)
+        etcd.put(b"large", bytes(1_000_000))
+    wait_until(lambda: 1e6 <= written(busy) < 1.1e6, "the put in its tenant's history")
+    other = history(acme)
+    assert other["samples"] and "n3" in other["missing_nodes"]
+    assert all(not each["nodes"] and each["total"]["bytes_in"] < 10_000 for each in other["samples"])
+    with console.page.expect_response("**/traffic?*history_ms*") as response:
+        console.open("/overview")
+    samples = response.value.json()["history"]["samples"]
+    assert [node["name"] for node in samples[-1]["nodes"] if node["cpu"] > 0] == ["n1", "n2"]
+    assert sum(sample["total"]["bytes_in"] * 5 for sample in samples) >= 1e6
+    assert console.main.locator("path.line").first.get_attribute("d").count(",") >= len(samples)
 
 
 def test_diagnostics_name_the_fix_and_collect_a_bundle(console):
@@ -547,7 +701,7 @@ def test_hostile_text_stays_text(console, root, etcd, name):
 
     console.open(f"/topics/{name}")
     console.click("Partition 0, offset 0")
-    check(console.column("Messages", KEY))
+    check(console.column("Records", KEY))
     check(console.column("Headers", 1))
     check(console.column("Headers", 2))
     console.open(f"/groups?search={quote('<img')}")
@@ -601,7 +755,7 @@ def test_the_keyboard_is_enough(console, root, name):
     keyboard.type("typed")
     tab_to("button", "Produce")
     keyboard.press("Enter")
-    expect(console.column("Messages", VALUE)).to_have_text(["typed"])
+    expect(console.column("Records", VALUE)).to_have_text(["typed"])
     tab_to("button", "Partition 0, offset 0")
     keyboard.press("Space")
     expect(console.main.get_by_role("group", name="Value", exact=True)).to_have_text("typed")
@@ -680,7 +834,7 @@ def test_diffs_reproduce_both_texts(console):
     "route",
     [
         "/overview", "/nodes", "/topics", "/topics/__martlet_usage?tab=settings", "/groups", "/keyspaces",
-        "/keyspaces/default", "/tenants", "/tenants/acme", "/users", "/acls", "/audit",
+        "/keyspaces/default", "/tenants", "/tenants/acme", "/users", "/acls", "/audit", "/backups",
     ],
 )  # fmt: skip
 def test_pages_are_accessible_and_fit_a_phone(console, acme, route):

@@ -35,14 +35,14 @@ def test_the_cost_of_a_page_does_not_grow_with_the_topics(make_cluster):
         console.click("Next")
         expect(names).to_have_text(TOPICS[PAGE_SIZE : 2 * PAGE_SIZE])
         console.follow(TOPICS[PAGE_SIZE])
-        expect(console.main).to_contain_text("No messages")
+        expect(console.main).to_contain_text("No records")
         console.page.go_back()
         expect(console.main).to_contain_text("51–100 of 10,000")
 
         console.main.get_by_role("searchbox").press_sequentially("topic-0999")
         expect(names).to_have_text(TOPICS[-10:])
         console.follow(TOPICS[-1])
-        expect(console.rows("Messages")).to_contain_text("the last one")
+        expect(console.rows("Records")).to_contain_text("the last one")
 
         for route in ("/overview", "/nodes", "/tenants"):
             console.open(route)

@@ -221,6 +221,9 @@ def test_the_admin_api_decodes_only_with_schemas_that_the_caller_may_read(round_
     tenants.allow("acme/carol", "--topic", TOPICS["avro"], "--operation", "read")
     tenants.allow("acme/carol", "--subject", f"{TOPICS['avro']}-value", "--operation", "read")
     assert "its references" in message(carol, decode="schema")["decoded_value"]["error"]
+    search = {"decode": "schema", "filter": '"city":"Tromsø"'}
+    assert message(acme, **search)
+    assert AdminAPI.of(carol).items(f"topics/{TOPICS['avro']}/messages", **search) == []
     assert [each["name"] for each in AdminAPI.of(carol).items("subjects")] == [f"{TOPICS['avro']}-value"]
 
 
@@ -239,7 +242,7 @@ def test_the_console_shows_subjects_and_decodes_messages(round_trip, nodes, tena
         expect(console.row("Referenced by", "orders-protobuf-value")).to_be_visible()
         assert not console.accessibility_violations()
         console.open(f"/topics/{TOPICS['avro']}")
-        expect(console.row("Messages", '"city":"Tromsø"')).to_be_visible()
+        expect(console.row("Records", '"city":"Tromsø"')).to_be_visible()
 
 
 def test_the_commands_of_the_manual(tenants, tmp_path):

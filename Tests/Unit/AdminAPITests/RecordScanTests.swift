@@ -114,6 +114,20 @@ import Testing
         #expect(scan.items == [7] && !scan.hasMore && scan.remaining == [0: 1..<1, 1: 3..<9])
     }
 
+    @Test func aPostponedRecordStartsTheNextPage() {
+        var scan = RecordScan<Int64>([0: 0..<4], isBackward: false, limit: 9) { record, _ in
+            (record.timestamp, 1)
+        }
+        let times: [Int64] = [0, 1, 2, 3]
+        let records = times.map { Record(offset: Offset($0), timestamp: $0, headers: .none) }
+        let verdicts: [ScanVerdict] = [.skip, .keep, .postpone, .keep]
+        let offsets = scan.nextFetch()
+        scan.receive([0: FetchedPartition(records: records, nextOffset: 4)], for: offsets)
+        let rest = scan.nextFetch { verdicts[Int($0)] }
+        #expect(rest.isEmpty && scan.items == [1])
+        #expect(scan.remaining == [0: 2..<4])
+    }
+
     @Test func cursorsRoundTrip() throws {
         let cursor = OffsetCursor(positions: [0, 1 << 52, OffsetCursor.end, 127])
         #expect(try OffsetCursor(decoding: Cursor.bytes(of: cursor.text)) == cursor)

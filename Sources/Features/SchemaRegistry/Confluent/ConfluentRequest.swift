@@ -118,13 +118,13 @@ struct SchemaBody: Decodable {
     let schema: String?
     let schemaType: String?
     let references: [SchemaReference]?
-    let id: Int32?
-    let version: Int32?
-    let metadata: JSONValue?
-    let ruleSet: JSONValue?
-    let schemaTagsToAdd: JSONValue?
-    let schemaTagsToRemove: JSONValue?
-    let propagateSchemaTags: JSONValue?
+    var id: Int32?
+    var version: Int32?
+    var metadata: JSONValue?
+    var ruleSet: JSONValue?
+    var schemaTagsToAdd: JSONValue?
+    var schemaTagsToRemove: JSONValue?
+    var propagateSchemaTags: JSONValue?
 
     /// Checks the fields, and that the caller may read what the schema references.
     func submitted(by access: SubjectAccess) throws(RegistryError) -> StoredSchema {

@@ -37,6 +37,13 @@ struct ConsoleRoutes {
         let referencedBy: [SubjectVersion]
     }
 
+    private struct NewVersion: Codable {
+        let type: SchemaFormat?
+        let schema: String
+        let references: [SchemaReference]?
+        let dryRun: Bool?
+    }
+
     let registry: SchemaRegistry
 
     func add(to table: inout RouteTable) {
@@ -57,6 +64,13 @@ struct ConsoleRoutes {
                 return summary
             }
         }
+        table.add(.post, "subjects/{name}/versions") { request, caller in
+            do {
+                return try .json(await register(request, caller))
+            } catch let error as RegistryError {
+                throw APIError(registry: error)
+            }
+        }
         table.add(.get, "subjects/{name}/versions/{version}") { request, caller in
             let number = try request.integer("version", in: 1...Int32.max)
             return try await respond(request, caller, .read) {
@@ -64,6 +78,28 @@ struct ConsoleRoutes {
                 view throws(RegistryError) in
                 try Self.version(number, of: subject, in: view, SubjectAccess(caller))
             }
+        }
+    }
+
+    /// Returns the version that has the schema, or in a dry run would have it.
+    private func register(
+        _ request: APIRequest,
+        _ caller: Caller
+    ) async throws -> SubjectRecord.Version {
+        let (subject, access) = (try request.subject, SubjectAccess(caller))
+        try access.require(.write, subject)
+        let new = try await request.body(NewVersion.self, bytesMax: RegistryLimits.bodyBytes)
+        let body = SchemaBody(
+            schema: new.schema,
+            schemaType: new.type?.rawValue,
+            references: new.references
+        )
+        let registration = Registration(subject: subject, schema: try body.submitted(by: access))
+        guard new.dryRun == true else {
+            return try await registry.change(for: caller) { try await registration.plan(in: $0) }
+        }
+        return try await registry.withSnapshot(for: caller) {
+            try await registration.plan(in: $0).value
         }
     }
 

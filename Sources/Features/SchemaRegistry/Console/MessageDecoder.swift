@@ -69,9 +69,21 @@ public struct DecodingSchemas {
     private let snapshot: RegistrySnapshot
     private let access: SubjectAccess
 
+    /// Saves checking the ACLs again for a run of records with the same schema.
+    private var latest: (id: Int32, schema: Schema?)?
+
     public init(_ registry: SchemaRegistry, for caller: Caller) async throws {
         snapshot = try await registry.snapshot(for: caller)
         access = SubjectAccess(caller)
+    }
+
+    /// The JSON text of a key or value; nil unless a schema that the caller may read decodes it.
+    public mutating func json(of bytes: ByteSlice?) -> ByteSlice? {
+        guard let record = WireRecord(bytes?.array ?? []) else { return nil }
+        if latest?.id != record.schemaID {
+            latest = (record.schemaID, try? schema(id: record.schemaID))
+        }
+        return (try? latest?.schema?.decode(record.payload)).map { ByteSlice($0.text) }
     }
 
     /// Returns nil if there is no schema with this ID.

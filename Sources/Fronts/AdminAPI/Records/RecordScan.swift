@@ -4,12 +4,20 @@ internal import MartletClientCore
 internal import MartletModel
 internal import MartletStreams
 
+/// The result of a check that is too costly to make for every record that is fetched.
+enum ScanVerdict {
+    case keep, skip
+
+    /// The page ends, and the next one starts with this record.
+    case postpone
+}
+
 /// Reads one page of records from several partitions, forwards or backwards, merged by timestamp.
 ///
 /// A partition's position moves only past records that the page covers, so consecutive pages neither
 /// repeat nor skip any, however early a page ends. Kafka reads only forwards, so a backward scan reads
 /// windows of growing size that end at the position. The type does no I/O: the caller alternates
-/// between ``nextFetch()`` and ``receive(_:for:)``.
+/// between ``nextFetch(isLate:confirm:)`` and ``receive(_:for:)``.
 struct RecordScan<Item> {
     private struct Entry {
         let offset: Int64
@@ -53,6 +61,7 @@ struct RecordScan<Item> {
     private var itemBytes = 0
     private var fetchedBytes = 0
     private var hasMoved = false
+    private var isPostponed = false
 
     /// `select` returns a record's item with its approximate size, or nil to leave it out.
     init(
@@ -79,12 +88,16 @@ struct RecordScan<Item> {
     /// Adds ready records to the page, and returns the offsets to fetch; none if the page is complete.
     ///
     /// A page that `isLate` or has read too much ends early, but not before it has made progress.
-    mutating func nextFetch(isLate: Bool = false) -> [Int32: Int64] {
+    /// `confirm` gets each selected item in the page's order, and must not postpone the first.
+    mutating func nextFetch(
+        isLate: Bool = false,
+        confirm: (Item) -> ScanVerdict = { _ in .keep }
+    ) -> [Int32: Int64] {
         let isSpent = isLate || fetchedBytes >= Limits.scanBytesMax
         while !isFull {
             // Exact order needs the next record of every partition.
             let isWaiting = partitions.values.contains(where: \.needsRecords)
-            guard !isWaiting || isSpent && !hasMoved, takeNext() else { break }
+            guard !isWaiting || isSpent && !hasMoved, takeNext(confirm) else { break }
         }
         guard !isFull, !(isSpent && hasMoved) else { return [:] }
         var offsets: [Int32: Int64] = [:]
@@ -120,7 +133,7 @@ struct RecordScan<Item> {
 
     private var isFull: Bool {
         items.count >= limit || itemBytes >= Limits.pageBytesMax
-            || scannedCount >= Limits.scanRecordsMax
+            || scannedCount >= Limits.scanRecordsMax || isPostponed
     }
 
     private mutating func add(
@@ -165,8 +178,8 @@ struct RecordScan<Item> {
         }
     }
 
-    /// Moves the next ready record to the page, and returns whether there was one.
-    private mutating func takeNext() -> Bool {
+    /// Moves the next ready record to the page, and returns whether it did.
+    private mutating func takeNext(_ confirm: (Item) -> ScanVerdict) -> Bool {
         var best: (timestamp: Int64, index: Int32)?
         for (index, partition) in partitions {
             guard let timestamp = partition.ready.last?.timestamp else { continue }
@@ -175,7 +188,10 @@ struct RecordScan<Item> {
                 best = (timestamp, index)
             }
         }
-        guard let index = best?.index, var partition = partitions.removeValue(forKey: index) else {
+        guard let index = best?.index else { return false }
+        let verdict = partitions[index]?.ready.last?.item.map { confirm($0.value) }
+        isPostponed = verdict == .postpone
+        guard !isPostponed, var partition = partitions.removeValue(forKey: index) else {
             return false
         }
         let (entry, range) = (partition.ready.removeLast(), partition.remaining)
@@ -186,7 +202,7 @@ struct RecordScan<Item> {
         partitions[index] = partition
         scannedCount += 1
         hasMoved = true
-        if let item = entry.item {
+        if verdict == .keep, let item = entry.item {
             items.append(item.value)
             itemBytes += item.bytes
         }

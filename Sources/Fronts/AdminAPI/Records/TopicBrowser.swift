@@ -56,11 +56,14 @@ struct TopicBrowser {
         self.isBackward = isBackward
     }
 
+    /// `select` and `confirm` are those of `RecordScan`; `prepare` runs between them, after each fetch.
     func read<Item>(
         from start: Start,
         limit: Int,
         for request: APIRequest,
-        select: @escaping (Record, Int32) -> (value: Item, bytes: Int)?
+        select: @escaping (Record, Int32) -> (value: Item, bytes: Int)?,
+        prepare: () async throws -> Void = {},
+        confirm: (Item) -> ScanVerdict = { _ in .keep }
     ) async throws -> Result<Item> {
         let deadline = ContinuousClock.now + Limits.scanDuration
         let (starts, ends) = await (offsets(of: .start), offsets(of: .committedEnd))
@@ -79,8 +82,11 @@ struct TopicBrowser {
         let memory = isIdle ? nil : try await request.reserveMemory(Limits.pageBytesMax)
         defer { withExtendedLifetime(memory) {} }
         var scan = RecordScan(ranges, isBackward: isBackward, limit: limit, select: select)
-        while case let offsets = scan.nextFetch(isLate: .now >= deadline), !offsets.isEmpty {
+        while case let offsets = scan.nextFetch(isLate: .now >= deadline, confirm: confirm),
+            !offsets.isEmpty
+        {
             scan.receive(try await client.fetchAvailable(from: offsets, in: topic), for: offsets)
+            try await prepare()
         }
         let remaining = scan.remaining
         for (slot, index) in indexes.enumerated() {

@@ -8,7 +8,7 @@ internal import MartletController
 internal import MartletNodeClient
 internal import MartletSessions
 
-/// Starts backups and restores on this node, and shows and cancels those of any node.
+/// Lists backups, starts backups and restores on this node, and shows and cancels the jobs of any node.
 ///
 /// Their jobs may access every tenant, so unlike other routes these authorize the caller themselves.
 enum BackupRoutes {
@@ -17,6 +17,15 @@ enum BackupRoutes {
     }
 
     static func add(to table: inout RouteTable, jobs: BackupJobs?) {
+        table.add(.get, "backups", query: ["limit", "cursor"]) { request, caller in
+            let jobs = try await authorize(caller, to: "ListBackups", jobs)
+            let cursor = request["cursor"].flatMap { $0.isEmpty ? nil : $0 }
+            if let cursor, !BackupSummary.isValidID(cursor) { throw Cursor.invalid }
+            let limit = try request.limit
+            return try .json(
+                await find { try await BackupListing(jobs, cursor: cursor, limit: limit) }
+            )
+        }
         table.add(.post, "backups") { request, caller in
             let jobs = try await authorize(caller, to: "StartBackup", jobs)
             let body = try await request.body(CreateRequest.self)

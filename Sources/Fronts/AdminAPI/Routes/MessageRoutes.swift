@@ -47,8 +47,14 @@ enum MessageRoutes {
         ]
         table.add(.get, "topics/{name}/messages", query: query) { request, caller in
             let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
-            var page = try await caller.client.withKafka {
-                try await list(request, $0, decodes: registry != nil)
+            var page = try await caller.client.withKafka { client in
+                guard registry != nil, request["filter"] != nil else {
+                    return try await list(request, client, registry, caller)
+                }
+                // A search can decode far more records than it returns.
+                return try await caller.compute {
+                    try await list(request, client, registry, caller)
+                }
             }
             if let registry {
                 var decoder = MessageDecoder(registry, for: caller, limit: Limits.previewBytes)
@@ -77,11 +83,12 @@ enum MessageRoutes {
     private static func list(
         _ request: APIRequest,
         _ client: KafkaClient,
-        decodes: Bool
+        _ registry: SchemaRegistry?,
+        _ caller: Caller
     ) async throws -> MessagePage {
         let isBackward = try request.choice("order") != Order.oldest
         let partition = try request.integer("partition", in: 0...Int32.max)
-        let (filter, limit) = try (request.search("filter"), request.limit)
+        let (search, limit) = try (request.search("filter"), request.limit)
         let deadline = ContinuousClock.now + (try request.wait)
         var start = try start(of: request)
         var scanned = 0
@@ -93,12 +100,22 @@ enum MessageRoutes {
                 partition: partition,
                 isBackward: isBackward
             )
+            let filter = RecordFilter(search, decodingWith: registry, for: caller)
             let page = try await browser.read(from: start, limit: limit, for: request) {
-                record,
-                partition in
-                guard filter.matches(record) else { return nil as (MessageView, Int)? }
-                let view = MessageView(record, in: partition, isPreview: true, decodes: decodes)
+                (record, partition) -> (value: MessageView, bytes: Int)? in
+                guard let match = filter.match(record) else { return nil }
+                var view = MessageView(
+                    record,
+                    in: partition,
+                    isPreview: true,
+                    decodes: registry != nil
+                )
+                view.match = match
                 return (view, view.byteCount)
+            } prepare: {
+                try await filter.loadSchemas()
+            } confirm: {
+                $0.match == .found ? .keep : filter.decide([$0.framed.key, $0.framed.value])
             }
             scanned += page.scannedCount
             if isBackward || !page.items.isEmpty || page.next != nil || .now >= deadline {
@@ -203,7 +220,8 @@ private struct MessageView: Encodable {
     private var decodedValue: DecodedMessageField?
 
     /// The whole key and value, if they are to be decoded.
-    private var framed: (key: ByteSlice?, value: ByteSlice?)
+    let framed: (key: ByteSlice?, value: ByteSlice?)
+    var match = RecordFilter.Match.found
 
     init(_ record: Record, in partition: Int32, isPreview: Bool, decodes: Bool) {
         func kept(_ bytes: ByteSlice?) -> ByteSlice? {
@@ -235,12 +253,5 @@ private struct MessageView: Encodable {
         return fields.reduce(0) { $0 + ($1?.data.utf8.count ?? 0) }
             + headers.reduce(0) { $0 + $1.name.utf8.count }
             + (framed.key?.count ?? 0) + (framed.value?.count ?? 0)
-    }
-}
-
-extension TextSearch {
-    fileprivate func matches(_ record: Record) -> Bool {
-        isEmpty || matches(record.key ?? .empty) || matches(record.value ?? .empty)
-            || record.headers.contains { matches($0.name) || matches($0.value ?? .empty) }
     }
 }

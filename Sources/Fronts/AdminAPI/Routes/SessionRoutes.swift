@@ -65,7 +65,7 @@ struct SessionRoutes: Sendable {
                 // The session has already ended.
             }
         }
-        return Self.setCookie("", in: .done, on: request.connection)
+        return Self.setCookie("", in: .done, to: request)
     }
 
     private func describe(_ request: APIRequest) async throws -> Session {
@@ -112,7 +112,7 @@ struct SessionRoutes: Sendable {
         return Self.setCookie(
             cookie,
             in: try .json(session(of: caller, on: connection)),
-            on: connection
+            to: request
         )
     }
 
@@ -136,16 +136,22 @@ struct SessionRoutes: Sendable {
     }
 
     /// An empty value removes the cookie; a verified token has only characters that a cookie allows.
+    ///
+    /// Without `Path`, a client limits it to the directory of the URL that it used (RFC 6265, 5.1.4): that is
+    /// `/api/v1`, after whatever prefix a proxy has removed.
     private static func setCookie(
         _ value: String,
         in response: Response,
-        on connection: HTTPConnection
+        to request: APIRequest
     ) -> Response {
+        // A proxy on this machine may have terminated TLS.
+        let isSecure =
+            request.connection.isEncrypted || request.headers[.origin]?.hasPrefix("https:") == true
         var response = response
         let seconds = value.isEmpty ? 0 : ClusterToken.sessionMilliseconds / 1_000
         response.headers[.setCookie] =
-            "\(Credential.cookieName)=\(value); Path=/api/v1; Max-Age=\(seconds); HttpOnly; "
-            + "SameSite=Strict" + (connection.isEncrypted ? "; Secure" : "")
+            "\(Credential.cookieName)=\(value); Max-Age=\(seconds); HttpOnly; "
+            + "SameSite=Strict" + (isSecure ? "; Secure" : "")
         return response
     }
 }

@@ -21,6 +21,9 @@ import { keyspacesPage } from "./pages/keys/keyspaces.js";
 import { queryPage } from "./pages/query/query.js";
 import { queuePage } from "./pages/queues/queue.js";
 import { queuesPage } from "./pages/queues/queues.js";
+import { backupsPage } from "./pages/recovery/backups.js";
+import { jobPage } from "./pages/recovery/jobs.js";
+import { mirrorsPage } from "./pages/recovery/mirrors.js";
 import { servicePage } from "./pages/services/service.js";
 import { servicesPage } from "./pages/services/services.js";
 import { subjectPage } from "./pages/schemas/subject.js";
@@ -59,6 +62,13 @@ export const pages = [
     render: diagnosticsPage,
     menu: menu("Cluster", "Diagnostics", "pulse", clusterAdmins),
   },
+  {
+    path: "/backups",
+    render: backupsPage,
+    menu: menu("Cluster", "Backups", "archive", clusterAdmins),
+  },
+  { path: "/backups/jobs/:id", render: jobPage },
+  { path: "/mirrors", render: mirrorsPage, menu: menu("Cluster", "Mirrors", "copy", admins) },
   { path: "/topics", render: topicsPage, menu: data("Topics", "log") },
   { path: "/topics/:name", render: topicPage },
   { path: "/groups", render: groupsPage, menu: data("Consumer groups", "fork") },

@@ -14,7 +14,7 @@ enum SampleKeys: CaseIterable {
     /// Stock levels in a keyspace of their own.
     case stock
 
-    private static let stockKeyspace = "warehouse"
+    static let stockKeyspace = "warehouse"
     private static let leaseSeconds: Int64 = 15
 
     private static let settings = [
@@ -34,18 +34,23 @@ enum SampleKeys: CaseIterable {
     ]
 
     /// Writes until the task is cancelled.
-    func write(to endpoints: [Endpoint]) async throws {
+    func write(to endpoints: [Endpoint], _ access: ClientAccess) async throws {
         switch self {
         case .configuration:
-            try await EtcdClient.withConnection(to: endpoints) { try await Self.configure($0) }
+            try await EtcdClient.withConnection(to: endpoints, access) {
+                try await Self.configure($0)
+            }
         case .registry:
-            try await EtcdClient.withConnection(to: endpoints) { try await Self.register($0) }
+            try await EtcdClient.withConnection(to: endpoints, access) {
+                try await Self.register($0)
+            }
         case .stock:
-            try await EtcdClient.withConnection(to: endpoints) { client in
+            try await EtcdClient.withConnection(to: endpoints, access) { client in
                 // If it cannot be created and does not exist, the first put reports that.
                 _ = try? await client.createKeyspace(Self.stockKeyspace)
             }
-            try await EtcdClient.withConnection(to: endpoints, keyspace: Self.stockKeyspace) {
+            try await EtcdClient.withConnection(to: endpoints, keyspace: Self.stockKeyspace, access)
+            {
                 try await Self.countStock($0)
             }
         }

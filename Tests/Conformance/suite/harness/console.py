@@ -7,7 +7,6 @@ so that a change can be tried without a build.
 import os
 import shutil
 from contextlib import contextmanager
-from urllib.parse import urlsplit
 
 from axe_playwright_python.base import AXE_SCRIPT
 from playwright.sync_api import expect, sync_playwright
@@ -66,7 +65,7 @@ class Console:
         assert not self.problems
 
     def _serve_source(self, route):
-        name = urlsplit(route.request.url).path.removeprefix("/console").lstrip("/")
+        name = route.request.url.removeprefix(self.url).removeprefix("/console").lstrip("/")
         if name:
             route.fulfill(path=SOURCES / name)
         else:
@@ -81,7 +80,7 @@ class Console:
             self.problems.append(f"{message.text} at {message.location['url']}")
 
     def _on_request(self, request):
-        if not request.url.removeprefix("blob:").startswith(f"{self.url}/"):
+        if not f"{request.url}/".removeprefix("blob:").startswith(f"{self.url}/"):
             self.problems.append(f"a request to {request.url}")
 
     def open(self, route):

@@ -1,6 +1,6 @@
 // The client of the admin API, which /api/v1/openapi.json describes.
 
-import { withQuery } from "./url.js";
+import { ROOT, withQuery } from "./url.js";
 
 /** @typedef {import("./url.js").Query} Query */
 
@@ -42,7 +42,7 @@ async function request(method, path, { query, body, signal, read = readJSON }) {
   }
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   try {
-    const response = await fetch(withQuery(`/api/v1${path}`, query), {
+    const response = await fetch(withQuery(`${ROOT}api/v1${path}`, query), {
       method,
       headers: body && { "Content-Type": "application/json" },
       // A string is JSON already.

@@ -2,6 +2,10 @@
 
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
 
+/** The node's root, with the path under which a proxy serves it. It ends with a slash. */
+export const ROOT = new URL("../../", import.meta.url).href;
+export const LOGO = `${ROOT}console/favicon.svg`;
+
 /**
  * A template tag that percent-encodes what it interpolates, as in path`/topics/${name}`.
  * @param {TemplateStringsArray} literals

@@ -14,7 +14,7 @@ const WIDTH = 1000;
 const HEIGHT = 100;
 const MIN_SPAN_MS = 60_000;
 // Samples further apart are not joined, because nothing is known about the time between them.
-const MAX_GAP_MS = 15_000;
+export const MAX_GAP_MS = 15_000;
 const COLOURS = 6;
 // More overlapping areas than this blend into grey.
 const MAX_FILLED_SERIES = 2;

@@ -5,6 +5,7 @@ const CIRCLE = "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18z";
 // Strokes on a grid of 24 by 24.
 const PATHS = {
   alert: "M12 4 2.5 20h19zM12 10v4.5M12 17.2v.1",
+  archive: "M3 5h18v4H3zM5 9v11h14V9M10 13h4",
   bolt: "M13 3 5 13.5h6L10.5 21 19 10h-6z",
   chart: "M4 4v16h16M8 15l3.5-4.5 3 2.5L20 7",
   check: `${CIRCLE}M8 12.5l2.8 2.7L16 9.5`,

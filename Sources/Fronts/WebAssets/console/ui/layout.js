@@ -1,7 +1,7 @@
 // The small, stateless parts that pages are made of.
 
 import { h } from "../core/dom.js";
-import { dateTime, MISSING } from "../core/format.js";
+import { dateTime, MISSING, size } from "../core/format.js";
 
 /** @typedef {import("../core/dom.js").Child} Child */
 /** @typedef {"ok" | "warn" | "bad" | "info" | "neutral"} Tone */
@@ -75,4 +75,11 @@ export function meter(label, fraction, tone) {
   return h("svg.meter",
     { class: tone, role: "meter", "aria-label": label, "aria-valuenow": percent },
     h("rect", { width: `${percent}%`, height: "100%" }));
+}
+
+/** @type {(label: string, bytes?: number, limit?: number) => Child} A size against its limit. */
+export function sizeMeter(label, bytes, limit) {
+  if (bytes === undefined || !limit) return size(bytes);
+  return h("span.measure",
+    h("span", size(bytes), muted(` of ${size(limit)}`)), meter(label, bytes / limit));
 }

@@ -4,6 +4,7 @@ import { api } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { sentence } from "../core/format.js";
 import { multiline } from "../core/text.js";
+import { LOGO } from "../core/url.js";
 import { button } from "./buttons.js";
 import { submitButton } from "./dialog.js";
 import { field, textInput } from "./fields.js";
@@ -16,7 +17,7 @@ const METHOD_LINKS = { password: "Use a password instead", token: "Use a token i
 
 function screen(title, ...content) {
   document.title = title.includes("Martlet") ? title : `${title} · Martlet`;
-  const logo = h("img", { src: "/console/favicon.svg", alt: "", width: 44, height: 44 });
+  const logo = h("img", { src: LOGO, alt: "", width: 44, height: 44 });
   return h("main.gate", logo, h("h1", title), h("div.card.stack", content));
 }
 

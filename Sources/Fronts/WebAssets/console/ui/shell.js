@@ -4,7 +4,7 @@ import { fill, h } from "../core/dom.js";
 import { latestOnly } from "../core/polling.js";
 import { currentRoute, matchRoute } from "../core/router.js";
 import { toggleTheme } from "../core/theme.js";
-import { href } from "../core/url.js";
+import { href, LOGO } from "../core/url.js";
 import { button, iconButton } from "./buttons.js";
 import { closeDialogs } from "./dialog.js";
 import { openGoTo } from "./go-to.js";
@@ -93,7 +93,7 @@ function sidebar({ session, menuPages, goTo, logOut }) {
   const element = h("header.sidebar",
     h("div.brand",
       h("a", { href: href("/") },
-        h("img", { src: "/console/favicon.svg", alt: "", width: 28, height: 28 }), "Martlet"),
+        h("img", { src: LOGO, alt: "", width: 28, height: 28 }), "Martlet"),
       toggle),
     h("div.sidebar-body",
       h("button.go-to", { type: "button", onclick: goTo },

@@ -39,7 +39,8 @@ export function auditPage({ signal }) {
     ],
     empty: () => currentQuery().outcome
       ? emptyState("No records with this outcome", undefined, "search")
-      : emptyState("No records", "The log starts once the cluster requires authentication."),
+      : emptyState("No records", ["The log starts with ", h("code", "martlet cluster secure"),
+        ". To try it, run ", h("code", "martlet demo --load --secure"), "."]),
   });
   const summary = "Administrative changes and denied requests, newest first";
   return [pageHeader({ title: "Audit log", summary }), list.element];

@@ -9,10 +9,9 @@ import { slicedTable } from "../../ui/list.js";
 import { boundary, emptyState, view } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
+import { fixText, STATUSES, worstFirst } from "./health.js";
 
 const MAX_ENTRIES = 500;
-// In the order in which checks are listed.
-const STATUS_TONES = { critical: "bad", warning: "warn", unknown: "neutral", ok: "ok" };
 const LEVEL_TONES = { error: "bad", warn: "warn" };
 
 /** @param {import("../../core/router.js").Context} context */
@@ -40,19 +39,18 @@ async function downloadBundle() {
 function checks(signal) {
   const resource = new Resource({ signal, load: (signal) => api.get("/diagnostics", {}, signal) });
   return view(resource, ({ checks }) => {
-    const rank = (check) => Object.keys(STATUS_TONES).indexOf(check.status);
     const passed = checks.filter((check) => check.status === "ok").length;
     return [
       h("div.section-header",
         muted(`${passed} of ${plural(checks.length, "check")} passed`),
         button("Run again", resource.reload, { icon: "refresh" })),
-      h("ul.card.checks", checks.toSorted((a, b) => rank(a) - rank(b)).map((check) =>
+      h("ul.card.checks", worstFirst(checks).map((check) =>
         h("li",
-          badge(STATUS_TONES[check.status], check.status === "ok" ? "OK" : sentence(check.status)),
+          badge(STATUSES[check.status].tone, STATUSES[check.status].title),
           h("strong", check.name),
           h("div",
             h("p.prose", multiline(check.finding)),
-            check.fix && h("p.prose.fix", h("strong", "Fix: "), multiline(check.fix)))))),
+            fixText(check.fix))))),
     ];
   });
 }

@@ -1,35 +1,64 @@
-// The cluster's health in words, for the overview and the nodes page.
+// Shows the findings of GET /health. The console makes no judgement of its own.
 
-import { h } from "../../core/dom.js";
-import { plural } from "../../core/format.js";
+import { api } from "../../core/api.js";
+import { h, patch } from "../../core/dom.js";
+import { plural, sentence } from "../../core/format.js";
+import { Resource } from "../../core/resource.js";
+import { multiline } from "../../core/text.js";
 import { notice } from "../../ui/states.js";
 
-/** @type {(node: {id: string, name: string}) => string} A node has no name until it has started. */
-export const nodeName = (node) => node.name || node.id;
+const REFRESH_MS = 5000;
 
-/** @type {(cluster: object, ids: string[]) => string[]} */
-export function nodeNames(cluster, ids) {
-  return ids.map((id) => cluster.nodes.find((node) => node.id === id)?.name || id);
+/** The statuses of a check, worst first. */
+export const STATUSES = {
+  critical: { tone: "bad", title: "Critical" },
+  warning: { tone: "warn", title: "Warning" },
+  unknown: { tone: "warn", title: "Cannot tell" },
+  ok: { tone: "ok", title: "OK" },
+};
+
+/** @type {(checks: object[]) => object[]} */
+export function worstFirst(checks) {
+  const rank = (check) => Object.keys(STATUSES).indexOf(check.status);
+  return checks.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** @type {(fix?: string) => import("../../core/dom.js").Child} */
+export const fixText = (fix) => fix && h("p.prose.fix", h("strong", "Fix: "), multiline(fix));
+
+function findingNotice({ name, status, finding, fix }) {
+  const { tone, title } = STATUSES[status] ?? STATUSES.unknown;
+  const element = notice(tone,
+    h("p.prose", h("strong", `${title} (${name}): `), multiline(finding)), fixText(fix));
+  // As an alert, it would interrupt a screen reader whenever one of its figures changes.
+  element.removeAttribute("role");
+  return element;
+}
+
+function findings({ data, error }, only) {
+  // An earlier answer says nothing about a node that has stopped answering.
+  if (error) {
+    return error.status !== 403 &&
+      notice("warn", h("strong", "Cannot tell the health. "), sentence(error.message));
+  }
+  if (!data) return !only && notice("info", "Checking the health…");
+  if (data.status === "ok" && !only) {
+    return notice("ok", h("strong", "Healthy. "), `${plural(data.checks.length, "check")} passed.`);
+  }
+  const isShown = ({ name, status }) => status !== "ok" && (!only || name === only);
+  return worstFirst(data.checks.filter(isShown)).map(findingNotice);
 }
 
 /**
- * Says what is wrong with the cluster, or that nothing is.
- * @param {object} cluster The response of GET /cluster.
- * @param {import("../../core/dom.js").Child} [more] Follows the list of problems.
+ * Keeps showing what is wrong and how to fix it, or that nothing is.
+ * @param {AbortSignal} signal
+ * @param {string} [only] One check, which is shown only if it has a finding.
  * @returns {HTMLElement}
  */
-export function healthNotice(cluster, more) {
-  const down = cluster.nodes.filter((node) => node.down).map(nodeName);
-  const problems = [
-    down.length > 0 && `${down.join(", ")} ${down.length === 1 ? "is" : "are"} down.`,
-    cluster.leaderless > 0 && `${plural(cluster.leaderless, "Raft group")} without a leader.`,
-    cluster.under_replicated > 0 &&
-      `${plural(cluster.under_replicated, "Raft group")} under-replicated.`,
-    cluster.violations.length > 0 && "Some replicas break a placement rule.",
-  ].filter(Boolean);
-  if (!problems.length) {
-    return notice("ok", h("strong", "Healthy. "), "Every node is up and every replica is in sync.");
-  }
-  const [tone, title] = cluster.leaderless ? ["bad", "Unavailable data. "] : ["warn", "Degraded. "];
-  return notice(tone, h("strong", title), problems.join(" "), " ", more);
+export function healthFindings(signal, only) {
+  const load = (signal) => api.get("/health", {}, signal);
+  const health = new Resource({ signal, load, every: REFRESH_MS });
+  const element = h("section.stack", { "aria-label": "Health" });
+  health.subscribe(() => patch(element, findings(health, only)));
+  return element;
 }

@@ -11,7 +11,9 @@ import { bind, boundary, emptyState, notice, view } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn, table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { toast } from "../../ui/toast.js";
-import { healthNotice, nodeName, nodeNames } from "./health.js";
+import { healthFindings } from "./health.js";
+import { nodeName, nodeNames, sortedByName } from "./node-names.js";
+import { storageSection } from "./storage.js";
 
 const REFRESH_MS = 2000;
 
@@ -21,10 +23,13 @@ export function nodesPage({ signal }) {
   const cluster = new Resource({ signal, load, every: REFRESH_MS });
   return [
     pageHeader({ title: "Nodes", summary: "The cluster's members, and where its replicas are" }),
+    healthFindings(signal),
     boundary(cluster, () => [
-      bind(cluster, (data) => healthNotice(data)),
       tabs(signal, [
-        { label: "Placement", render: (signal) => placement(cluster, signal) },
+        {
+          label: "Placement",
+          render: (signal) => [placement(cluster, signal), storageSection(signal)],
+        },
         { label: "Moves", render: (signal) => moves(cluster, signal) },
         { label: "Unhealthy groups", render: (signal) => unhealthyGroups(cluster, signal) },
       ]),
@@ -56,7 +61,7 @@ function placement(cluster, signal) {
       column("Safe to stop", (node) => (node.safe_to_stop ? "Yes" : badge("warn", "No"))),
       controlsColumn((node) => !node.leaving && drainButton(node, cluster)),
     ];
-    const items = nodes.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+    const items = sortedByName(nodes);
     return [
       table({ label: "Nodes", columns, items, key: (node) => node.id }),
       violations.length > 0 && section("Placement violations", table({
@@ -86,7 +91,7 @@ function drainButton(node, cluster) {
 function moves(cluster, signal) {
   const load = (signal) => api.get("/moves", {}, signal);
   const resource = new Resource({ signal, load, every: REFRESH_MS });
-  const names = (ids) => (cluster.data ? nodeNames(cluster.data, ids) : ids);
+  const names = (ids) => (cluster.data ? nodeNames(cluster.data.nodes, ids) : ids);
   const columns = [
     column("Group", (move) => h("span.name", move.name)),
     column("From", (move) => chips(names(move.source))),
@@ -133,7 +138,7 @@ function unhealthyGroups(cluster, signal) {
       columns: [
         column("Group", (group) => h("span.name", group.name)),
         column("State", state),
-        column("Missing", (group) => chips(nodeNames(cluster.data, group.missing))),
+        column("Missing", (group) => chips(nodeNames(cluster.data.nodes, group.missing))),
         numberColumn("In sync", (group) => `${group.in_sync} of ${group.desired}`),
       ],
       empty: () => emptyState("Every group has a leader and all its replicas", undefined, "check"),

@@ -8,43 +8,37 @@ import { bind, boundary, emptyState, notice, view } from "../../ui/states.js";
 import { column, numberColumn, table } from "../../ui/table.js";
 import { keyspaceLink } from "../keys/keyspaces.js";
 import { topicLink } from "../topics/links.js";
-import { healthNotice } from "./health.js";
-import { trafficCharts } from "./traffic-charts.js";
+import { healthFindings } from "./health.js";
+import { trafficCharts, trafficLoader } from "./traffic-charts.js";
 
 const BUSIEST = 5;
-const HEALTH_REFRESH_MS = 5000;
+const CLUSTER_REFRESH_MS = 5000;
 // The server measures for about a second, so this gives a sample every two.
 const TRAFFIC_PAUSE_MS = 1000;
 
 /** @param {import("../../core/router.js").Context} context */
 export function overviewPage({ session, signal }) {
-  const traffic = new Resource({
-    signal,
-    every: TRAFFIC_PAUSE_MS,
-    load: (signal) => api.get("/traffic", { limit: BUSIEST }, signal),
-  });
+  const traffic = new Resource({ signal, every: TRAFFIC_PAUSE_MS, load: trafficLoader(BUSIEST) });
   const scope = session.cluster_admin ? "the cluster" : `the tenant ${session.tenant}`;
   return [
     pageHeader({ title: "Overview", summary: `Live traffic and the busiest parts of ${scope}` }),
-    session.cluster_admin && health(signal),
+    healthFindings(signal),
+    session.cluster_admin && clusterSummary(signal),
     boundary(traffic, () => [trafficCharts(traffic, session), bind(traffic, busiest)]),
   ];
 }
 
-function health(signal) {
+function clusterSummary(signal) {
   const load = (signal) => api.get("/cluster", {}, signal);
-  return view(new Resource({ signal, load, every: HEALTH_REFRESH_MS }), (cluster) => {
+  return view(new Resource({ signal, load, every: CLUSTER_REFRESH_MS }), (cluster) => {
     const { nodes, leaderless, under_replicated: underReplicated } = cluster;
     const up = nodes.filter((node) => !node.down).length;
-    return [
-      healthNotice(cluster, h("a", { href: href("/nodes") }, "See the nodes")),
-      stats(
-        ["Nodes up", `${up} of ${nodes.length}`, up < nodes.length && "warn"],
-        ["Raft groups", count(cluster.groups)],
-        ["Leaderless", count(leaderless), leaderless > 0 && "bad"],
-        ["Under-replicated", count(underReplicated), underReplicated > 0 && "warn"],
-        ["Authentication", cluster.requires_authentication ? "Required" : "Optional"]),
-    ];
+    return stats(
+      ["Nodes up", `${up} of ${nodes.length}`, up < nodes.length && "warn"],
+      ["Raft groups", count(cluster.groups)],
+      ["Leaderless", count(leaderless), leaderless > 0 && "bad"],
+      ["Under-replicated", count(underReplicated), underReplicated > 0 && "warn"],
+      ["Authentication", cluster.requires_authentication ? "Required" : "Optional"]);
   });
 }
 
@@ -62,7 +56,7 @@ function busiest({ partitions, keyspaces, tenants, nodes, missing_nodes: missing
         numberColumn("Throttled/s", (tenant) => approximate(tenant.throttled)),
         column("Tenant", ({ name }) => link(href(path`/tenants/${name}`), name))),
       nodes && ranking("Nodes", nodes, "Requests/s",
-        numberColumn("Memory", (node) => size(node.memory_bytes)),
+        numberColumn("Disk free", (node) => size(node.disk_free_bytes)),
         column("Node", ({ name }) => link(href("/nodes"), name)))),
   ];
 }

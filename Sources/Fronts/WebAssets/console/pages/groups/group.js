@@ -82,7 +82,7 @@ function offsets(group, signal) {
     items: (data) => data.partitions,
     key: ({ topic, partition }) => `${topic}/${partition}`,
     columns: [
-      // Opens the first message that the group has not consumed.
+      // Opens the first record that the group has not consumed.
       column("Topic", ({ topic, partition, committed }) =>
         topicLink(topic, { partition, from: "offset", at: committed })),
       column("Partition", ({ partition }) => partition),

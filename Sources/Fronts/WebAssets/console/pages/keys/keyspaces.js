@@ -1,14 +1,15 @@
 import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
-import { count, size } from "../../core/format.js";
+import { count } from "../../core/format.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
 import { deleteDialog, formDialog } from "../../ui/dialog.js";
 import { field, fieldRow, integerValue, listValue, select, textInput } from "../../ui/fields.js";
-import { chips, link, pageHeader } from "../../ui/layout.js";
+import { badge, chips, link, pageHeader, sizeMeter } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
 import { emptyState } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn } from "../../ui/table.js";
+import { nodeNames, visibleNodes } from "../cluster/node-names.js";
 
 /**
  * A link to a keyspace. Another tenant's gets none, because even a cluster admin cannot read it.
@@ -21,21 +22,29 @@ export function keyspaceLink(name) {
 }
 
 /** @param {import("../../core/router.js").Context} context */
-export function keyspacesPage({ signal }) {
+export function keyspacesPage({ session, signal }) {
+  let members = [];
   const list = pagedList({
     signal,
     label: "Keyspaces",
     load: (query, signal) => api.get("/keyspaces", query, signal),
     columns: [
-      column("Name", ({ name }) => keyspaceLink(name)),
+      column("Name", ({ name, alarms = [] }) =>
+        [keyspaceLink(name), alarms.map((alarm) => [" ", badge("bad", alarm)])]),
       column("Regions", ({ regions }) => chips(regions, "Any")),
+      session.cluster_admin &&
+        column("Leader", ({ leader }) => leader && nodeNames(members, [leader])),
       numberColumn("Replicas", ({ nodes }) => nodes.length || "All nodes"),
-      numberColumn("Revision", ({ revision }) => count(revision)),
-      numberColumn("Size", ({ bytes }) => size(bytes)),
+      numberColumn("Revision", ({ revision }) => count(revision || undefined)),
+      numberColumn("Size", ({ bytes, quota_bytes: quota }) => sizeMeter("Quota", bytes, quota)),
       controlsColumn(({ name }) => name.split("/").at(-1) !== "default" &&
         iconButton("trash", `Delete ${name}`, () => deleteKeyspace(name, list.refresh))),
-    ],
+    ].filter(Boolean),
     empty: () => emptyState("No keyspaces", "Your ACLs do not let you see any.", "key"),
+  });
+  visibleNodes(session, signal).then((nodes) => {
+    members = nodes;
+    list.redraw();
   });
   const actions = createButton("Create keyspace", () => createKeyspace(list.refresh));
   return [pageHeader({ title: "Keyspaces", actions }), list.element];

@@ -1,23 +1,28 @@
 import { api } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
 import { duration, plural, size } from "../../core/format.js";
+import { Resource } from "../../core/resource.js";
 import { currentQuery, updateQuery } from "../../core/router.js";
 import { button, saveFile } from "../../ui/buttons.js";
 import { submitButton } from "../../ui/dialog.js";
 import { field, textArea } from "../../ui/fields.js";
 import { form } from "../../ui/form.js";
 import { muted, pageHeader } from "../../ui/layout.js";
-import { emptyState, notice } from "../../ui/states.js";
-import { column, numberColumn, table } from "../../ui/table.js";
+import { bind, emptyState, notice } from "../../ui/states.js";
+import { column, controlsColumn, numberColumn, table } from "../../ui/table.js";
 
 const MAX_CELL_CHARACTERS = 500;
+const EXAMPLE_TOPICS = 6;
 const EXAMPLE = "SELECT value ->> 'status' AS status, count(*) FROM orders GROUP BY 1";
 
 /** A link fills in the statement but does not run it, because it would use the reader's quota. */
-export function queryPage() {
+export function queryPage({ signal }) {
   const sql = textArea({ required: true, rows: 6, placeholder: EXAMPLE, onkeydown });
   sql.value = currentQuery().sql ?? "";
-  const results = h("div.stack");
+  const results = h("div.stack", examples(signal, (text) => {
+    sql.value = text;
+    editor.requestSubmit();
+  }));
   const hint = [
     "Each topic is a table, and so are ", h("code", "keys"), " and ", h("code", "keyspace('NAME')"),
     ". Ctrl+Enter runs the query.",
@@ -39,6 +44,23 @@ export function queryPage() {
 
   const summary = "Runs one SELECT statement, in SQLite's dialect, with your permissions.";
   return [pageHeader({ title: "Query", summary }), editor, results];
+}
+
+/** Statements to start from, for the first topics that the user can see. */
+function examples(signal, run) {
+  const load = (signal) => api.get("/topics", { limit: EXAMPLE_TOPICS }, signal);
+  return bind(new Resource({ signal, load }), ({ items }) => {
+    const tables = items.filter((topic) => !topic.internal).map(({ name }) => `"${name}"`);
+    return table({
+      label: "Examples",
+      items: [...tables, "keys"].map((name) => `SELECT key, value FROM ${name} LIMIT 20`),
+      columns: [
+        column("Examples", (text) => h("code.name", text), "wide"),
+        controlsColumn((text) =>
+          button("Try", () => run(text), { class: "small", "aria-label": `Try ${text}` })),
+      ],
+    });
+  });
 }
 
 function resultView(result) {

@@ -68,7 +68,7 @@ function partitions(queue, signal) {
     items: (data) => data.partitions,
     key: ({ topic, partition }) => `${topic}/${partition}`,
     columns: [
-      // Opens the oldest message that the queue has not finished.
+      // Opens the oldest record that the queue has not finished.
       column("Topic", ({ topic, partition, start_offset: at }) =>
         topicLink(topic, { partition, from: "offset", at })),
       column("Partition", ({ partition }) => partition),

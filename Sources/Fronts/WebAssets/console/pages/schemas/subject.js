@@ -1,13 +1,17 @@
 import { api } from "../../core/api.js";
+import { h } from "../../core/dom.js";
 import { Resource } from "../../core/resource.js";
 import { currentQuery } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
+import { createButton } from "../../ui/buttons.js";
 import { diffView } from "../../ui/diff-view.js";
+import { selectFilter } from "../../ui/filters.js";
 import { link, pageHeader, section, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
-import { bind, boundary } from "../../ui/states.js";
+import { bind, boundary, view } from "../../ui/states.js";
 import { column, numberColumn, table } from "../../ui/table.js";
 import { valueViewer } from "../../ui/value.js";
+import { latestVersion, registerDialog, schemaBytes } from "./register.js";
 import { stateBadge, typeName } from "./subjects.js";
 
 const REFRESH_MS = 5000;
@@ -27,8 +31,10 @@ const TARGET_COLUMNS = [
 export function subjectPage({ params: { name }, signal }) {
   const load = (signal) => api.get(path`/subjects/${name}`, {}, signal);
   const subject = new Resource({ signal, load, every: REFRESH_MS });
+  const register = async () => registerDialog(name, await latestVersion(name));
+  const actions = createButton("New version", register);
   return [
-    pageHeader({ title: name, parents: [["Schemas", href("/subjects")]] }),
+    pageHeader({ title: name, parents: [["Schemas", href("/subjects")]], actions }),
     boundary(subject, (first) => [
       bind(subject, ({ type, compatibility, mode }) => stats(
         ["Type", typeName(type)], ["Compatibility", compatibility], ["Mode", mode])),
@@ -51,18 +57,33 @@ export function subjectPage({ params: { name }, signal }) {
 
 function versionSection({ name, versions, latest_version: latest }, signal) {
   const number = Number(currentQuery().version) || latest;
-  const earlier = versions.findLast(({ version }) => version < number)?.version;
-  const read = (version, signal) => api.get(path`/subjects/${name}/versions/${version}`, {}, signal);
-  const load = (signal) => Promise.all([read(number, signal), earlier && read(earlier, signal)]);
-  const text = ({ schema }) =>
-    ({ data: schema, encoding: "utf8", size: new TextEncoder().encode(schema).length });
+  const load = (signal) => api.get(path`/subjects/${name}/versions/${number}`, {}, signal);
   const references = (label, columns, items) =>
     items.length > 0 && section(label, table({ label, columns, items }));
-  return boundary(new Resource({ signal, load }), ([shown, previous]) => [
-    section(`Version ${number}`, valueViewer(`Schema ${shown.id}`, text(shown)), stateBadge(shown)),
-    previous && diffView(`Changes from version ${earlier}`, text(previous), text(shown)),
+  const others = versions.map(({ version }) => version).filter((version) => version !== number);
+  return boundary(new Resource({ signal, load }), (shown) => [
+    h("div.columns",
+      section(`Version ${number}`,
+        valueViewer(`Schema ${shown.id}`, schemaBytes(shown)), stateBadge(shown)),
+      others.length > 0 && changesSection(name, shown, others, signal)),
     references("References", [column("Name", ({ name }) => name), ...TARGET_COLUMNS],
       shown.references),
     references("Referenced by", TARGET_COLUMNS, shown.referenced_by),
   ]);
+}
+
+/** Compares with the version in the URL's `compare`, by default the previous one. */
+function changesSection(name, shown, others, signal) {
+  const nearest = others.findLast((version) => version < shown.version) ?? others[0];
+  const load = (signal) =>
+    api.get(path`/subjects/${name}/versions/${currentQuery().compare ?? nearest}`, {}, signal);
+  const other = new Resource({ signal, load });
+  const options = others.map((n) => [n === nearest ? "" : String(n), `Version ${n}`]);
+  const changes = view(other, (data) => {
+    const [older, newer] = [data, shown].sort((a, b) => a.version - b.version);
+    const label = `From version ${older.version} to ${newer.version}`;
+    return diffView(label, schemaBytes(older), schemaBytes(newer));
+  });
+  return section("Changes", changes,
+    selectFilter({ label: "Compare with", name: "compare", options, onChange: other.reload }));
 }

@@ -1,12 +1,12 @@
 import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
 import { href, path } from "../../core/url.js";
+import { createButton } from "../../ui/buttons.js";
 import { badge, link, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
 import { emptyState } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
-
-const TYPE_NAMES = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema" };
+import { registerDialog, TYPE_NAMES } from "./register.js";
 
 /** @type {(type?: string) => string | undefined} */
 export const typeName = (type) => TYPE_NAMES[type];
@@ -32,5 +32,6 @@ export function subjectsPage({ signal }) {
       ["Serializers register them, and so does ", h("code", "martlet schema register"), "."],
       "file"),
   });
-  return [pageHeader({ title: "Schemas" }), list.element];
+  const actions = createButton("Register schema", () => registerDialog());
+  return [pageHeader({ title: "Schemas", actions }), list.element];
 }

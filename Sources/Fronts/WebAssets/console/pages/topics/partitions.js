@@ -1,6 +1,5 @@
-import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
-import { count, plural } from "../../core/format.js";
+import { count, plural, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { button } from "../../ui/buttons.js";
 import { formDialog } from "../../ui/dialog.js";
@@ -9,6 +8,7 @@ import { badge } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
 import { boundary } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
+import { visibleNodes } from "../cluster/node-names.js";
 
 /**
  * @param {Resource<any>} topic
@@ -18,15 +18,15 @@ import { column, numberColumn } from "../../ui/table.js";
  * @returns {HTMLElement}
  */
 export function partitionsTab(topic, update, session, signal) {
-  const names = new Resource({ signal, load: (signal) => nodeNamesByBroker(session, signal) });
-  const broker = (id) => names.data.get(id) || `broker ${id}`;
+  const nodes = new Resource({ signal, load: (signal) => visibleNodes(session, signal) });
+  const broker = (id) => nodes.data.find((node) => node.broker_id === id)?.name || `broker ${id}`;
   const replicas = (partition) => h("span.chips", partition.replicas.map((id) =>
     partition.in_sync_replicas.includes(id)
       ? h("span.chip", broker(id))
       : badge("warn", `${broker(id)} out of sync`)));
   const add = () => addPartitions(topic.data.partitions.length, update);
 
-  return boundary(names, () => [
+  return boundary(nodes, () => [
     !topic.data?.internal && h("div.toolbar.end", button("Add partitions", add, { icon: "plus" })),
     slicedTable({
       resource: topic,
@@ -40,15 +40,10 @@ export function partitionsTab(topic, update, session, signal) {
         column("Replicas", replicas),
         numberColumn("Start offset", ({ start }) => count(start)),
         numberColumn("End offset", ({ end }) => count(end)),
+        numberColumn("Size", ({ bytes }) => size(bytes)),
       ],
     }),
   ]);
-}
-
-// The names are a convenience for those who may see them: broker IDs will do if this fails.
-async function nodeNamesByBroker(session, signal) {
-  const cluster = session.cluster_admin && await api.get("/cluster", {}, signal).catch(() => {});
-  return new Map(cluster ? cluster.nodes.map((node) => [node.broker_id, node.name]) : []);
 }
 
 function addPartitions(current, update) {
@@ -58,7 +53,7 @@ function addPartitions(current, update) {
     action: "Add partitions",
     fields: [
       h("p", "Partitions cannot be removed again. Producers will map keys to other partitions, " +
-        "so a key's new messages may be consumed before its old ones."),
+        "so a key's new records may be consumed before its old ones."),
       field("New total", total, `The topic has ${plural(current, "partition")}.`),
     ],
     async submit() {

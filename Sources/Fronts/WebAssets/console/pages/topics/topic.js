@@ -1,5 +1,5 @@
 import { api } from "../../core/api.js";
-import { count, duration, MISSING } from "../../core/format.js";
+import { count, duration, MISSING, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
@@ -10,7 +10,7 @@ import { bind, boundary } from "../../ui/states.js";
 import { tabs } from "../../ui/tabs.js";
 import { selectedTenant } from "../access/tenant-filter.js";
 import { groupList } from "../groups/groups.js";
-import { messageBrowser } from "./messages.js";
+import { recordBrowser } from "./records.js";
 import { partitionsTab } from "./partitions.js";
 import { settingsTab } from "./settings.js";
 
@@ -28,7 +28,7 @@ export function topicPage({ params: { name }, session, signal }) {
   const remove = () => deleteDialog({
     kind: "topic",
     name,
-    consequence: "All its messages are deleted, and its producers and consumers start to fail.",
+    consequence: "All its records are deleted, and its producers and consumers start to fail.",
     remove: () => api.delete(route, { tenant }).then(() => navigate(listLink)),
   });
 
@@ -36,13 +36,13 @@ export function topicPage({ params: { name }, session, signal }) {
     pageHeader({
       title: name,
       parents: [["Topics", listLink]],
-      summary: tenant && `Its messages can be read only with a login in the tenant ${tenant}.`,
+      summary: tenant && `Its records can be read only with a login in the tenant ${tenant}.`,
       actions: bind(topic, ({ internal }) => !internal && deleteButton("Delete topic", remove)),
     }),
     boundary(topic, () => [
       bind(topic, summary),
       tabs(signal, [
-        !tenant && { label: "Messages", render: (signal) => messageBrowser(topic, signal) },
+        !tenant && { label: "Records", render: (signal) => recordBrowser(topic, signal) },
         !tenant && { label: "Consumers", render: (signal) => groupList(signal, name) },
         { label: "Partitions", render: (signal) => partitionsTab(topic, update, session, signal) },
         { label: "Settings", render: (signal) => settingsTab(topic, update, preview, signal) },
@@ -53,14 +53,19 @@ export function topicPage({ params: { name }, session, signal }) {
 
 function summary({ partitions, settings = [] }) {
   const setting = (name) => settings.find((each) => each.name === name)?.value;
-  const messages = partitions.reduce((sum, { start, end }) => sum + (end - start), 0);
+  const total = (format, amount) => {
+    // The sum is NaN if a partition's amount is unknown.
+    const sum = partitions.reduce((sum, partition) => sum + amount(partition), 0);
+    return Number.isNaN(sum) ? MISSING : format(sum);
+  };
   const offline = partitions.filter((partition) => partition.leader === undefined).length;
   const policy = setting("cleanup.policy");
   const retention = Number(setting("retention.ms"));
   const expires = policy?.includes("delete") && retention >= 0;
   return stats(
-    // The sum is NaN if a partition's offsets are unknown.
-    ["Messages", Number.isNaN(messages) ? MISSING : count(messages)],
+    ["Records", total(count, ({ start, end }) => end - start)],
+    ["Size", total(size, (partition) => partition.bytes)],
+    ["All replicas", total(size, (partition) => partition.disk_bytes)],
     ["Partitions", count(partitions.length)],
     offline > 0 && ["Offline", count(offline), "bad"],
     ["Replicas", count(partitions[0]?.replicas.length)],

@@ -1,5 +1,5 @@
 import { api } from "../../core/api.js";
-import { count } from "../../core/format.js";
+import { count, size } from "../../core/format.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { createButton } from "../../ui/buttons.js";
@@ -29,7 +29,9 @@ export function topicsPage(context) {
       column("Status", status),
       numberColumn("Partitions", (topic) => count(topic.partitions)),
       numberColumn("Replicas", (topic) => topic.replicas),
-      numberColumn("Messages", (topic) => count(topic.messages)),
+      numberColumn("Records", (topic) => count(topic.messages)),
+      numberColumn("Size", (topic) => size(topic.bytes)),
+      numberColumn("All replicas", (topic) => size(topic.disk_bytes)),
     ],
     empty: () => emptyState("No topics yet", "Create one here, or with any Kafka client.", "log"),
   });
@@ -40,7 +42,7 @@ export function topicsPage(context) {
 function status({ offline, under_replicated: underReplicated }) {
   if (offline > 0) return badge("bad", `${count(offline)} offline`);
   if (underReplicated > 0) return badge("warn", `${count(underReplicated)} under-replicated`);
-  return badge("ok", "Healthy");
+  return badge("ok", "In sync");
 }
 
 function createTopic(tenant) {

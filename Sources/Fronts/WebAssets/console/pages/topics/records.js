@@ -1,4 +1,4 @@
-// The message browser. What it shows follows from the URL: see message-filters.js.
+// The record browser. What it shows follows from the URL: see record-filters.js.
 
 import { api, scan } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
@@ -15,18 +15,18 @@ import { Pager } from "../../ui/pager.js";
 import { bind, boundary, emptyState, notice } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { preview } from "../../ui/value.js";
-import { DECODE, messageDetails } from "./message-details.js";
-import { isLive, messageFilters, messageQuery } from "./message-filters.js";
+import { DECODE, recordDetails } from "./record-details.js";
+import { isLive, recordFilters, recordQuery } from "./record-filters.js";
 import { produceDialog } from "./produce.js";
 
 const COLUMNS = [
-  column("Time", (message) => timestamp(message.time_ms), "optional"),
-  column("Partition", (message) => message.partition, "number optional"),
-  numberColumn("Offset", (message) => message.offset),
-  column("Key", (message) => preview(message.decoded_key?.json ?? message.key), "clipped"),
-  column("Value", (message) => preview(message.decoded_value?.json ?? message.value),
+  column("Time", (record) => timestamp(record.time_ms), "optional"),
+  column("Partition", (record) => record.partition, "number optional"),
+  numberColumn("Offset", (record) => record.offset),
+  column("Key", (record) => preview(record.decoded_key?.json ?? record.key), "clipped"),
+  column("Value", (record) => preview(record.decoded_value?.json ?? record.value),
     "clipped wide"),
-  column("Size", (message) => size(message.value?.size), "number optional"),
+  column("Size", (record) => size(record.value?.size), "number optional"),
 ];
 
 /**
@@ -34,20 +34,20 @@ const COLUMNS = [
  * @param {AbortSignal} signal
  * @returns {import("../../core/dom.js").Child}
  */
-export function messageBrowser(topic, signal) {
+export function recordBrowser(topic, signal) {
   const { name, internal, partitions } = topic.data;
   const route = path`/topics/${name}/messages`;
-  const pager = new Pager("messages", () => page.reload());
+  const pager = new Pager("records", () => page.reload());
   const page = new Resource({
     signal,
     load: (signal) =>
-      scan(route, { ...messageQuery(), ...DECODE, limit: PAGE_SIZE, cursor: pager.cursor }, signal),
+      scan(route, { ...recordQuery(), ...DECODE, limit: PAGE_SIZE, cursor: pager.cursor }, signal),
   });
   const feed = new Feed({
-    label: "Messages",
+    label: "Records",
     columns: COLUMNS,
     describe: ({ partition, offset }) => `Partition ${partition}, offset ${offset}`,
-    details: (message) => messageDetails(name, message, signal),
+    details: (record) => recordDetails(name, record, signal),
   });
 
   const liveStatus = h("div.stack");
@@ -69,7 +69,7 @@ export function messageBrowser(topic, signal) {
   });
   return [
     h("div.toolbar",
-      messageFilters({ partitions: partitions.length, onChange: pager.restart, signal }),
+      recordFilters({ partitions: partitions.length, onChange: pager.restart, signal }),
       iconButton("refresh", "Refresh", pager.restart),
       !internal && button("Produce", produce, { icon: "plus", class: "primary push" })),
     boundary(page, () => [
@@ -84,22 +84,22 @@ export function messageBrowser(topic, signal) {
 }
 
 function footer({ items: { length }, scanned, next_cursor: nextCursor }, pager) {
-  const note = messageQuery().filter && `${plural(scanned, "message")} searched`;
+  const note = recordQuery().filter && `${plural(scanned, "record")} searched`;
   return pager.footer({ length, nextCursor, note });
 }
 
 function emptyFeed({ next_cursor: nextCursor }) {
-  const { filter, partition, offset, time_ms: time } = messageQuery();
-  if (isLive()) return emptyState("Waiting for messages", "They appear here as they arrive.");
+  const { filter, partition, offset, time_ms: time } = recordQuery();
+  if (isLive()) return emptyState("Waiting for records", "They appear here as they arrive.");
   if (nextCursor) return emptyState("No matches yet", "Choose Next to search further.", "search");
   if (filter ?? partition ?? offset ?? time) {
-    return emptyState("No messages match", "Try another filter, partition or start.", "search");
+    return emptyState("No records match", "Try another filter, partition or start.", "search");
   }
-  return emptyState("No messages", "Produce one, or turn on the live tail to wait for some.");
+  return emptyState("No records", "Produce one, or turn on the live tail to wait for some.");
 }
 
 function tail(route, cursor, feed, signal) {
-  const query = { ...messageQuery(), ...DECODE, limit: MAX_FEED_ROWS };
+  const query = { ...recordQuery(), ...DECODE, limit: MAX_FEED_ROWS };
   async function next() {
     const after = { ...query, order: "oldest", cursor, wait_ms: LONG_POLL_MS };
     const page = await api.get(route, after, signal);
@@ -113,6 +113,6 @@ function tail(route, cursor, feed, signal) {
     cursor = newest.tail_cursor;
     return { items: newest.items, hasGap: true };
   }
-  const gapNotice = "Messages arrived faster than they can be shown, and some were skipped.";
+  const gapNotice = "Records arrived faster than they can be shown, and some were skipped.";
   return follow({ feed, next, gapNotice, signal });
 }

@@ -6,11 +6,11 @@ import { notice } from "../../ui/states.js";
 import { column, table } from "../../ui/table.js";
 import { keyText, preview, valueViewer } from "../../ui/value.js";
 
-// The API lists no more headers than this, so a message that shows as many may have more.
+// The API lists no more headers than this, so a record that shows as many may have more.
 const MAX_LISTED_HEADERS = 32;
 const MAX_SHOWN_HEADERS = 1000;
 
-/** The query that adds `decoded_key` and `decoded_value` to messages that have schema IDs. */
+/** The query that adds `decoded_key` and `decoded_value` to records that have schema IDs. */
 export const DECODE = { decode: "schema" };
 
 const HEADER_COLUMNS = [
@@ -20,13 +20,13 @@ const HEADER_COLUMNS = [
 ];
 
 /**
- * The key, value and headers of a listed message, with a way to load what the list cut off.
+ * The key, value and headers of a listed record, with a way to load what the list cut off.
  * @param {string} topic
  * @param {object} listed
  * @param {AbortSignal} signal
  * @returns {HTMLElement}
  */
-export function messageDetails(topic, listed, signal) {
+export function recordDetails(topic, listed, signal) {
   const { partition, offset, headers } = listed;
   const values = [
     listed.key, listed.value, listed.decoded_key?.json, listed.decoded_value?.json,
@@ -36,15 +36,15 @@ export function messageDetails(topic, listed, signal) {
   const permalink = href(path`/topics/${topic}`, { partition, from: "offset", at: offset });
   const element = h("div.stack", { tabindex: -1 });
 
-  function show({ key, value, headers, ...message }, more) {
+  function show({ key, value, headers, ...record }, more) {
     const items = headers.slice(0, MAX_SHOWN_HEADERS);
     fill(element,
-      decodedViewer("value", message.decoded_value),
+      decodedViewer("value", record.decoded_value),
       value ? valueViewer("Value", value) : notice("info", "A tombstone: it has no value."),
-      decodedViewer("key", message.decoded_key),
+      decodedViewer("key", record.decoded_key),
       key && valueViewer("Key", key),
       items.length > 0 && table({ label: "Headers", columns: HEADER_COLUMNS, items }),
-      h("div.actions", more, h("a", { href: permalink }, "Browse from this message")));
+      h("div.actions", more, h("a", { href: permalink }, "Browse from this record")));
   }
 
   async function loadWhole() {
@@ -53,7 +53,7 @@ export function messageDetails(topic, listed, signal) {
     element.focus({ preventScroll: true });
   }
 
-  show(listed, isPartial && button("Load the whole message", loadWhole, { icon: "download" }));
+  show(listed, isPartial && button("Load the whole record", loadWhole, { icon: "download" }));
   return element;
 }
 

@@ -1,4 +1,4 @@
-// The message browser's controls, and the URL parameters that hold their state: `filter`,
+// The record browser's controls, and the URL parameters that hold their state: `filter`,
 // `partition`, `from` (oldest, offset or time), `at` (that offset or time) and `live`.
 
 import { dateTime } from "../../core/format.js";
@@ -20,7 +20,7 @@ const STARTS = [
 export const isLive = () => Boolean(currentQuery().live) && !currentQuery().from;
 
 /** @returns {import("../../core/url.js").Query} The parameters for GET /topics/{name}/messages. */
-export function messageQuery() {
+export function recordQuery() {
   const { filter, partition, from, at } = currentQuery();
   return {
     filter,
@@ -35,7 +35,7 @@ export function messageQuery() {
  * @param {{partitions: number, onChange: () => void, signal: AbortSignal}} options
  * @returns {import("../../core/dom.js").Child}
  */
-export function messageFilters({ partitions, onChange, signal }) {
+export function recordFilters({ partitions, onChange, signal }) {
   const { from = "", at } = currentQuery();
   const oninput = debounced(() => seek(), signal);
   const offset = integerInput({ "aria-label": "Offset", placeholder: "0", oninput });
