@@ -19,7 +19,7 @@ final class ProposalBatcher {
         guard replica.isLeader else { return }
         // A client that does not wait for commits would look like several.
         let mayWait =
-            replica.proposals.openReplicatedCount == 0
+            !replica.proposals.hasUnsyncedWaiters
             && replica.raft.uncommittedBytes < Self.uncommittedBytesMax
         let log = BatchPolicy.Log(
             committed: replica.raft.commitIndex,

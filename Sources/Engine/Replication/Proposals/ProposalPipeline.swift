@@ -113,7 +113,7 @@ public final class ProposalPipeline {
 
     /// Whether a waiter asked for `Durability.replicated` and has no answer yet.
     public func hasUnsyncedWaiters(in replica: Replica) -> Bool {
-        replica.proposals.openReplicatedCount > 0
+        replica.proposals.hasUnsyncedWaiters
     }
 
     /// Takes the waiter of a command with `Durability.replicated`, which the caller must then answer.

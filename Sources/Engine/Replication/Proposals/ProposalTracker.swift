@@ -46,7 +46,10 @@ struct ProposalTracker {
     private(set) var openCount = 0
 
     /// Of those that are open, how many are to be answered before the disks have them.
-    private(set) var openReplicatedCount = 0
+    private var openReplicatedCount = 0
+
+    /// Whether a waiter asked for `Durability.replicated` and has no answer yet.
+    var hasUnsyncedWaiters: Bool { openReplicatedCount > 0 }
 
     init(firstSequence: UInt64) { self.firstSequence = firstSequence }
 
