@@ -55,7 +55,7 @@ extension Segments {
             throw .newerFormat(path: path, found: format, supported: SegmentHeader.format)
         case .none: throw .damaged(path: path, offset: 0, reason: "invalid segment header")
         }
-        guard size >= state.byteCount else {
+        guard splicer != nil || size >= state.byteCount else {
             throw .damaged(path: path, offset: size, reason: "the file is truncated")
         }
         if let damage { throw damage }

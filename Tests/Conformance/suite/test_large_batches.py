@@ -106,6 +106,30 @@ def test_a_corrupt_reference_does_not_pin_other_files(make_cluster):
     wait_until(lambda: not oldest.exists(), "the file to be deleted")
 
 
+@pytest.mark.parametrize(
+    "kind, position",
+    [("plain", -9), *(pytest.param("encrypted", position, marks=pytest.mark.long) for position in (-9, 90))],
+)
+def test_a_single_node_keeps_the_batches_after_a_corrupt_reference(make_cluster, kind, position):
+    cluster, node = make_node(make_cluster, kind)
+    cluster.start()
+    produce(cluster, create_topic(cluster, "events"), RECORDS, {"batch.num.messages": 1})
+    (table,) = wait_until(lambda: list(node.data.rglob("*.refs")), "references")
+    node.stop()
+    contents = bytearray(table.read_bytes())
+    contents[position] ^= 1
+    table.write_bytes(contents)
+    node.start()
+    wait_until(lambda: node.metric("martlet_scrub_damages_total"), "the loss to be reported")
+    produce(cluster, "events", RECORDS[:30])
+    node.restart()
+    admin, first = AdminClient(cluster.kafka_config()), 60 if position < 0 else 35
+    wait_for_leaders(admin, "events")
+    (deletion,) = admin.delete_records([TopicPartition("events", 0, first)]).values()
+    deletion.result(90)
+    assert values(cluster, "events") == RECORDS[first:] + RECORDS[:30]
+
+
 def test_a_single_node_can_accept_the_loss_of_a_journal(make_cluster):
     cluster, node = make_node(make_cluster, "plain")
     node.env["MARTLET_SHARDS"] = "3"

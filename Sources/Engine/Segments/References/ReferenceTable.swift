@@ -45,9 +45,6 @@ struct SegmentReference {
 struct ReferenceTable: RandomAccessCollection {
     var bytes = ByteSlice.empty
 
-    /// The file's size, which exceeds `bytes` if a part failed authentication.
-    var fileBytes = 0
-
     /// A consecutive range of the logical segment.
     enum Piece {
         case stored(Range<Int>)
@@ -56,7 +53,7 @@ struct ReferenceTable: RandomAccessCollection {
 
     var startIndex: Int { 0 }
     var endIndex: Int {
-        (fileBytes + SegmentReference.encodedBytes - 1) / SegmentReference.encodedBytes
+        (bytes.count + SegmentReference.encodedBytes - 1) / SegmentReference.encodedBytes
     }
 
     subscript(number: Int) -> SegmentReference? {
@@ -126,6 +123,14 @@ extension ReferenceTable {
         do throws(DiskError) { file = try disk.open(path, .read) } catch .notFound { return nil }
         defer { disk.close(file) }
         let size = Swift.min(try disk.size(of: file), Limits.referenceFileBytesMax)
-        self.init(bytes: ByteSlice(try disk.read(file, at: 0, count: size)), fileBytes: size)
+        var contents = try disk.read(file, at: 0, count: size)
+        // A read ends at an encrypted frame that fails authentication, but later frames may be intact.
+        while contents.count < size {
+            let length = SegmentReference.encodedBytes
+            let next = Swift.min(size, (contents.count / length + 1) * length)
+            contents += repeatElement(0, count: next - contents.count)
+            if next < size { contents += try disk.read(file, at: next, count: size - next) }
+        }
+        self.init(bytes: ByteSlice(contents))
     }
 }

@@ -31,6 +31,15 @@ public protocol SplicingDisk: Disk {
     func reclaim() throws(DiskError) -> Bool
 }
 
+/// Damage that costs a segment only some of its batches.
+public enum ReferenceLoss: Sendable {
+    /// A referenced journal file is missing or truncated.
+    case journalFile
+
+    /// The last reference is corrupt, so the segment's length is unknown.
+    case lastReference
+}
+
 /// Presents each segment on another disk as one file, whichever of its bytes are in journal files.
 ///
 /// Those bytes stay until the segment's `.refs` file is deleted through this disk.
@@ -39,8 +48,8 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     private let extents: ExtentFiles<Base>
     private var segments: [FileID: SplicedFile<Base>] = [:]
 
-    /// Whether `check` covers journal files; if not, their loss shows only when their bytes are read.
-    public var checksJournalFiles = true
+    /// The losses that `check` ignores, which then show only when their bytes are read or scrubbed.
+    public var toleratedLosses: Set<ReferenceLoss> = []
 
     /// `cipher` and `ledger` are the journal's; a disk that only reads needs no ledger.
     public init(
@@ -64,7 +73,7 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     }
 
     public func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError? {
-        try segments[file]?.check(upTo: byteCount, withJournalFiles: checksJournalFiles)
+        try segments[file]?.check(upTo: byteCount, tolerating: toleratedLosses)
     }
 
     public func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError) {

@@ -75,16 +75,23 @@ final class SplicedFile<Base: Disk> {
     }
 
     /// Returns the damage if a file that the first `byteCount` bytes need is missing or too short.
-    func check(upTo byteCount: Int, withJournalFiles: Bool) throws(DiskError) -> StorageError? {
+    func check(
+        upTo byteCount: Int,
+        tolerating tolerated: Set<ReferenceLoss>
+    ) throws(DiskError) -> StorageError? {
         let table = try table()
-        guard !table.isEmpty else { return nil }
         let (count, last) = table.head(before: byteCount)
-        for case let reference? in table[..<count] where withJournalFiles {
+        for case let reference? in table[..<count] where !tolerated.contains(.journalFile) {
             if let damage = try extents.check(reference.extent) { return damage }
         }
         let size = try disk.size(of: log) + (last?.omittedBytes ?? 0)
         guard size < byteCount else { return nil }
-        return .damaged(path: logPath, offset: size, reason: "the file is truncated")
+        guard count < table.count, table[count] == nil else {
+            return .damaged(path: logPath, offset: size, reason: "the file is truncated")
+        }
+        if tolerated.contains(.lastReference) { return nil }
+        let offset = count * SegmentReference.encodedBytes
+        return .damaged(path: path, offset: offset, reason: "reference checksum mismatch")
     }
 
     /// The result ends early where bytes are missing.

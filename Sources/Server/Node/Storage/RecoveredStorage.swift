@@ -182,8 +182,10 @@ struct RecoveredStorage: Sendable {
             as: .background(plan.scheduler)
         )
         let files = id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger)
-        // A single node's operator may accept the loss of any journal but the home shard's.
-        files.checksJournalFiles = plan.hasPeers || id == .home
+        if !plan.hasPeers {
+            // Nothing can repair these. The operator may accept the loss of any journal but the home shard's.
+            files.toleratedLosses = id == .home ? [.lastReference] : [.lastReference, .journalFile]
+        }
         let store = try SnapshotStore(on: files, in: id.groupsFolder, settings: JournalSettings())
         let folders = try store.groups()
         try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
