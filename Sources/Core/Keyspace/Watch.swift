@@ -21,6 +21,9 @@ struct Watch: Sendable {
     /// Whether events were sent since the last progress interval.
     var hadEvents = false
 
+    /// Whether the watch began on another replica, so that it may read `RetainedChanges`.
+    var isResumed = false
+
     var state = WatchState.future(start: .zero)
 
     init(_ request: WatchCreateRequest, id: Int64, range: WatchRange, on stream: Int) {

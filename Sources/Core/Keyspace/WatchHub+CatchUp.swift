@@ -70,6 +70,11 @@ extension WatchHub {
         _ budget: inout WatchBudget,
         into deliveries: inout [WatchDelivery]
     ) {
+        if watches.elements[ticket.watch]?.isResumed == true,
+            let pass = retained.pass(from: next, bytesMax: pace.bytesPerDeliveryMax)
+        {
+            return advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
+        }
         guard let changes = try? keyspace.changes(from: next, limit: pace.eventsPerPassMax)
         else { return end(ticket, in: keyspace, into: &deliveries) }
         let pass = WatchPass(
@@ -190,7 +195,9 @@ struct WatchPass: Sendable {
                     audience.range.contains(key)
                 else { continue }
                 var event = event
-                if audience.options.contains(.previousValues) {
+                if !audience.options.contains(.previousValues) {
+                    event.prevKv = nil
+                } else if event.prevKv == nil {
                     event.prevKv = keyspace.valueBefore(event, at: change.revision)
                 }
                 found.events.append(event)

@@ -97,10 +97,9 @@ extension WatchHub {
             guard next > 0, refusal(of: request, range, on: number) == nil,
                 streams.elements[number]?.byID[request.watchID] == nil
             else { return false }
-            insert(
-                Watch(request, id: request.watchID, range: range, on: number),
-                from: Revision(next)
-            )
+            var watch = Watch(request, id: request.watchID, range: range, on: number)
+            watch.isResumed = true
+            insert(watch, from: Revision(next))
         }
         guard state.awaitsProgress else { return true }
         streams.elements[number]?.awaitsProgress = true

@@ -21,6 +21,9 @@ internal import MartletModel
 public struct WatchHub: Sendable {
     public var pace = WatchPace()
 
+    /// The owner extends these before a compaction, and drops them once no handoff can need them.
+    public var retained = RetainedChanges()
+
     /// The revision through which live watches have received all events.
     var position = Revision.zero
 
@@ -105,6 +108,7 @@ public struct WatchHub: Sendable {
         }
         audiences = WatchAudiences()
         futures = []
+        retained = RetainedChanges()
         position = keyspace.revision
         for (number, start) in waiting { place(number, from: start) }
     }

@@ -4,6 +4,11 @@ enum WatchLimits {
 
     /// Watches on one stream; etcd knows no limit, and no client known to us comes near it.
     static let watchesPerStreamMax = 100_000
+
+    /// The bounds of `RetainedChanges`; revisions count back from the current one.
+    static let retainedRevisionsMax: Int64 = 2_048
+    static let retainedEventsMax = 8_192
+    static let retainedBytesMax = 2 << 20
 }
 
 /// The hub's work limits, each at least 1; they affect batching, never which events are delivered.

@@ -359,12 +359,12 @@ extension CallForwarder {
     private func forgetRenewal(answeredBy output: CallOutput, of call: Call) {
         forwarded[call.id]?.attemptCount = 0
         guard case .message(let response, _) = output,
-            let lease = try? LeaseKeepAliveResponse(decoding: response).id
+            let lease = try? LeaseKeepAliveResponse(decoding: response)
         else { return }
-        keepAlives[call.id] = RenewalTimer()
+        keepAlives[call.id]?.noteResponse(ttlSeconds: lease.ttl)
         let index = forwarded[call.id]?.replay?.firstIndex {
             guard case .message(let request) = $0 else { return false }
-            return (try? LeaseKeepAliveRequest(decoding: request).id) == lease
+            return (try? LeaseKeepAliveRequest(decoding: request).id) == lease.id
         }
         if let index, case .message(let request) = forwarded[call.id]?.replay?.remove(at: index) {
             chargeReplay(-CallInput.message(request).cost, to: call)
@@ -373,7 +373,9 @@ extension CallForwarder {
 
     /// A lease would expire before its link times out, so renewals leave a failing holder much sooner.
     private func superviseKeepAlive(_ id: SlotID) {
-        guard let call = calls[id], let link = forwarded[id]?.link else { return }
+        guard let call = calls[id], !redirectToLeader(call), let link = forwarded[id]?.link else {
+            return
+        }
         // Leases run out while the keyspace has a leader, and a doubled timeout would outlast them.
         if link.seemsCutOff { keepAlives[id]?.resetBackoff() }
         let isLate = keepAlives[id]?.hasExpired(
@@ -387,6 +389,26 @@ extension CallForwarder {
         detach(call)?.send(.cancel, of: call)
         links.retire(link)
         failOverKeepAlive(call)
+    }
+
+    /// Sends slow renewals straight to the leader, on whose clock leases expire; returns whether it did.
+    private func redirectToLeader(_ call: Call) -> Bool {
+        let delay = context.settings.connectTimeoutNanoseconds / 5
+        guard forwarded[call.id]?.replayBytes != 0,
+            let (leader, term) = context.shard.leader(of: call.group),
+            leader != context.shard.node, locator.rank(of: leader, for: call.group) == .established,
+            keepAlives[call.id]?.isLeaderDue(in: term, at: context.now, delayNanoseconds: delay)
+                == true,
+            forwarded[call.id]?.link?.holder != leader
+        else { return false }
+        keepAlives[call.id]?.restart()
+        links.prefer(leader, for: call.group)
+        if let link = detach(call) {
+            link.send(.cancel, of: call)
+            forwarded[call.id]?.attemptCount = 0
+            failOverKeepAlive(call)
+        }
+        return true
     }
 
     /// The next holder may be in an election, which ends new calls that require a leader, but not this one.

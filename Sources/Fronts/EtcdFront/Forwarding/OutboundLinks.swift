@@ -15,7 +15,7 @@ final class OutboundLinks {
 
         fileprivate let id: UInt64
         fileprivate let group: GroupID
-        fileprivate let holder: NodeID
+        let holder: NodeID
         fileprivate let createdAt: Instant
 
         /// Nil until the holder has accepted.
@@ -126,6 +126,13 @@ final class OutboundLinks {
         // Those that failed for lack of a leader may have elected one since.
         let failed = hasMissedElection(link) ? [] : link.failedHolders
         connect(to: link.group, avoiding: failed + [link.holder], usedAt: link.usedAt)
+    }
+
+    /// Sends new calls to `leader`, which must be an established holder, even if it has failed before.
+    func prefer(_ leader: NodeID, for group: GroupID) {
+        guard current[group]?.holder != leader else { return }
+        exhausted.remove(group)
+        connect(to: group, avoiding: [], usedAt: context.now)
     }
 
     /// Whether the link's holder has fallen silent or disconnected since it was chosen.

@@ -40,16 +40,7 @@ final class ConcurrencyHandler: MovableCallHandler {
 
     func receive(_ call: Call, _ message: ByteSlice) {
         switch call.method {
-        case .lock:
-            guard let request: LockRequest = calls.decode(call, message) else { return }
-            let access = TxnRequest.queueing(for: request.name, lease: request.lease)
-            let recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
-            start(.queue(recipe), call, needing: access)
-        case .campaign:
-            guard let request: CampaignRequest = calls.decode(call, message) else { return }
-            let access = TxnRequest.queueing(for: request.name, lease: request.lease)
-            let recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
-            start(.queue(recipe), call, needing: access)
+        case .lock, .campaign: enqueue(call, message, inheriting: nil)
         case .proclaim: proclaim(call, message)
         case .observe:
             guard let request: LeaderRequest = calls.decode(call, message) else { return }
@@ -114,13 +105,36 @@ final class ConcurrencyHandler: MovableCallHandler {
         runner.handOver(call).map { CallHandoff(state: $0) }
     }
 
-    /// A waiter repeats its request, which finds its key and so keeps its place in the queue.
     func takeOver(_ call: Call, state: ByteSlice) {
-        guard call.method == .observe else { return receive(call, state) }
-        guard let recipe = try? ObserveRecipe(resuming: state) else {
-            return calls.end(call, ErrorMapping.keyspaceMoved)
+        do throws(DecodeError) {
+            if call.method == .observe {
+                return runner.start(.observe(try ObserveRecipe(resuming: state)), for: call)
+            }
+            let handoff = try QueueHandoff(decoding: state)
+            enqueue(call, handoff.request, inheriting: handoff.inheritance)
+        } catch {
+            calls.end(call, ErrorMapping.keyspaceMoved)
         }
-        runner.start(.observe(recipe), for: call)
+    }
+
+    /// Starts a Lock or Campaign call; one that finds its key keeps its place in the queue.
+    private func enqueue(
+        _ call: Call,
+        _ message: ByteSlice,
+        inheriting place: QueueHandoff.Inheritance?
+    ) {
+        let recipe: QueueRecipe
+        let access: TxnRequest
+        if call.method == .lock {
+            guard let request: LockRequest = calls.decode(call, message) else { return }
+            access = .queueing(for: request.name, lease: request.lease)
+            recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+        } else {
+            guard let request: CampaignRequest = calls.decode(call, message) else { return }
+            access = .queueing(for: request.name, lease: request.lease)
+            recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+        }
+        if authorize(call, access) { runner.start(.queue(recipe), for: call, inheriting: place) }
     }
 
     /// Deletes the key only as it exists now.

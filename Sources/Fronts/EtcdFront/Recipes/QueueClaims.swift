@@ -38,6 +38,15 @@ struct QueueClaims {
         if granted.count > Limits.grantedClaimsMax { release(granted.removeFirst()) }
     }
 
+    /// Gives up a claim for another node to hold; returns false if anything else here relies on it.
+    mutating func surrender(_ revision: Int64) -> Bool {
+        guard let claim = claims[revision], claim.references == 1, claim.isShareable,
+            !claim.isGranted
+        else { return false }
+        claims[revision] = nil
+        return true
+    }
+
     /// Removes a call from a claim, and returns whether no waiter or holder relies on it any longer.
     @discardableResult
     mutating func release(_ revision: Int64) -> Bool {

@@ -93,16 +93,39 @@ struct QueueRecipe {
 
     var isDone: Bool { state == .done }
 
-    /// The request with which another replica adopts the key; nil unless the call waits for its turn.
-    var handoff: (request: ByteSlice, key: ByteSlice, claim: Int64)? {
+    /// What another replica needs to continue the call; nil unless the call waits for its turn.
+    var handoff: (request: ByteSlice, key: ByteSlice, place: QueueHandoff.Inheritance)? {
         guard case .waiting(let place) = state, let claim else { return nil }
         let campaign = value.map {
             CampaignRequest(name: name, lease: place.lease, value: $0).encoded
         }
-        return (campaign ?? LockRequest(name: name, lease: place.lease).encoded, place.key, claim)
+        let request = campaign ?? LockRequest(name: name, lease: place.lease).encoded
+        let inheritance = QueueHandoff.Inheritance(
+            createRevision: place.createRevision,
+            enteredRevision: place.enteredRevision,
+            claim: claim
+        )
+        return (request, place.key, inheritance)
+    }
+
+    /// Before `start`, takes the place and the claim that another replica has given up.
+    mutating func inherit(_ inheritance: QueueHandoff.Inheritance, _ claims: inout QueueClaims) {
+        guard case .idle(let lease) = state else { return }
+        recordClaim(inheritance.claim, &claims)
+        state = .confirming(
+            Place(
+                key: RecipeKeys.key(of: name, lease: lease),
+                lease: lease,
+                createRevision: inheritance.createRevision,
+                enteredRevision: inheritance.enteredRevision,
+                isRemovable: true
+            )
+        )
     }
 
     mutating func start() -> [RecipeEffect] {
+        // This replica may not have applied an inherited key yet.
+        if case .confirming = state { return [.confirm] }
         guard case .idle(let lease) = state else { return [] }
         if lease != 0 { return enter(lease) }
         state = .granting

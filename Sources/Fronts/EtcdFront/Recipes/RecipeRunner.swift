@@ -45,10 +45,16 @@ final class RecipeRunner {
     var count: Int { running.count }
 
     /// Starts a recipe, or fails the call if its tenant has its share of `Limits.recipesMax`.
-    func start(_ recipe: Recipe, for call: Call) {
+    func start(_ recipe: Recipe, for call: Call, inheriting place: QueueHandoff.Inheritance? = nil)
+    {
         guard calls.isActive(call) else { return }
         guard context.budgets.recipes.reserve(for: call.holder) else {
             return calls.fail(call, .tooManyInQueue)
+        }
+        var recipe = recipe
+        if let place, case .queue(var queue) = recipe {
+            queue.inherit(place, &claims[call.group, default: QueueClaims()])
+            recipe = .queue(queue)
         }
         let id = running.insert(Running(recipe: recipe, call: call))
         recipeOfCall.insert(id, for: call.id)
@@ -66,18 +72,22 @@ final class RecipeRunner {
 
     /// Returns the state from which another replica continues the call; nil in the middle of a step.
     func handOver(_ call: Call) -> ByteSlice? {
-        guard let id = recipeOfCall[call.id] else { return nil }
-        switch running[id]?.recipe {
+        guard let id = recipeOfCall[call.id], let state = running[id] else { return nil }
+        switch state.recipe {
         case .observe(let recipe): return recipe.handoff
         case .queue(let recipe):
-            guard let (request, key, claim) = recipe.handoff else { return nil }
+            guard let (request, key, place) = recipe.handoff else { return nil }
             recipeOfCall.remove(call.id)
+            if !prefersAdoption(of: call), claims[call.group]?.surrender(place.claim) == true {
+                finish(id, state)
+                return QueueHandoff(request: request, inheritance: place).encoded
+            }
             handedOver.insert(
-                (key, claim, context.now + context.settings.leaderlessNanoseconds),
+                (key, place.claim, context.now + context.settings.leaderlessNanoseconds),
                 for: id
             )
-            return request
-        case .proclaim, nil: return nil
+            return QueueHandoff(request: request, inheritance: nil).encoded
+        case .proclaim: return nil
         }
     }
 
@@ -130,6 +140,16 @@ final class RecipeRunner {
             if let state = running[id], groups.contains(state.call.group) { finish(id, state) }
         }
         for group in groups { claims[group] = nil }
+    }
+
+    /// Whether the next replica can write the waiter's key, and this one stays to withdraw it otherwise.
+    private func prefersAdoption(of call: Call) -> Bool {
+        guard !context.admission.isShuttingDown, let machine = calls.machine(call) else {
+            return false
+        }
+        let room = (context.shard.quotaBytes ?? .max) - machine.keyspace.byteCount
+        return machine.keyspace.alarms.isEmpty && room > context.settings.limits.requestBytes
+            && calls.mayGrow(call)
     }
 
     private func cancelIfAdoptedOrLate(_ id: SlotID) {

@@ -17,7 +17,7 @@ class Link:
     """
 
     def __init__(self, round_trip=0.08):
-        self._delay = round_trip / 2
+        self.delay = round_trip / 2
         self._state = "up"
         self._lock = threading.Lock()
         self._listeners = {}
@@ -83,7 +83,7 @@ class Link:
         with suppress(OSError):
             while data := source.recv(1 << 18):
                 if self._state == "up":
-                    in_flight.put((time.monotonic() + self._delay, data))
+                    in_flight.put((time.monotonic() + self.delay, data))
         in_flight.put(None)
 
     def _deliver(self, in_flight, target):
