@@ -58,6 +58,17 @@ paths:
         "200": {description: The cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
         default: {$ref: "#/components/responses/Error"}
   /nodes:
+    get:
+      operationId: listNodes
+      summary: Asks every member for its use of disk and memory. For cluster admins.
+      tags: [cluster]
+      responses:
+        "200":
+          description: The members by name.
+          content:
+            application/json:
+              schema: {type: object, required: [items], properties: {items: {type: array, items: {$ref: "#/components/schemas/NodeUsage"}}}}
+        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: addNode
       summary: Adds a member as a learner. Start its node with `--join`, and then promote it.
@@ -283,7 +294,7 @@ paths:
         - {name: partition, in: query, description: Read only this partition., schema: {type: integer, minimum: 0, maximum: 2147483647}}
         - {name: offset, in: query, description: Start at this offset in each partition., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: time_ms, in: query, description: Start at this time., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
-        - {name: filter, in: query, description: "Return only records whose key, value or a header contains this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+        - {name: filter, in: query, description: "Return only records whose key, value or a header contains this text, ignoring ASCII case. With `decode=schema`, the decoded JSON is searched too.", schema: {type: string, maxLength: 256}}
         - {$ref: "#/components/parameters/decode"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/limit"}
@@ -359,6 +370,30 @@ paths:
       tags: [schemas]
       responses:
         "200": {description: The subject., content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}/versions:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: registerSchema
+      summary: Registers a schema, or only checks it. An incompatible one gets 409.
+      tags: [schemas]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [schema]
+              properties:
+                type: {type: string, enum: [AVRO, PROTOBUF, JSON], default: AVRO}
+                schema: {type: string, minLength: 1}
+                references: {type: array, items: {type: object, additionalProperties: false, required: [name, subject, version], properties: {name: {type: string}, subject: {type: string}, version: {type: integer}}}}
+                dry_run: {type: boolean}
+      responses:
+        "200":
+          description: The version that has the schema, which is new unless the subject had it already.
+          content: {application/json: {schema: {type: object, required: [version, id], properties: {version: {type: integer}, id: {type: integer}, deleted: {type: boolean}}}}}
         default: {$ref: "#/components/responses/Error"}
   /subjects/{name}/versions/{version}:
     parameters:
@@ -1356,7 +1391,70 @@ paths:
                     targets: {type: array, items: {type: string}}
                     labels: {type: object, additionalProperties: {type: string}}
         default: {$ref: "#/components/responses/Error"}
+  /mirrors:
+    get:
+      operationId: listMirrors
+      summary: Lists the topics and keyspaces that mirrors have copied to the caller's tenant. For admins.
+      tags: [backups]
+      responses:
+        "200":
+          description: The copies. The source is not asked, so each is as its mirror last recorded it.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Page"
+                properties:
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, name, state, problems]
+                      properties:
+                        kind: {enum: [topic, keyspace]}
+                        name: {type: string}
+                        state: {enum: [pending, incomplete, mirrored, blocked, promoted]}
+                        lag: {type: integer, description: "Offsets or revisions that the source had at `recorded_ms`, and the copy lacks."}
+                        recorded_ms: {type: integer}
+                        problems: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /backups:
+    get:
+      operationId: listBackups
+      summary: Lists the backups in this node's backup store, newest first. For cluster admins.
+      tags: [backups]
+      parameters: [{$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: A page of backups.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Page"
+                required: [location]
+                properties:
+                  location: {type: string}
+                  problem: {type: object, description: "Why the cluster cannot take backups: `failure`, `cause` and `fix`."}
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [id]
+                      properties:
+                        id: {type: string}
+                        error: {type: object, description: "Why it cannot be read, instead of `details`."}
+                        details:
+                          type: object
+                          properties:
+                            created_ms: {type: integer}
+                            scheduled: {type: boolean}
+                            encrypted: {type: boolean}
+                            own: {type: boolean, description: Whether this cluster took it.}
+                            keyspaces: {type: integer}
+                            topics: {type: integer}
+                            omitted: {type: integer, description: Unfinished resources that it leaves out.}
+                            bytes: {type: integer}
+                            uploaded_bytes: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createBackup
       summary: Starts a backup of the cluster to this node's backup store. For cluster admins.
@@ -1486,6 +1584,43 @@ paths:
                 properties: {plan_id: {type: string}, changes: {type: array, items: {$ref: "#/components/schemas/Change"}}}
         default: {$ref: "#/components/responses/Error"}
 
+  /export:
+    get:
+      operationId: export
+      summary: Returns the resources of the tenants that the caller administers, in the form that apply takes.
+      tags: [apply]
+      parameters:
+        - {name: tenant, in: query, description: Only this tenant., schema: {type: string}}
+      responses:
+        "200":
+          description: The tenants without passwords, and the names of those that are suspended.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [tenants, suspended]
+                properties:
+                  tenants: {type: array, items: {$ref: "#/components/schemas/TenantResource"}}
+                  suspended: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /health:
+    get:
+      operationId: getHealth
+      summary: Runs the health checks. A tenant's admin sees only that tenant's conditions.
+      tags: [diagnosis]
+      responses:
+        "200":
+          description: The results, and the worst of their statuses.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [status, checks]
+                properties:
+                  status: {type: string, enum: [ok, warning, critical, unknown]}
+                  checks: {type: array, items: {$ref: "#/components/schemas/CheckResult"}}
+        default: {$ref: "#/components/responses/Error"}
   /diagnostics:
     get:
       operationId: getDiagnostics
@@ -1500,23 +1635,16 @@ paths:
                 type: object
                 required: [checks]
                 properties:
-                  checks:
-                    type: array
-                    items:
-                      type: object
-                      required: [name, status, finding]
-                      properties:
-                        name: {type: string}
-                        status: {type: string, enum: [ok, warning, critical, unknown]}
-                        finding: {type: string}
-                        fix: {type: string}
+                  checks: {type: array, items: {$ref: "#/components/schemas/CheckResult"}}
         default: {$ref: "#/components/responses/Error"}
   /traffic:
     get:
       operationId: getTraffic
       summary: Measures the cluster's traffic for about a second; a tenant's admin gets only its own tenant's.
       tags: [diagnosis]
-      parameters: [{$ref: "#/components/parameters/limit"}]
+      parameters:
+        - {$ref: "#/components/parameters/limit"}
+        - {name: history_ms, in: query, description: "Add this much `history`; nodes keep ten minutes in memory.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
       responses:
         "200": {description: The rates and the busiest resources., content: {application/json: {schema: {$ref: "#/components/schemas/Traffic"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -1667,6 +1795,14 @@ components:
               version: {type: string}
 
   schemas:
+    CheckResult:
+      type: object
+      required: [name, status, finding]
+      properties:
+        name: {type: string}
+        status: {type: string, enum: [ok, warning, critical, unknown]}
+        finding: {type: string}
+        fix: {type: string}
     Connections:
       type: object
       required: [items, total, unreachable_nodes]
@@ -1911,6 +2047,21 @@ components:
         bytes: {type: integer}
         percent_copied: {type: integer}
         reason: {type: string}
+    NodeUsage:
+      type: object
+      description: An unknown size is omitted.
+      required: [id, name]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        disk_total_bytes: {type: integer, description: The size of the data directory's file system.}
+        disk_used_bytes: {type: integer}
+        disk_free_bytes: {type: integer}
+        disk_reserve_bytes: {type: integer, description: The free space that topics may not use.}
+        key_bytes: {type: integer, description: The memory that keyspaces take.}
+        key_limit_bytes: {type: integer}
+        memory_bytes: {type: integer}
+        error: {type: string, description: Why the member has not answered.}
     TopicSummary:
       type: object
       required: [name, internal, partitions, replicas, under_replicated, offline]
@@ -1922,6 +2073,8 @@ components:
         under_replicated: {type: integer}
         offline: {type: integer}
         messages: {type: integer, description: "End offsets minus start offsets, which includes compacted records and transaction markers."}
+        bytes: {type: integer, description: "The local records of one replica. Omitted if unknown, or if the caller may not describe the cluster."}
+        disk_bytes: {type: integer, description: The same for all replicas together.}
     Topic:
       type: object
       required: [name, id, internal, partitions]
@@ -1941,6 +2094,8 @@ components:
               in_sync_replicas: {type: array, items: {type: integer}}
               start: {type: integer}
               end: {type: integer}
+              bytes: {type: integer, description: As in TopicSummary.}
+              disk_bytes: {type: integer}
         settings:
           type: array
           description: Omitted if the caller may not describe them.
@@ -2079,11 +2234,13 @@ components:
           items: {type: object, required: [topic, partition], properties: {topic: {type: string}, partition: {type: integer}, start_offset: {type: integer}, lag: {type: integer}}}
     Keyspace:
       type: object
-      required: [name, revision, bytes, nodes]
+      required: [name, revision, nodes]
       properties:
         name: {type: string}
-        revision: {type: integer}
-        bytes: {type: integer}
+        revision: {type: integer, description: 0 if no replica has answered.}
+        bytes: {type: integer, description: Keys and values with their history; omitted if no replica has answered.}
+        quota_bytes: {type: integer, description: The size at which it raises NOSPACE; omitted if there is none.}
+        alarms: {type: array, description: Omitted if unknown., items: {type: string, enum: [NOSPACE, CORRUPT]}}
         leader: {type: string, description: A node ID.}
         nodes: {type: array, description: The IDs of the nodes that hold it; empty if all do., items: {type: string}}
         replicas: {type: integer}
@@ -2117,6 +2274,15 @@ components:
         regions: {type: array, items: {type: string}}
         quotas: {$ref: "#/components/schemas/Quotas"}
         user_quotas: {type: object, additionalProperties: {$ref: "#/components/schemas/Quotas"}}
+        client_quotas:
+          type: array
+          items:
+            type: object
+            required: [client_id, quotas]
+            properties:
+              client_id: {type: string, description: A Kafka client ID; empty for each without a limit of its own.}
+              user: {type: string, description: Omitted if all users share the limits.}
+              quotas: {$ref: "#/components/schemas/Quotas"}
         keyspaces: {type: integer}
         topics: {type: integer}
         partitions: {type: integer}
@@ -2170,7 +2336,10 @@ components:
             type: object
             additionalProperties: false
             required: [name]
-            properties: {name: {type: string}, password: {type: string, minLength: 1}}
+            properties:
+              name: {type: string}
+              password: {type: string, minLength: 1}
+              initial_password: {type: string, minLength: 1, description: Used only to create a user that has no password here.}
     Change:
       type: object
       required: [action, kind, tenant, name, fields]
@@ -2210,6 +2379,21 @@ components:
         time_ms: {type: integer}
         total: {$ref: "#/components/schemas/Rates"}
         missing_nodes: {type: array, description: The nodes that did not answer., items: {type: string}}
+        history:
+          type: object
+          required: [samples, missing_nodes]
+          properties:
+            missing_nodes: {type: array, description: The nodes that some samples leave out., items: {type: string}}
+            samples:
+              type: array
+              description: Means over five seconds, oldest first.
+              items:
+                type: object
+                required: [time_ms, total, nodes]
+                properties:
+                  time_ms: {type: integer}
+                  total: {$ref: "#/components/schemas/Rates", properties: {throttled: {type: number}}}
+                  nodes: {type: array, description: Empty except for cluster admins., items: {type: object, properties: {name: {type: string}, cpu: {type: number}}}}
         nodes:
           type: array
           description: Only for cluster admins.
