@@ -1,5 +1,6 @@
 public import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletUserInput
 
 /// Decides which settings changes delete records, for the CLI, the console, the operator and the provider.
 ///
@@ -91,7 +92,10 @@ extension KafkaClient {
         var new: [String: String] = [:]
         for config in response.resources.flatMap(\.configs) {
             var value = config.value
-            if let given = update.settings[config.name] { value = given ?? config.inheritedValue }
+            if let given = update.settings[config.name] {
+                value =
+                    given.map { SettingUnit.plain($0, of: config.name) } ?? config.inheritedValue
+            }
             old[config.name] = config.value
             new[config.name] = value?.filter { !$0.isWhitespace }.lowercased()
         }

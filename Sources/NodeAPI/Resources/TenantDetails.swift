@@ -2,6 +2,16 @@ public import MartletKeyspaceModel
 
 /// A tenant as the admin API shows it.
 public struct TenantDetails: Codable, Sendable, Equatable {
+    /// The limits of a Kafka client ID.
+    public struct ClientQuota: Codable, Sendable, Equatable {
+        /// Empty for each client ID without a limit of its own.
+        public let clientId: String
+
+        /// Nil if all users share the limits.
+        public let user: String?
+        public let quotas: QuotaLimits
+    }
+
     public let name: String
     public let suspended: Bool
     public let admins: [String]
@@ -10,6 +20,9 @@ public struct TenantDetails: Codable, Sendable, Equatable {
 
     /// By user, or `*` for each user without a limit of its own; nil if there are none.
     public let userQuotas: [String: QuotaLimits]?
+
+    /// Nil if there are none.
+    public let clientQuotas: [ClientQuota]?
 
     /// How many of each the tenant has.
     public let keyspaces: Int64
@@ -24,6 +37,14 @@ public struct TenantDetails: Codable, Sendable, Equatable {
         )
         quotas = QuotaLimits(tenant.quotas)
         userQuotas = tenant.userQuotas.isEmpty ? nil : tenant.quotasByUser
+        let clients = tenant.clientQuotas.map {
+            ClientQuota(
+                clientId: $0.client,
+                user: $0.user.isEmpty ? nil : $0.user,
+                quotas: QuotaLimits($0.limits)
+            )
+        }
+        clientQuotas = clients.isEmpty ? nil : clients
         (keyspaces, topics, partitions) = (
             tenant.keyspaceCount, tenant.topicCount, tenant.partitionCount
         )

@@ -5,6 +5,7 @@ import Glibc
 import Logging
 import MartletKubernetes
 import MartletOperatorCore
+import MartletUserInput
 
 @main
 struct Operator: AsyncParsableCommand {
@@ -32,10 +33,22 @@ struct Operator: AsyncParsableCommand {
     @Option(help: "The name of the Lease, in the operator's own namespace.")
     var leaseName = Marks.manager
 
-    @Option(help: "How soon a standby takes over from a leader that has failed.")
+    @Option(
+        help: ArgumentHelp(
+            "How soon a standby takes over from a leader that has failed. (default: 15s)",
+            valueName: "duration"
+        ),
+        transform: { Int64(try Self.seconds($0)) }
+    )
     var leaseSeconds: Int64 = 15
 
-    @Option(help: "How often each resource is compared with its cluster, to undo drift.")
+    @Option(
+        help: ArgumentHelp(
+            "How often each resource is compared with its cluster, to undo drift. (default: 120s)",
+            valueName: "duration"
+        ),
+        transform: Self.seconds
+    )
     var resyncSeconds = 120
 
     @Option(help: "The address to serve /livez, /readyz and /metrics on; :: means all addresses.")
@@ -46,6 +59,13 @@ struct Operator: AsyncParsableCommand {
 
     @Option(help: "The lowest level to log: debug, info, warning or error.")
     var logLevel = "info"
+
+    private static func seconds(_ text: String) throws -> Int {
+        guard let seconds = Interval.count(of: .seconds, in: text) else {
+            throw ValidationError("expected whole seconds, such as 30, 30s or 5m")
+        }
+        return seconds
+    }
 
     func validate() throws {
         guard (4...3_600).contains(leaseSeconds) else {

@@ -141,7 +141,7 @@ def test_command_line(cluster, admin):
 @pytest.mark.parametrize(
     ("words", "code", "message"),
     [
-        (["set", "num.partitions=2", "log.retention.ms=7d"], 1, "invalid value '7d' for log.retention.ms"),
+        (["set", "num.partitions=2", "log.retention.ms=7x"], 1, "invalid value '7x' for log.retention.ms"),
         (["set", "log.retention.ms="], 1, "invalid value '' for log.retention.ms"),
         (["set", "num.partitions"], 64, "expected NAME=VALUE"),
         (["set", "num.partitions=2", "--dryrun"], 64, "--dryrun"),

@@ -83,6 +83,14 @@ def test_a_client_id_quota_is_restored_from_a_backup(tenants):
             return quota in connection.call_bytes(48, 0, bytes(5))
 
         alter(remove=False)
+        listed = json.loads(tenants.root.cli("quota", "list", "-o", "json").stdout)
+        assert {
+            "tenant": "default",
+            "user": None,
+            "quota": "read-rate",
+            "limit": 5000,
+            "client_id": "etl",
+        } in listed
         saved = json.loads(tenants.root.cli("backup", "create", "-o", "json", role="http-tls").stdout)["id"]
         alter(remove=True)
         assert not is_set()

@@ -1,5 +1,6 @@
 """`mirror run --keep-revisions` makes a copy that clients cannot tell from its source."""
 
+import json
 import tarfile
 import time
 from types import SimpleNamespace
@@ -8,7 +9,7 @@ import grpc
 import pytest
 
 from fixtures import revision_mirrors
-from harness import rpc, wait_until
+from harness import rpc, run, wait_until
 from harness.kubernetes import KUBE_APISERVER, APIServer
 from harness.mirror import Operator, wait_for_log
 from harness.real_etcd import RealEtcd, describe
@@ -110,6 +111,27 @@ def test_stored_snapshots_keep_the_state_of_their_mirrors(make_cluster, tmp_path
         operator.start(*sides(address, address, "default=following"))
         wait_for_log(operator.start(*sides(address, address, "default=promoted")), "everything is promoted")
         wait_until_equal(cluster.etcd(), following)
+
+
+@pytest.mark.parametrize("mode", [[], ["--replace"]], ids=["empty", "written"])
+def test_a_restore_and_its_dry_run_leave_an_unpromoted_copy(single, tmp_path, mode):
+    def backup(*words):
+        return run(
+            single.binary, "backup", *words, "--endpoints", single.nodes[0].http, "-o", "json", check=False
+        )
+
+    source, copy = (f"{name}-{len(mode)}" for name in ("saved", "standby"))
+    single.cli("keyspace", "create", source)
+    if mode:
+        single.etcd(keyspace=source).put(b"k", b"v")
+    saved = json.loads(backup("create").stdout)["id"]
+    with Operator(tmp_path) as operator:
+        words = sides(single.endpoints, single.endpoints, f"{source}={copy}")
+        operator.start(*words, "--keep-revisions")
+        operator.cli("mirror", "status", *words, "--wait", "1m")
+    for flags in (["--dry-run"], []):
+        done = backup("restore", saved, "--keyspace", source, "--as", copy, *mode, *flags)
+        assert done.returncode == 1 and "mirror's target" in done.stderr, done
 
 
 @pytest.mark.long

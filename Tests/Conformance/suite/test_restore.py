@@ -107,7 +107,10 @@ def test_a_repeat_restores_the_offsets_that_failed(root):
         command = ["restore", backup(root, "create")["id"], "--topic", "billed", "--as", "billed-again"]
         root.cli("group", "delete", "biller", "--yes")
         root.cli("queue", "reset", "biller", "--topic", "billed", "--to", "start", "--yes", role="kafka")
-        for flags in ([], ["--skip-existing"]):
+        for flags in (["--dry-run"], []):
+            refused = backup(root, *command[:4], "--replace", *flags, code=1)
+            assert "a share group has its ID" in refused["failures"][0] and not refused.get("replaced")
+        for flags in (["--dry-run"], [], ["--skip-existing"]):
             assert "a share group has its ID" in backup(root, *command, *flags, code=1)["failures"][0]
         root.cli("queue", "delete", "biller", "--yes", role="kafka")
         backup(root, *command, "--skip-existing")

@@ -132,7 +132,7 @@ import Testing
 
     @Test(arguments: [
         ("num.partitions", "0"), ("num.partitions", "10001"), ("default.replication.factor", "2"),
-        ("auto.create.topics.enable", "yes"), ("log.retention.ms", "0"), ("log.retention.ms", "7d"),
+        ("auto.create.topics.enable", "yes"), ("log.retention.ms", "0"), ("log.retention.ms", "7x"),
         ("log.retention.hours", "9223372036854775807"), ("message.max.bytes", "-1"),
         ("unclean.leader.election.enable", "true"), ("group.min.session.timeout.ms", "1800001"),
         ("group.consumer.session.timeout.ms", "6000"), ("connections.max.reauth.ms", "1"),

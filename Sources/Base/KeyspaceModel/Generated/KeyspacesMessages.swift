@@ -21,6 +21,10 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var isImporting: Bool
     /// Names its history, which a rebuild, a restore or a forced recovery ends; empty if unknown.
     public var identity: String
+    /// The names of its active alarms, such as NOSPACE.
+    public var alarms: [String]
+    /// The answering node's limit on its bytes, or -1 for none; 0 from a version that reports no alarms.
+    public var quotaBytes: Int64
 
     public init(
         name: String = "",
@@ -31,7 +35,9 @@ public struct KeyspaceSummary: Sendable, Equatable {
         replicas: [UInt64] = [],
         policy: KeyspacePolicy? = nil,
         isImporting: Bool = false,
-        identity: String = ""
+        identity: String = "",
+        alarms: [String] = [],
+        quotaBytes: Int64 = 0
     ) {
         self.name = name
         self.group = group
@@ -42,6 +48,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
         self.policy = policy
         self.isImporting = isImporting
         self.identity = identity
+        self.alarms = alarms
+        self.quotaBytes = quotaBytes
     }
 }
 

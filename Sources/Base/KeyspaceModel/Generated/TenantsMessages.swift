@@ -23,6 +23,20 @@ public struct UserQuotaLimits: Sendable, Equatable {
     }
 }
 
+public struct ClientQuotaLimits: Sendable, Equatable {
+    /// A Kafka client ID; empty stands for each that has no limit of its own.
+    public var client: String
+    /// As in UserQuotaLimits, or empty if all users share the limits.
+    public var user: String
+    public var limits: [QuotaLimit]
+
+    public init(client: String = "", user: String = "", limits: [QuotaLimit] = []) {
+        self.client = client
+        self.user = user
+        self.limits = limits
+    }
+}
+
 public struct TenantSummary: Sendable, Equatable {
     public var name: String
     /// Never reused, unlike the name.
@@ -40,6 +54,8 @@ public struct TenantSummary: Sendable, Equatable {
     public var partitionCount: Int64
     public var userCount: Int64
     public var aclCount: Int64
+    /// Empty in ListTenantsResponse.
+    public var clientQuotas: [ClientQuotaLimits]
 
     public init(
         name: String = "",
@@ -53,7 +69,8 @@ public struct TenantSummary: Sendable, Equatable {
         topicCount: Int64 = 0,
         partitionCount: Int64 = 0,
         userCount: Int64 = 0,
-        aclCount: Int64 = 0
+        aclCount: Int64 = 0,
+        clientQuotas: [ClientQuotaLimits] = []
     ) {
         self.name = name
         self.id = id
@@ -67,6 +84,7 @@ public struct TenantSummary: Sendable, Equatable {
         self.partitionCount = partitionCount
         self.userCount = userCount
         self.aclCount = aclCount
+        self.clientQuotas = clientQuotas
     }
 }
 

@@ -34,10 +34,16 @@ struct BenchStream: AsyncParsableCommand {
     @Option(help: "The number of records to produce. (default: 100000)")
     var count: Int?
 
-    @Option(help: "Run for this many seconds instead of --count records.")
+    @Option(
+        help: ArgumentHelp("Run for this long instead of --count records.", valueName: "duration"),
+        transform: UnitArgument.fractionalSeconds
+    )
     var duration: Double?
 
-    @Option(help: "The value size in bytes.")
+    @Option(
+        help: ArgumentHelp("The value size. (default: 1024)", valueName: "size"),
+        transform: UnitArgument.bytes
+    )
     var recordBytes = 1_024
 
     @Option(help: "Records per batch. Each request carries one batch.")

@@ -1,4 +1,14 @@
 package enum NumberText {
+    /// For example `512 B` or `1.5 GiB`, and a dash if the size is unknown.
+    package static func size(_ bytes: (some BinaryInteger)?) -> String {
+        guard let bytes else { return "-" }
+        for (shift, unit) in [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")]
+        where bytes >> shift > 0 {
+            return "\(decimal(Double(bytes) / Double(1 << shift), 1)) \(unit)"
+        }
+        return "\(bytes) B"
+    }
+
     /// Formats a number with a fixed count of decimal places.
     package static func decimal(_ number: Double, _ places: Int) -> String {
         var scale: Double = 1

@@ -25,7 +25,13 @@ struct Certs: ParsableCommand {
 
         @OptionGroup var location: Location
 
-        @Option(help: "How many days the CAs are valid.")
+        @Option(
+            help: ArgumentHelp(
+                "How many days the CAs are valid. (default: 3650)",
+                valueName: "days"
+            ),
+            transform: UnitArgument.days
+        )
         var days = 3_650
 
         @OptionGroup var output: OutputOptions
@@ -82,7 +88,13 @@ struct Certs: ParsableCommand {
 
         @OptionGroup var location: Location
 
-        @Option(help: "How many days the certificates are valid.")
+        @Option(
+            help: ArgumentHelp(
+                "How many days the certificates are valid. (default: 365)",
+                valueName: "days"
+            ),
+            transform: UnitArgument.days
+        )
         var days = 365
 
         @Flag(help: "Replace existing certificates and keys, to renew them.")

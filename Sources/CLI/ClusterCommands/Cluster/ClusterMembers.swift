@@ -51,7 +51,13 @@ extension Cluster {
         @Argument(help: "The learner's name, or its ID from 'cluster status'.")
         var member: String
 
-        @Option(help: ArgumentHelp("How long to wait for the promotion.", valueName: "seconds"))
+        @Option(
+            help: ArgumentHelp(
+                "How long to wait for the promotion. (default: 60s)",
+                valueName: "duration"
+            ),
+            transform: UnitArgument.seconds
+        )
         var wait = 60
 
         @OptionGroup var output: OutputOptions

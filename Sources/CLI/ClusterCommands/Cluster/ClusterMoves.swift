@@ -93,7 +93,7 @@ struct MoveRow {
     private var percent: Int64? { move.percentCopied < 0 ? nil : move.percentCopied }
 
     private var cells: [String] {
-        [move.name, names.cell(move.source), names.cell(move.target), bytes.map(Self.size) ?? "-"]
+        [move.name, names.cell(move.source), names.cell(move.target), NumberText.size(bytes)]
     }
 
     private var value: OutputValue {
@@ -102,13 +102,5 @@ struct MoveRow {
             "from": names.value(move.source), "to": names.value(move.target),
             "bytes": .integer(bytes),
         ]
-    }
-
-    private static func size(_ bytes: Int64) -> String {
-        for (shift, unit) in [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")]
-        where bytes >> shift > 0 {
-            return "\(NumberText.decimal(Double(bytes) / Double(1 << shift), 1)) \(unit)"
-        }
-        return "\(bytes) B"
     }
 }

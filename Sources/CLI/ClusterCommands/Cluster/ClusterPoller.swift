@@ -6,7 +6,8 @@ import MartletClientCore
 struct WaitOption: ParsableArguments {
     @Option(
         name: .customLong("wait"),
-        help: ArgumentHelp("How long to wait. (default: no limit)", valueName: "seconds")
+        help: ArgumentHelp("How long to wait. (default: no limit)", valueName: "duration"),
+        transform: UnitArgument.seconds
     )
     var seconds: Int?
 

@@ -27,8 +27,9 @@ extension Cluster {
         @Option(
             help: ArgumentHelp(
                 "How long to wait for the replicas to move. (default: no limit)",
-                valueName: "seconds"
-            )
+                valueName: "duration"
+            ),
+            transform: UnitArgument.seconds
         )
         var wait: Int?
 

@@ -29,8 +29,9 @@ extension Cluster {
         @Option(
             help: ArgumentHelp(
                 "How long to wait for the new node to vote (default: 600), and then for the replicas to move (default: no limit).",
-                valueName: "seconds"
-            )
+                valueName: "duration"
+            ),
+            transform: UnitArgument.seconds
         )
         var wait: Int?
 
@@ -169,7 +170,7 @@ struct Replacement {
                 failure: "\(new.label) is already a voting member at \(url)",
                 cause: "the new node needs its own peer address while the old one is a member",
                 fix: "use another address; or run martlet cluster remove \(new.hex), then martlet "
-                    + "cluster add --learner, start the node, and martlet cluster promote"
+                    + "cluster add HOST:PORT --learner, start the node, and martlet cluster promote NAME"
             )
         }
     }

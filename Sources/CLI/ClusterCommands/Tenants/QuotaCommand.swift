@@ -84,8 +84,8 @@ struct QuotaCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the quotas of a tenant and of its users.",
-            discussion: "For the quotas of Kafka client IDs, use kafka-configs.sh."
+            abstract: "List the quotas of a tenant, its users and its Kafka client IDs.",
+            discussion: "To change the quota of a client ID, use kafka-configs.sh."
         )
 
         @OptionGroup var tenant: TenantOption
@@ -116,7 +116,9 @@ struct QuotaCommand: AsyncParsableCommand {
             let names = try quotas.map { try QuotaArgument.kind(named: $0).name }
             try await etcd.withClient { client, _ in
                 let before = QuotaRow.all(of: try await client.describeTenant(subject.tenant.name))
-                let existing = before.filter { $0.user == subject.forUser }.map(\.limit.name)
+                let existing = before.filter { $0.user == subject.forUser && $0.client == nil }.map(
+                    \.limit.name
+                )
                 let tenant = try await client.setQuotas(
                     [],
                     removing: names,
@@ -137,27 +139,45 @@ struct QuotaCommand: AsyncParsableCommand {
     }
 }
 
-/// One limit of a tenant or of one of its users.
+/// One limit of a tenant, a user or a Kafka client ID.
 struct QuotaRow {
-    static let header = ["TENANT", "USER", "QUOTA", "LIMIT"]
+    static let header = ["TENANT", "USER", "QUOTA", "LIMIT", "CLIENT ID"]
 
     let tenant: String
     let user: String?
     let limit: QuotaLimit
 
+    /// Empty for each client ID that has no limit of its own.
+    var client: String?
+
     static func all(of tenant: TenantSummary) -> [QuotaRow] {
         tenant.quotas.map { QuotaRow(tenant: tenant.name, user: nil, limit: $0) }
             + tenant.userQuotas.flatMap { entry in
                 entry.limits.map { QuotaRow(tenant: tenant.name, user: entry.user, limit: $0) }
-            }
+            } + ofClients(of: tenant)
     }
 
-    var cells: [String] { [tenant, user ?? "-", limit.name, QuotaArgument.text(of: limit)] }
+    static func ofClients(of tenant: TenantSummary) -> [QuotaRow] {
+        tenant.clientQuotas.flatMap { entry in
+            let user = entry.user.isEmpty ? nil : entry.user
+            return entry.limits.map {
+                QuotaRow(tenant: tenant.name, user: user, limit: $0, client: entry.client)
+            }
+        }
+    }
+
+    var cells: [String] {
+        [
+            tenant, user ?? "-", limit.name, QuotaArgument.text(of: limit),
+            client == "" ? "<default>" : client ?? "-",
+        ]
+    }
 
     var value: OutputValue {
-        [
+        let value: OutputValue = [
             "tenant": .text(tenant), "user": .optional(user), "quota": .text(limit.name),
             "limit": .integer(limit.value),
         ]
+        return client.map { value.appending([.init(name: "client_id", value: .text($0))]) } ?? value
     }
 }

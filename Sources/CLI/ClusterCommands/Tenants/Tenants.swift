@@ -9,7 +9,7 @@ struct Tenants: AsyncParsableCommand {
         commandName: "tenant",
         abstract: "Manage tenants: isolated sets of keyspaces, topics and users.",
         discussion: """
-            Tenants need a cluster that requires authentication; see 'martlet cluster secure'. A \
+            Tenants need a cluster that requires authentication; see 'martlet cluster secure --help'. A \
             client's login or certificate, such as acme/alice, decides its tenant:
               martlet tenant create acme --admin alice
               martlet user create acme/alice
@@ -296,7 +296,13 @@ extension TenantSummary {
         let users = userQuotas.map {
             OutputValue.Field(name: $0.user, value: Self.value(of: $0.limits))
         }
-        return value.appending([OutputValue.Field(name: "user_quotas", value: .fields(users))])
+        return value.appending([
+            OutputValue.Field(name: "user_quotas", value: .fields(users)),
+            OutputValue.Field(
+                name: "client_quotas",
+                value: .list(QuotaRow.ofClients(of: self).map(\.value))
+            ),
+        ])
     }
 
     private static func value(of limits: [QuotaLimit]) -> OutputValue {

@@ -10,16 +10,17 @@ struct Keyspaces: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keyspace",
         abstract:
-            "Create, list, place, import and drop keyspaces: isolated key-value stores in one cluster.",
+            "Create, list, place, compact, import and drop keyspaces: isolated key-value stores.",
         discussion: """
             A client selects a keyspace as follows:
               martlet       --keyspace orders
               gRPC          the header martlet-keyspace: orders
               etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
-            In these commands, a cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
+            Except in 'compact', a cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
             """,
         subcommands: [
-            Create.self, List.self, Change.self, Import.self, AbortImport.self, Drop.self,
+            Create.self, List.self, Change.self, Compact.self, Import.self, AbortImport.self,
+            Drop.self,
         ]
     )
 
@@ -107,10 +108,11 @@ struct Keyspaces: AsyncParsableCommand {
             output.show(
                 [
                     "name": .text(name), "dropped": .flag(false),
-                    "bytes": .number(Int64(keyspace.bytes)),
+                    "bytes": .integer(keyspace.knownBytes),
                 ],
-                message:
-                    "would drop keyspace \(name): \(keyspace.bytes) bytes at revision \(keyspace.revision)"
+                message: "would drop keyspace \(name): "
+                    + (keyspace.knownBytes.map { "\($0) bytes at revision \(keyspace.revision)" }
+                        ?? "its size is unknown")
             )
         }
     }
@@ -120,7 +122,7 @@ extension Keyspaces {
     /// One row of `keyspace list`.
     private struct Row {
         static let header = [
-            "KEYSPACE", "GROUP", "LEADER", "REVISION", "BYTES", "REPLICAS", "POLICY",
+            "KEYSPACE", "GROUP", "LEADER", "REVISION", "SIZE", "QUOTA USED", "REPLICAS", "POLICY",
         ]
 
         let keyspace: KeyspaceSummary
@@ -138,11 +140,21 @@ extension Keyspaces {
                 ? "-" : member.map { $0.name.isEmpty ? $0.hex : $0.name } ?? "-"
         }
 
+        private var quotaUse: String {
+            guard let bytes = keyspace.knownBytes, let quota = keyspace.knownQuotaBytes else {
+                return "-"
+            }
+            let percent = NumberText.decimal(Double(bytes) / Double(quota) * 100, 0)
+            return (["\(percent)%"] + keyspace.alarms).joined(separator: ",")
+        }
+
         var cells: [String] {
             [
                 keyspace.name, "\(keyspace.group)", leader,
-                keyspace.isImporting ? "importing" : "\(keyspace.revision)",
-                "\(keyspace.bytes)", replicas?.joined(separator: ",") ?? "all",
+                keyspace.isImporting
+                    ? "importing" : keyspace.revision > 0 ? "\(keyspace.revision)" : "-",
+                NumberText.size(keyspace.knownBytes), quotaUse,
+                replicas?.joined(separator: ",") ?? "all",
                 keyspace.policy?.text ?? "-",
             ]
         }
@@ -151,10 +163,12 @@ extension Keyspaces {
             [
                 "name": .text(keyspace.name), "group": .number(Int64(keyspace.group)),
                 "leader": .text(String(keyspace.leader, radix: 16)),
-                "revision": .number(keyspace.revision), "bytes": .number(Int64(keyspace.bytes)),
+                "revision": .number(keyspace.revision), "bytes": .integer(keyspace.knownBytes),
                 "replicas": replicas.map(OutputValue.texts) ?? .null,
                 "policy": (keyspace.policy ?? KeyspacePolicy()).value,
                 "importing": .flag(keyspace.isImporting),
+                "quota_bytes": .integer(keyspace.knownQuotaBytes),
+                "alarms": keyspace.knownAlarms.map(OutputValue.texts) ?? .null,
             ]
         }
     }

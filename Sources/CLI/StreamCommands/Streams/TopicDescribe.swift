@@ -7,7 +7,7 @@ import MartletKeyspaceModel
 extension Topics {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show a topic's partitions, leaders, offsets, placement and settings."
+            abstract: "Show a topic's partitions, leaders, offsets, sizes, placement and settings."
         )
 
         @Argument(help: "The topic's name.")
@@ -17,16 +17,23 @@ extension Topics {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await kafka.withClient { client in
+            try await kafka.withConnection { client, connection in
                 let topic = try await client.topic(name)
                 // Only a partition's leader can report its offsets.
                 let isLed = topic.leaderless == 0
                 let starts = isLed ? try await client.offsets(of: .start, in: name) : [:]
                 let ends = isLed ? try await client.offsets(of: .end, in: name) : [:]
+                let sizes = await client.replicaSizes(of: [topic])
                 let rows = topic.partitions.map {
-                    PartitionRow(partition: $0, start: starts[$0.index], end: ends[$0.index])
+                    PartitionRow(
+                        partition: $0,
+                        start: starts[$0.index],
+                        end: ends[$0.index],
+                        size: sizes.size(of: $0, in: name)
+                    )
                 }
                 let settings = try await visibleSettings(client).sorted { $0.name < $1.name }
+                let names = output.format == .table ? await connection.brokerNames(client) : [:]
                 let policy = Self.policy(in: settings)
                 let value: OutputValue = [
                     "name": .text(name), "id": .text("\(topic.topicID)"),
@@ -37,7 +44,7 @@ extension Topics {
                     Output.message("topic \(name), ID \(topic.topicID)")
                     if let text = policy.text { Output.message("placement: \(text)") }
                     print("")
-                    Table.show([PartitionRow.header] + rows.map(\.cells))
+                    Table.show([PartitionRow.header] + rows.map { $0.cells(names) })
                     print("")
                     Table.show(
                         [["SETTING", "VALUE", "SET BY"]]
@@ -77,20 +84,24 @@ extension Topics {
 }
 
 private struct PartitionRow {
-    static let header = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "IN-SYNC"]
+    static let header = [
+        "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "IN-SYNC", "SIZE",
+    ]
 
     let partition: MetadataResponse.Partition
     let start: Int64?
     let end: Int64?
+    let size: StoredSize
 
-    var cells: [String] {
-        [
-            "\(partition.index)", partition.leaderID < 0 ? "-" : "\(partition.leaderID)",
-            "\(partition.leaderEpoch)",
-            partition.replicaNodes.map { "\($0)" }.joined(separator: ","),
-            start.map { "\($0)" } ?? "-", end.map { "\($0)" } ?? "-",
-            partition.isrNodes.isEmpty
-                ? "-" : partition.isrNodes.map { "\($0)" }.joined(separator: ","),
+    func cells(_ names: [Int32: String]) -> [String] {
+        func cell(_ brokers: [Int32]) -> String {
+            brokers.isEmpty ? "-" : brokers.map { names[$0] ?? "\($0)" }.joined(separator: ",")
+        }
+        return [
+            "\(partition.index)", partition.leaderID < 0 ? "-" : cell([partition.leaderID]),
+            "\(partition.leaderEpoch)", cell(partition.replicaNodes),
+            start.map { "\($0)" } ?? "-", end.map { "\($0)" } ?? "-", cell(partition.isrNodes),
+            NumberText.size(size.bytes),
         ]
     }
 
@@ -104,6 +115,7 @@ private struct PartitionRow {
             "end": end.map { .number($0) } ?? .null,
             "in_sync_replicas": .list(partition.isrNodes.map { .number(Int64($0)) }),
             "offline_replicas": .list(partition.offlineReplicas.map { .number(Int64($0)) }),
+            "bytes": .integer(size.bytes), "disk_bytes": .integer(size.diskBytes),
         ]
     }
 }

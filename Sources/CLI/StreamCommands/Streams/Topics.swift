@@ -9,16 +9,16 @@ import MartletKafkaWire
 struct Topics: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topic",
-        abstract: "Create, inspect, change and delete topics.",
+        abstract: "Create, inspect, change, trim and delete topics.",
         discussion: """
             Examples:
-              martlet topic create orders -p 12 -r 3 --set retention.ms=86400000
+              martlet topic create orders -p 12 -r 3 --set retention.ms=7d
               martlet topic describe orders
               martlet topic set orders retention.ms= --partitions 24
               martlet topic set orders --replicas 5 --regions eu-west,eu-north
               martlet topic list -o json
             """,
-        subcommands: [Create.self, List.self, Describe.self, Change.self, Delete.self]
+        subcommands: [Create.self, List.self, Describe.self, Change.self, Trim.self, Delete.self]
     )
 
     struct Create: AsyncParsableCommand {
@@ -58,7 +58,13 @@ struct Topics: AsyncParsableCommand {
                     "name": .text(name), "created": .flag(!dryRun),
                     "partitions": .number(Int64(created.numPartitions)),
                     "replicas": .number(Int64(created.replicationFactor)),
+                    "electing": .flag(created.isElecting),
                 ]
+                if created.isElecting {
+                    Output.warn(
+                        "some partitions are still electing a leader, and accept no records until then"
+                    )
+                }
                 value.show(as: output.format) {
                     guard !dryRun else { return Output.message("topic \(name) could be created") }
                     let partitions = Count.of(Int(created.numPartitions), "partition")
@@ -71,7 +77,12 @@ struct Topics: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the topics."
+            abstract: "List the topics with their sizes.",
+            discussion: """
+                SIZE counts one replica and ON DISK all of them, without records that are only in an \
+                object store. A dash means that a broker did not answer, or that you may not describe \
+                the cluster.
+                """
         )
 
         @OptionGroup var output: OutputOptions
@@ -81,17 +92,15 @@ struct Topics: AsyncParsableCommand {
             try await kafka.withClient { client in
                 let topics = try await client.metadata(of: nil).topics
                     .sorted { ($0.name ?? "") < ($1.name ?? "") }
-                OutputValue.list(topics.map(\.summary)).show(as: output.format) {
-                    Table.show(
-                        [["TOPIC", "PARTITIONS", "REPLICAS", "WITHOUT LEADER"]]
-                            + topics.map {
-                                [
-                                    $0.name?.text ?? "-", "\($0.partitions.count)",
-                                    "\($0.replicas)", "\($0.leaderless)",
-                                ]
-                            }
-                    )
-                }
+                let sizes = await client.replicaSizes(of: topics)
+                let rows = topics.map { (topic: $0, size: sizes.size(of: $0)) }
+                let header = [
+                    "TOPIC", "PARTITIONS", "REPLICAS", "WITHOUT LEADER", "SIZE", "ON DISK",
+                ]
+                output.show(
+                    .list(rows.map { $0.topic.summary($0.size) }),
+                    table: [header] + rows.map { $0.topic.cells($0.size) }
+                )
             }
         }
     }
@@ -212,11 +221,19 @@ extension MetadataResponse.Topic {
 
     var leaderless: Int { partitions.count { $0.leaderID < 0 } }
 
-    fileprivate var summary: OutputValue {
+    fileprivate func cells(_ size: StoredSize) -> [String] {
+        [
+            name?.text ?? "-", "\(partitions.count)", "\(replicas)", "\(leaderless)",
+            NumberText.size(size.bytes), NumberText.size(size.diskBytes),
+        ]
+    }
+
+    fileprivate func summary(_ size: StoredSize) -> OutputValue {
         [
             "name": .text(name?.text ?? ""), "id": .text("\(topicID)"),
             "partitions": .number(Int64(partitions.count)), "replicas": .number(Int64(replicas)),
             "without_leader": .number(Int64(leaderless)),
+            "bytes": .integer(size.bytes), "disk_bytes": .integer(size.diskBytes),
         ]
     }
 }

@@ -47,7 +47,7 @@ struct KeyspaceRestorer: Sendable {
         try await restorer.report.attempt(item) {
             let image = try await cluster.metadata()
             let exists = image.keyspace(named: name) != nil
-            if isReplacement { try await checkReplaceable(in: image) }
+            if exists { try await checkNotMirrored(in: image) }
             let changes = try await keepsAccess(in: image) ? [] : accessChanges()
             do {
                 if !restorer.isDryRun { try await fill(exists: exists) }
@@ -124,14 +124,27 @@ struct KeyspaceRestorer: Sendable {
         }
     }
 
-    private func checkReplaceable(in image: MetadataImage) async throws {
+    private func checkNotMirrored(in image: MetadataImage) async throws {
         let id = try image.tenant(for: tenant).id
-        let found: RangeResponse = try await cluster.retrying {
-            try await cluster.withEtcd(in: id, keyspace: keyspace.name) {
-                try await $0.call(.range, RangeRequest(key: Self.mirrorCheckpoint))
+        let mayKeepRevisions = image.level ?? .first >= .isolation
+        guard isReplacement || mayKeepRevisions else { return }
+        let isMirrored = try await cluster.retrying {
+            try await cluster.withEtcd(in: id, keyspace: keyspace.name) { etcd in
+                // A copy that keeps revisions has no checkpoint key, and can look unused.
+                if mayKeepRevisions {
+                    let query = ImportKeyspaceRequest(mirror: MirrorUpdate())
+                    let state: ImportKeyspaceResponse = try await etcd.call(.importKeyspace, query)
+                    if !state.mirrorCheckpoint.isEmpty, !state.isPromoted { return true }
+                }
+                guard isReplacement else { return false }
+                let found: RangeResponse = try await etcd.call(
+                    .range,
+                    RangeRequest(key: Self.mirrorCheckpoint)
+                )
+                return !found.kvs.isEmpty
             }
         }
-        guard !found.kvs.isEmpty else { return }
+        guard isMirrored else { return }
         throw BackupError(
             failure: "it was left as it is",
             cause: "it is a mirror's target",

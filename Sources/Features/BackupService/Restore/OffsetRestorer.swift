@@ -27,27 +27,37 @@ struct OffsetRestorer: Sendable {
     /// Whether a topic gets another name, which is usual while the original is being consumed.
     private var isCopy: Bool { restorer.request.topic != nil && restorer.request.newName != nil }
 
-    /// For each topic, a group whose members would prevent the restore of its offsets.
-    func activeGroups(of tenant: BackupCatalog.Tenant) async throws -> [String: ByteSlice] {
-        guard !isCopy else { return [:] }
-        let listed = try await restorer.cluster.retrying { try await kafka.allGroups() }
-        let active = Set(
-            listed.filter { !["Empty", "Dead"].contains($0.groupState) }.map(\.groupID)
-        )
-        var found: [String: ByteSlice] = [:]
-        for group in tenant.groups + (tenant.shareGroups ?? []) {
-            let id = ByteSlice([UInt8](group.id))
-            guard active.contains(id) else { continue }
-            for offset in group.offsets { found[offset.topic] = id }
+    /// The groups whose offsets `restore` would fail to write now.
+    func conflicts(of tenant: BackupCatalog.Tenant) async throws -> [GroupConflict] {
+        let wanted = groups(of: tenant).filter {
+            $0.group.offsets.contains { partitions[$0.topic] != nil }
         }
-        return found
+        guard !wanted.isEmpty else { return [] }
+        let listed = try await restorer.cluster.retrying { try await kafka.allGroups() }
+        let existing = Dictionary(listed.map { ($0.groupID, $0) }) { first, _ in first }
+        return wanted.compactMap { group, isShared in
+            let id = ByteSlice([UInt8](group.id))
+            guard let found = existing[id], found.groupState != "Dead" else { return nil }
+            let topics = Set(group.offsets.map(\.topic))
+            if found.isShareGroup != isShared {
+                return GroupConflict(id: id, topics: topics, reason: .otherType(isShared: isShared))
+            }
+            return isCopy || found.groupState == "Empty"
+                ? nil : GroupConflict(id: id, topics: topics, reason: .members)
+        }
+    }
+
+    private func groups(
+        of tenant: BackupCatalog.Tenant
+    ) -> [(group: BackupCatalog.Group, isShared: Bool)] {
+        tenant.groups.map { ($0, false) } + (tenant.shareGroups ?? []).map { ($0, true) }
     }
 
     /// Returns the topics that lack offsets; they must stay unfinished, or a repeat would skip them.
     func restore(_ tenant: BackupCatalog.Tenant) async throws -> Set<String> {
-        let groups =
-            tenant.groups.map { ($0, false) } + (tenant.shareGroups ?? []).map { ($0, true) }
-        let waiting = try await groups.concurrentMap(limit: BackupLimits.parallelTransfers) {
+        let waiting = try await groups(of: tenant).concurrentMap(
+            limit: BackupLimits.parallelTransfers
+        ) {
             (group, isShared) -> [String] in
             let id = ByteSlice([UInt8](group.id))
             let offsets = group.offsets.filter { partitions[$0.topic] != nil }
@@ -58,17 +68,9 @@ struct OffsetRestorer: Sendable {
                     if isCopy {
                         return restorer.job.note("group \(id) has members, so it got no offsets")
                     }
-                    throw BackupError(
-                        failure: "its offsets cannot be restored",
-                        cause: "the group has members",
-                        fix: "stop its consumers"
-                    )
+                    throw GroupConflict.Reason.members.error()
                 } catch KafkaClientError.refused(.groupIDNotFound, _) {
-                    throw BackupError(
-                        failure: "its offsets cannot be restored",
-                        cause: "a \(isShared ? "consumer" : "share") group has its ID",
-                        fix: "delete that with 'martlet \(isShared ? "group" : "queue") delete'"
-                    )
+                    throw GroupConflict.Reason.otherType(isShared: isShared).error()
                 }
             }
             return isRestored ? [] : offsets.map(\.topic)

@@ -43,12 +43,12 @@ struct TopicRestorer: Sendable {
             limit: owner.quotas[.partitions] ?? 0
         )
         let accepted = try await cluster.withKafka(in: owner.id) { kafka in
-            let consumers = try await consumersOfReplacedTopics(kafka)
+            let conflicts = try await conflictsOfReplacedTopics(kafka)
             return try await succeeding(tenant.topics) { original in
                 var topic = original
                 topic.settings = plan.checkableSettings(of: topic)
                 let isReplaced = replaced.contains(tenant.item(topic))
-                if isReplaced { try checkReplaceable(topic, consumers, image) }
+                if isReplaced { try checkReplaceable(topic, conflicts, image) }
                 do {
                     try await validate(topic, underOtherName: existing == nil || isReplaced, kafka)
                 } catch let error as BackupError where error.cause.contains(overQuota.description) {
@@ -63,13 +63,8 @@ struct TopicRestorer: Sendable {
     }
 
     func run() async throws {
-        guard !restorer.isDryRun, !tenant.topics.isEmpty else {
-            for item in tenant.topics.map({ tenant.item($0) }) {
-                report.complete(item)
-                if replaced.contains(item) { report.replace(item) }
-            }
-            return
-        }
+        guard !tenant.topics.isEmpty else { return }
+        guard !restorer.isDryRun else { return try await preview() }
         let image = try await cluster.metadata()
         let id = try image.tenant(for: tenant).id
         var filled: Set<String> = []
@@ -90,12 +85,32 @@ struct TopicRestorer: Sendable {
         if let failure { throw failure }
     }
 
+    /// Reports what `run` would: a topic stays unfinished if a group's offsets in it are rejected.
+    private func preview() async throws {
+        var conflicts: [GroupConflict] = []
+        if let id = try await cluster.metadata().tenancy[name: tenant.name]?.id {
+            conflicts = try await cluster.withKafka(in: id) {
+                try await OffsetRestorer(restorer, tenant.topics, $0).conflicts(of: tenant)
+            }
+        }
+        for conflict in conflicts {
+            try await report.attempt("group \(tenant.qualify(conflict.id.text))") {
+                throw conflict.reason.error()
+            }
+        }
+        let waiting = Set(conflicts.flatMap(\.topics))
+        for item in tenant.topics.filter({ !waiting.contains($0.name) }).map({ tenant.item($0) }) {
+            report.complete(item)
+            if replaced.contains(item) { report.replace(item) }
+        }
+    }
+
     /// Returns the topics that have all their records, which no cleanup may delete.
     private func restore(_ image: MetadataImage, _ kafka: KafkaClient) async throws -> Set<String> {
-        let consumers = try await consumersOfReplacedTopics(kafka)
+        let conflicts = try await conflictsOfReplacedTopics(kafka)
         let created = try await succeeding(tenant.topics) { topic in
             if replaced.contains(tenant.item(topic)) {
-                try checkReplaceable(topic, consumers, image)
+                try checkReplaceable(topic, conflicts, image)
                 try await replace(topic, kafka)
             } else {
                 try await createOrResume(topic, kafka)
@@ -170,25 +185,19 @@ struct TopicRestorer: Sendable {
         }
     }
 
-    private func consumersOfReplacedTopics(_ kafka: KafkaClient) async throws -> [String: ByteSlice]
-    {
+    private func conflictsOfReplacedTopics(_ kafka: KafkaClient) async throws -> [GroupConflict] {
         let topics = tenant.topics.filter { replaced.contains(tenant.item($0)) }
-        return topics.isEmpty
-            ? [:] : try await OffsetRestorer(restorer, topics, kafka).activeGroups(of: tenant)
+        return try await OffsetRestorer(restorer, topics, kafka).conflicts(of: tenant)
     }
 
     private func checkReplaceable(
         _ topic: Topic,
-        _ consumers: [String: ByteSlice],
+        _ conflicts: [GroupConflict],
         _ image: MetadataImage
     ) throws(BackupError) {
         let failure = "it was left as it is"
-        if let group = consumers[topic.name] {
-            throw BackupError(
-                failure: failure,
-                cause: "group \(group) has members",
-                fix: "stop its consumers"
-            )
+        if let conflict = conflicts.first(where: { $0.topics.contains(topic.name) }) {
+            throw conflict.reason.error(failure: "\(failure) because of group \(conflict.id)")
         }
         let source = image.topics[key: tenant.qualify(topic.name)]?.setting(
             KafkaClient.importSourceSetting

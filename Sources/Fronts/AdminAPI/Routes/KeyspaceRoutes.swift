@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
+internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -12,7 +13,9 @@ enum KeyspaceRoutes {
     private struct Row: Encodable {
         let name: String
         let revision: Int64
-        let bytes: Int64
+        let bytes: Int64?
+        let quotaBytes: Int64?
+        let alarms: [String]?
         let leader: String?
         let nodes: [String]
         let replicas: Int64?
@@ -20,7 +23,8 @@ enum KeyspaceRoutes {
         let leaderRegion: String?
 
         init(_ keyspace: KeyspaceSummary) {
-            (name, revision, bytes) = (keyspace.name, keyspace.revision, keyspace.bytes)
+            (name, revision, bytes) = (keyspace.name, keyspace.revision, keyspace.knownBytes)
+            (quotaBytes, alarms) = (keyspace.knownQuotaBytes, keyspace.knownAlarms)
             leader = keyspace.leader == 0 ? nil : keyspace.leader.hex
             nodes = keyspace.replicas.map(\.hex)
             replicas = keyspace.policy.flatMap { $0.replicas == 0 ? nil : $0.replicas }

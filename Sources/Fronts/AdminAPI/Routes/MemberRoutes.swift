@@ -3,11 +3,13 @@ internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
 internal import MartletClientCore
+internal import MartletDiagnosticReports
+internal import MartletDoctor
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 
-/// Changes of members and of the feature level; no route waits for replicas to move.
+/// The members, their changes and the feature level; no route waits for replicas to move.
 enum MemberRoutes {
     private struct NewNode: Codable { let peerUrl: String }
     private struct Finalization: Codable { let dryRun: Bool? }
@@ -19,6 +21,10 @@ enum MemberRoutes {
     }
 
     static func add(to table: inout RouteTable) {
+        table.add(.get, "nodes") { _, caller in
+            let answers = try await caller.client.withEtcd { try await $0.reports([.host]) }
+            return try .json(["items": answers.map(NodeUsage.init)])
+        }
         table.add(.post, "nodes") { request, caller in
             let url = try await request.body(NewNode.self).peerUrl
             let response: MemberAddResponse = try await caller.client.withEtcd {

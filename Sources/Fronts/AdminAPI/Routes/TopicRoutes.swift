@@ -67,9 +67,13 @@ enum TopicRoutes {
     /// Offsets are known only to the partitions' leaders, which the Kafka client asks.
     private static func rows(of names: [String], _ client: KafkaClient) async throws -> [TopicRow] {
         let topics = try await client.metadata(of: names).topics.filter { $0.errorCode == .none }
+        async let reported = client.replicaSizes(of: topics)
         async let starts = client.availableOffsets(of: .start, in: topics)
         let offsets = await (ends: client.availableOffsets(of: .end, in: topics), starts: starts)
-        return topics.map { TopicRow($0, starts: offsets.starts, ends: offsets.ends) }
+        let sizes = await reported
+        return topics.map {
+            TopicRow($0, sizes.size(of: $0), starts: offsets.starts, ends: offsets.ends)
+        }
     }
 }
 
@@ -94,9 +98,12 @@ private struct TopicRow: Encodable {
     let underReplicated: Int
     let offline: Int
     let messages: Int64?
+    let bytes: Int64?
+    let diskBytes: Int64?
 
     init(
         _ topic: MetadataResponse.Topic,
+        _ size: StoredSize,
         starts: [TopicPartition: Int64],
         ends: [TopicPartition: Int64]
     ) {
@@ -113,6 +120,7 @@ private struct TopicRow: Encodable {
             return max(0, end - start)
         }
         messages = counts.count == partitions ? counts.saturatingSum : nil
+        (bytes, diskBytes) = (size.bytes, size.diskBytes)
     }
 }
 
@@ -124,6 +132,8 @@ private struct TopicView: Encodable {
         let inSyncReplicas: [Int32]
         let start: Int64?
         let end: Int64?
+        let bytes: Int64?
+        let diskBytes: Int64?
     }
 
     struct Setting: Encodable {
@@ -141,19 +151,24 @@ private struct TopicView: Encodable {
 
     init(_ name: String, _ client: KafkaClient, _ admin: NodeClient) async throws {
         let topic = try await client.topic(name)
+        async let reported = client.replicaSizes(of: [topic])
         async let starts = client.availableOffsets(of: .start, in: [topic])
         let offsets = await (ends: client.availableOffsets(of: .end, in: [topic]), starts: starts)
         self.name = name
         id = "\(topic.topicID)"
         self.internal = topic.isInternal
+        let sizes = await reported
         partitions = topic.partitions.map {
-            Partition(
+            let size = sizes.size(of: $0, in: name)
+            return Partition(
                 partition: $0.index,
                 leader: $0.leaderID < 0 ? nil : $0.leaderID,
                 replicas: $0.replicaNodes,
                 inSyncReplicas: $0.isrNodes,
                 start: offsets.starts[TopicPartition(name, $0.index)],
-                end: offsets.ends[TopicPartition(name, $0.index)]
+                end: offsets.ends[TopicPartition(name, $0.index)],
+                bytes: size.bytes,
+                diskBytes: size.diskBytes
             )
         }
         do {

@@ -62,6 +62,7 @@ final class KeyspaceSurvey {
         _ completion: @escaping ([KeyspaceState]) -> Void
     ) {
         let (shard, locator) = (front.context.shard, KeyspaceLocator(front.context))
+        let quota = shard.quotaBytes
         let results = ResultCollector(count: keyspaces.count, completion: completion)
         for (slot, record) in keyspaces.enumerated() {
             let (group, identity) = (record.group, shard.metadata?.identity(of: record))
@@ -70,14 +71,15 @@ final class KeyspaceSurvey {
                 let summary = KeyspaceSummary(
                     record,
                     identity,
-                    KeyspaceReport(of: group, on: shard)
+                    KeyspaceReport(of: group, on: shard),
+                    quota
                 )
                 let isHalted = !isPlaced && shard.isHalted(group)
                 results.set(KeyspaceState(summary: summary, isHalted: isHalted), at: slot)
                 continue
             }
             front.forwarding.inspector.inspect(group, isLinearizable: false) { report in
-                let summary = KeyspaceSummary(record, identity, report ?? KeyspaceReport())
+                let summary = KeyspaceSummary(record, identity, report ?? KeyspaceReport(), quota)
                 results.set(KeyspaceState(summary: summary, isHalted: false), at: slot)
             }
         }
@@ -85,14 +87,21 @@ final class KeyspaceSurvey {
 }
 
 extension KeyspaceSummary {
-    fileprivate init(_ record: KeyspaceRecord, _ identity: String?, _ report: KeyspaceReport) {
+    fileprivate init(
+        _ record: KeyspaceRecord,
+        _ identity: String?,
+        _ report: KeyspaceReport,
+        _ quotaBytes: Int?
+    ) {
         self.init(
             name: record.name,
             group: record.group.number,
             leader: report.leader?.number ?? 0,
             revision: report.revision,
             bytes: report.byteCount,
-            isImporting: report.isImporting
+            isImporting: report.isImporting,
+            alarms: report.alarms,
+            quotaBytes: Int64(quotaBytes ?? -1)
         )
         if let identity, let origin = report.origin { self.identity = "\(identity)/\(origin)" }
     }

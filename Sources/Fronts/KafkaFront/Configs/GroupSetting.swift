@@ -157,7 +157,7 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
     }
 
     func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
-        let text = kind.canonical(value)
+        let text = kind.canonical(value, of: rawValue)
         if let number = try number(text, in: cluster) { return number }
         if Bool(text) != nil { return text }
         throw AdminError(.invalidConfig, "invalid \(rawValue): expected true or false")

@@ -4,6 +4,7 @@ internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletStreams
+internal import MartletUserInput
 
 /// The effective settings of a share group.
 struct ShareGroupSettings: Sendable {
@@ -108,7 +109,7 @@ enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
     }
 
     func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
-        let text = kind.canonical(value)
+        let text = kind.canonical(value, of: rawValue)
         let invalid = { (expected: String) in
             AdminError(.invalidConfig, "invalid \(rawValue): expected \(expected)")
         }
@@ -120,6 +121,13 @@ enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
                 throw invalid("a topic name that does not start with two underscores")
             }
         case .offsetReset:
+            let prefix = "by_duration:"
+            let age = String(text.dropFirst(prefix.count))
+            if text.hasPrefix(prefix), Int(age) == nil,
+                let seconds = Interval.count(of: .seconds, in: age)
+            {
+                return "\(prefix)PT\(seconds)S"
+            }
             guard ShareGroupSettings.OffsetReset(text) != nil else {
                 throw invalid("earliest, latest, or a duration such as by_duration:PT6H")
             }

@@ -1,6 +1,7 @@
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletTiering
+internal import MartletUserInput
 
 /// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
 public struct ClusterSetting: Sendable {
@@ -85,14 +86,16 @@ public struct ClusterSetting: Sendable {
 
     /// Returns the setting to store, or throws INVALID_CONFIG.
     func validated(_ text: String) throws(AdminError) -> TopicSetting {
-        let value = kind.canonical(text)
+        let value = kind.canonical(text, of: name)
         guard value.utf8.count <= bytesMax else {
             throw AdminError(
                 .invalidConfig,
                 "the value of \(name) is longer than \(bytesMax) bytes"
             )
         }
-        if let reason = objection(value) { throw AdminError.invalid(name, value, reason) }
+        if let reason = objection(value) {
+            throw AdminError.invalid(name, value, reason + SettingUnit.hint(for: value, of: name))
+        }
         return TopicSetting(name: name, value: value)
     }
 

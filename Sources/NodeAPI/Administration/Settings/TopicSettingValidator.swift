@@ -2,6 +2,7 @@ internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
+internal import MartletUserInput
 
 /// Checks the topic settings in a request.
 struct TopicSettingValidator {
@@ -27,7 +28,7 @@ struct TopicSettingValidator {
                 )
             )
         }
-        let value = definition.kind.canonical(value ?? definition.initial)
+        let value = definition.kind.canonical(value ?? definition.initial, of: name)
         guard value.utf8.count <= AdminLimits.settingBytesMax else {
             let limit = AdminLimits.settingBytesMax
             return .failure(
@@ -35,7 +36,9 @@ struct TopicSettingValidator {
             )
         }
         if let objection = definition.objection(value) {
-            return .failure(.invalid(name, value, objection))
+            return .failure(
+                .invalid(name, value, objection + SettingUnit.hint(for: value, of: name))
+            )
         }
         return .success(TopicSetting(name: name, value: value))
     }

@@ -1,6 +1,7 @@
 public import MartletController
 public import MartletGroups
 public import MartletStreams
+internal import MartletUserInput
 
 /// What a topic's settings mean, Kafka's defaults where nothing was said.
 ///
@@ -104,12 +105,17 @@ public struct TopicSettingDefinition: Sendable {
         /// The form in which a value is stored: Kafka ignores whitespace around values and list items.
         public func canonical(_ value: String) -> String {
             switch self {
-            case .boolean: value.withoutOuterBlanks.lowercased()
+            case .boolean: value.trimmed.lowercased()
             case .list:
                 value.split(separator: ",", omittingEmptySubsequences: false)
-                    .map(\.withoutOuterBlanks).joined(separator: ",")
-            case .string, .int, .long, .double: value.withoutOuterBlanks
+                    .map(\.trimmed).joined(separator: ",")
+            case .string, .int, .long, .double: value.trimmed
             }
+        }
+
+        /// Also converts a duration or size to the unit of the setting `name`.
+        public func canonical(_ value: String, of name: String) -> String {
+            SettingUnit.plain(canonical(value), of: name)
         }
     }
 
@@ -337,15 +343,6 @@ public struct TopicSettingDefinition: Sendable {
             }
             return nil
         }
-    }
-}
-
-extension StringProtocol {
-    fileprivate var withoutOuterBlanks: String {
-        guard let first = firstIndex(where: { !$0.isWhitespace }),
-            let last = lastIndex(where: { !$0.isWhitespace })
-        else { return "" }
-        return String(self[first...last])
     }
 }
 

@@ -14,6 +14,14 @@ extension TenantSummary {
                 limits: $0.quotas.limits
             )
         }
+        clientQuotas = tenant.clientQuotas.map { entry in
+            ClientQuotaLimits(
+                client: entry.entity.client.text,
+                user: entry.entity.user.map { UserQuotaLimits.listedNames[$0.text] ?? $0.text }
+                    ?? "",
+                limits: entry.quotas.limits
+            )
+        }
     }
 
     /// Sorted by name, and without the users' quotas; the users are counted in one pass.

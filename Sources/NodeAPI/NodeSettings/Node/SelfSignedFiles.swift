@@ -15,7 +15,12 @@ public struct SelfSignedFiles: Sendable, Hashable {
             let directory = settings[.dataDirectory] ?? settings.defaultValue(.dataDirectory)
         else { return nil }
         folder = try settings.path(directory) + (forPeers ? "/fixtures/peer" : "/fixtures/client")
-        let years = settings.nonEmpty(EtcdSettings.selfSignedYears)
-        days = 365 * (try years?.integer(in: 1...1_000, example: 10) ?? 1)
+        let validity = settings.nonEmpty(EtcdSettings.selfSignedYears)
+        if let validity, Interval.nanoseconds(in: validity.text) != nil {
+            days = try validity.count(of: .days, in: 1...365_000, example: "90d")
+        } else {
+            // As in etcd, a bare number counts years.
+            days = 365 * (try validity?.integer(in: 1...1_000, example: 10) ?? 1)
+        }
     }
 }

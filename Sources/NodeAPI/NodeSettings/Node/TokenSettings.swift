@@ -14,7 +14,7 @@ public struct TokenSettings: Sendable {
 
     init(_ settings: Settings) throws(CLIError) {
         let seconds = try settings.nonEmpty(EtcdSettings.tokenSeconds)?
-            .integer(in: 0...Self.secondsMax, example: 300)
+            .count(of: .seconds, in: 0...Self.secondsMax, example: "5m")
         if let seconds, seconds > 0 { lifetimeNanoseconds = UInt64(seconds) * 1_000_000_000 }
         guard let value = settings.nonEmpty(EtcdSettings.token), value.text != "simple" else {
             return

@@ -123,6 +123,23 @@ public struct SettingValue: Sendable, Equatable {
         return nanoseconds
     }
 
+    /// Parses a number of `unit`, or a duration that is a whole number of them.
+    func count(
+        of unit: Interval.Unit,
+        in range: ClosedRange<Int>,
+        example: String
+    ) throws(CLIError) -> Int {
+        guard let count = yamlInteger ?? Interval.count(of: unit, in: text), range.contains(count)
+        else {
+            throw invalid(
+                "duration",
+                expected: "\(range.lowerBound) to \(range.upperBound) whole \(unit)",
+                example: example
+            )
+        }
+        return count
+    }
+
     /// Parses a number of milliseconds, as etcd takes it, or a duration with a unit.
     func milliseconds(in range: ClosedRange<Int>, example: Int) throws(CLIError) -> Int {
         let withUnit = Interval.nanoseconds(in: text).map { Int($0 / 1_000_000) }

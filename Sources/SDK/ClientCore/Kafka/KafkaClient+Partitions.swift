@@ -56,9 +56,9 @@ extension KafkaClient {
                 timeoutMs: timeoutMilliseconds
             )
         }
-        let responses: [ListOffsetsResponse] = await callLeaders(requests)
+        let responses: [Int32: ListOffsetsResponse] = await callAvailable(requests)
         var offsets: [TopicPartition: Int64] = [:]
-        for topic in responses.flatMap(\.topics) {
+        for topic in responses.values.flatMap(\.topics) {
             for partition in topic.partitions where partition.errorCode == KafkaErrorCode.none {
                 offsets[TopicPartition(topic.name.text, partition.index)] = partition.offset
             }
@@ -94,9 +94,9 @@ extension KafkaClient {
                 topics: [FetchRequest.Topic(name: name, partitions: $0)]
             )
         }
-        let responses: [FetchResponse] = await callLeaders(requests)
+        let responses: [Int32: FetchResponse] = await callAvailable(requests)
         var fetched: [Int32: FetchedPartition] = [:]
-        for answer in responses.flatMap(\.topics).flatMap(\.partitions) {
+        for answer in responses.values.flatMap(\.topics).flatMap(\.partitions) {
             guard let position = positions[answer.index], !answer.errorCode.isRetriable,
                 answer.errorCode != .offsetOutOfRange
             else { continue }
@@ -110,15 +110,16 @@ extension KafkaClient {
         return fetched
     }
 
-    private nonisolated func callLeaders<Request: KafkaMessage, Response: KafkaMessage>(
+    /// Sends each broker its request at once, and omits the brokers that do not answer.
+    nonisolated func callAvailable<Request: KafkaMessage, Response: KafkaMessage>(
         _ requests: [Int32: Request]
-    ) async -> [Response] {
-        await withTaskGroup(of: Response?.self) { group in
-            for (leader, request) in requests where leader >= 0 {
-                group.addTask { try? await self.call(request, at: leader) }
+    ) async -> [Int32: Response] {
+        await withTaskGroup(of: (Int32, Response?).self) { group in
+            for (broker, request) in requests where broker >= 0 {
+                group.addTask { (broker, try? await self.call(request, at: broker)) }
             }
-            var responses: [Response] = []
-            for await response in group { if let response { responses.append(response) } }
+            var responses: [Int32: Response] = [:]
+            for await (broker, response) in group { responses[broker] = response }
             return responses
         }
     }

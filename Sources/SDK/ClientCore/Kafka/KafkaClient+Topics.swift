@@ -52,8 +52,7 @@ extension KafkaClient {
         guard let created = response.topics.first else {
             throw .invalidResponse("CreateTopics lacks the requested topic")
         }
-        // The topic exists and is still electing leaders, which later requests wait for.
-        if created.errorCode == .requestTimedOut, created.numPartitions > 0 { return created }
+        if created.isElecting { return created }
         try created.errorCode.check(created.errorMessage, about: "topic '\(name)'")
         return created
     }
@@ -145,6 +144,11 @@ extension KafkaClient {
     public nonisolated var timeoutMilliseconds: Int32 {
         Int32(clamping: access.timeoutSeconds * 1_000)
     }
+}
+
+extension CreateTopicsResponse.Topic {
+    /// Whether the topic exists but some partitions have no leader yet, which later requests wait for.
+    public var isElecting: Bool { errorCode == .requestTimedOut && numPartitions > 0 }
 }
 
 extension DescribeConfigsResponse.Config {

@@ -43,15 +43,9 @@ public enum WorkloadFile {
         return workload
     }
 
-    /// Parses a duration in Go's syntax with optional days in front, such as `90s` or `1d12h`.
+    /// Parses a duration that may contain spaces, such as `90 s` or `1d 12h`.
     public static func seconds(in text: String) -> Double? {
-        let text = text.filter { !$0.isWhitespace }
-        let parts = text.split(separator: "d", maxSplits: 1, omittingEmptySubsequences: false)
-        let days = parts.count == 2 ? Interval.nanoseconds(in: "\(parts[0])h") : 0
-        let last = String(parts.last ?? "")
-        let rest = parts.count == 2 && last.isEmpty ? 0 : Interval.nanoseconds(in: last)
-        guard let days, let rest else { return nil }
-        return (Double(days) * 24 + Double(rest)) / 1e9
+        Interval.nanoseconds(in: text.filter { !$0.isWhitespace }).map { Double($0) / 1e9 }
     }
 
     private static func bursts(

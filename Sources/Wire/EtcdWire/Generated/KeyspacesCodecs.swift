@@ -23,6 +23,8 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
             case 58: try reader.read(&policy)
             case 64: try reader.read(&isImporting)
             case 74: try reader.read(&identity)
+            case 82: try reader.read(&alarms)
+            case 88: try reader.read(&quotaBytes)
             default: try reader.skip(tag)
             }
         }
@@ -39,6 +41,8 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, policy)
         length += WireLength.field(1, isImporting)
         length += WireLength.field(1, identity)
+        length += WireLength.field(1, alarms)
+        length += WireLength.field(1, quotaBytes)
         return length
     }
 
@@ -52,6 +56,8 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         writer.field(58, policy)
         writer.field(64, isImporting)
         writer.field(74, identity)
+        writer.field(82, alarms)
+        writer.field(88, quotaBytes)
     }
 }
 

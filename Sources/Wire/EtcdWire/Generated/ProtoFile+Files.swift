@@ -556,40 +556,41 @@ extension ProtoFile {
                 SetKeyspacePolicyResponse
                 """,
             content: """
-                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{c5}\u{1}\n\u{f}KeyspaceSummary\
+                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{ea}\u{1}\n\u{f}KeyspaceSummary\
                 \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
                 \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\
                 \u{4}\u{12}\u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
                 \u{5}bytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}replicas\u{18}\u{6}\
                 \u{20}\u{3}(\u{4}\u{12}*\n\u{6}policy\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{1a}.mar\
                 tlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}is_importing\u{18}\u{8}\u{20}\u{1}(\
-                \u{8}\u{12}\u{10}\n\u{8}identity\u{18}\u{9}\u{20}\u{1}(\u{9}\"J\n\u{e}Keyspa\
-                cePolicy\u{12}\u{10}\n\u{8}replicas\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\
-                \u{7}regions\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{15}\n\u{d}leader_region\
-                \u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}CreateKeyspaceRequest\u{12}\u{c}\n\
-                \u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeyspaceResponse\u{12}\
-                -\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumma\
-                ry\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspacesResponse\u{12}\
-                .\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumm\
-                ary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
-                \u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse\"W\n\u{1b}CreatePlacedKeyspa\
-                ceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}pol\
-                icy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\
-                \u{1}\n\u{18}SetKeyspacePolicyRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
-                \u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v\
-                1.KeyspacePolicy\u{12}\u{14}\n\u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\
-                \u{12}\u{13}\n\u{b}set_regions\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\
-                \u{11}set_leader_region\u{18}\u{5}\u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePol\
-                icyResponse\u{12}*\n\u{6}policy\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v\
-                1.KeyspacePolicy2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\
-                \u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceRe\
-                sponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.ListKeyspacesReques\
-                t\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}DropKeyspace\u{12}\
-                \u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1.DropKeyspaceRes\
-                ponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.CreatePlacedKeysp\
-                aceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\n\u{11}SetKeyspa\
-                cePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.martlet.v1.SetKey\
-                spacePolicyResponseb\u{6}proto3
+                \u{8}\u{12}\u{10}\n\u{8}identity\u{18}\u{9}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\
+                \u{6}alarms\u{18}\n\u{20}\u{3}(\u{9}\u{12}\u{13}\n\u{b}quota_bytes\u{18}\
+                \u{b}\u{20}\u{1}(\u{3}\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\
+                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\
+                \u{9}\u{12}\u{15}\n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}\
+                CreateKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\
+                \u{16}CreateKeyspaceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\
+                \u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\
+                \"G\n\u{15}ListKeyspacesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\
+                \u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspa\
+                ceResponse\"W\n\u{1b}CreatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\
+                \u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\
+                \u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyReques\
+                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\
+                \u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\
+                \u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\
+                \u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\
+                \u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\
+                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\
+                \u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceR\
+                equest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\
+                \u{12}\u{20}.martlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspaces\
+                Response\u{12}Q\n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceReques\
+                t\u{1a}\u{20}.martlet.v1.DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeys\
+                pace\u{12}'.martlet.v1.CreatePlacedKeyspaceRequest\u{1a}\".martlet.v1.Create\
+                KeyspaceResponse\u{12}`\n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspa\
+                cePolicyRequest\u{1a}%.martlet.v1.SetKeyspacePolicyResponseb\u{6}proto3
                 """
         ),
         ProtoFile(
@@ -791,10 +792,10 @@ extension ProtoFile {
                 Tenants.SuspendTenant Tenants.DeleteTenant Tenants.AddACLs Tenants.ListACLs \
                 Tenants.RemoveACLs Tenants.SetQuotas DescribeSecurityRequest \
                 DescribeSecurityResponse SetSecurityRequest QuotaLimit UserQuotaLimits \
-                TenantSummary TenantResponse CreateTenantRequest ListTenantsRequest \
-                ListTenantsResponse DescribeTenantRequest UpdateTenantRequest \
-                SuspendTenantRequest DeleteTenantRequest SetQuotasRequest TenantACL \
-                AddACLsRequest ListACLsRequest RemoveACLsRequest ACLsResponse
+                ClientQuotaLimits TenantSummary TenantResponse CreateTenantRequest \
+                ListTenantsRequest ListTenantsResponse DescribeTenantRequest \
+                UpdateTenantRequest SuspendTenantRequest DeleteTenantRequest SetQuotasRequest \
+                TenantACL AddACLsRequest ListACLsRequest RemoveACLsRequest ACLsResponse
                 """,
             content: """
                 \n\u{d}tenants.proto\u{12}\nmartlet.v1\"\u{19}\n\u{17}DescribeSecurityReques\
@@ -809,33 +810,37 @@ extension ProtoFile {
                 \u{9}\")\n\nQuotaLimit\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\
                 \u{12}\u{d}\n\u{5}value\u{18}\u{2}\u{20}\u{1}(\u{4}\"G\n\u{f}UserQuotaLimits\
                 \u{12}\u{c}\n\u{4}user\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}&\n\u{6}limits\u{18}\
-                \u{2}\u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{a7}\u{2}\n\u{d}Tenan\
-                tSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\n\n\u{2}id\
-                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{14}\n\u{c}is_suspended\u{18}\u{3}\u{20}\
-                \u{1}(\u{8}\u{12}\u{e}\n\u{6}admins\u{18}\u{4}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\
-                \u{7}regions\u{18}\u{5}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\u{6}\
-                \u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\u{12}0\n\u{b}user_quotas\
-                \u{18}\u{7}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.UserQuotaLimits\u{12}\u{16}\n\
-                \u{e}keyspace_count\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{13}\n\u{b}topic_coun\
-                t\u{18}\u{9}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}partition_count\u{18}\n\
-                \u{20}\u{1}(\u{3}\u{12}\u{12}\n\nuser_count\u{18}\u{b}\u{20}\u{1}(\u{3}\
-                \u{12}\u{11}\n\u{9}acl_count\u{18}\u{c}\u{20}\u{1}(\u{3}\";\n\u{e}TenantResp\
-                onse\u{12})\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{19}.martlet.v1.Tenan\
-                tSummary\"l\n\u{13}CreateTenantRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\
-                \u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\
-                \u{f}\n\u{7}regions\u{18}\u{3}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\
-                \u{4}\u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{14}\n\u{12}ListTenan\
-                tsRequest\"A\n\u{13}ListTenantsResponse\u{12}*\n\u{7}tenants\u{18}\u{1}\
-                \u{20}\u{3}(\u{b}2\u{19}.martlet.v1.TenantSummary\"%\n\u{15}DescribeTenantRe\
-                quest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"m\n\u{13}UpdateTena\
-                ntRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\
-                \u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\u{7}regions\u{18}\u{3}\
-                \u{20}\u{3}(\u{9}\u{12}\u{12}\n\nset_admins\u{18}\u{4}\u{20}\u{1}(\u{8}\
-                \u{12}\u{13}\n\u{b}set_regions\u{18}\u{5}\u{20}\u{1}(\u{8}\":\n\u{14}Suspend\
-                TenantRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{14}\
-                \n\u{c}is_suspended\u{18}\u{2}\u{20}\u{1}(\u{8}\"#\n\u{13}DeleteTenantReques\
-                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"i\n\u{10}SetQuotasReque\
-                st\u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}user\
+                \u{2}\u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"Y\n\u{11}ClientQuotaLim\
+                its\u{12}\u{e}\n\u{6}client\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}use\
+                r\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}&\n\u{6}limits\u{18}\u{3}\u{20}\u{3}(\
+                \u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{dd}\u{2}\n\u{d}TenantSummary\u{12}\
+                \u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\n\n\u{2}id\u{18}\u{2}\
+                \u{20}\u{1}(\u{4}\u{12}\u{14}\n\u{c}is_suspended\u{18}\u{3}\u{20}\u{1}(\u{8}\
+                \u{12}\u{e}\n\u{6}admins\u{18}\u{4}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\u{7}region\
+                s\u{18}\u{5}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\u{6}\u{20}\u{3}(\
+                \u{b}2\u{16}.martlet.v1.QuotaLimit\u{12}0\n\u{b}user_quotas\u{18}\u{7}\u{20}\
+                \u{3}(\u{b}2\u{1b}.martlet.v1.UserQuotaLimits\u{12}\u{16}\n\u{e}keyspace_cou\
+                nt\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{13}\n\u{b}topic_count\u{18}\u{9}\
+                \u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}partition_count\u{18}\n\u{20}\u{1}(\u{3}\
+                \u{12}\u{12}\n\nuser_count\u{18}\u{b}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}acl\
+                _count\u{18}\u{c}\u{20}\u{1}(\u{3}\u{12}4\n\u{d}client_quotas\u{18}\u{d}\
+                \u{20}\u{3}(\u{b}2\u{1d}.martlet.v1.ClientQuotaLimits\";\n\u{e}TenantRespons\
+                e\u{12})\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{19}.martlet.v1.TenantSu\
+                mmary\"l\n\u{13}CreateTenantRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
+                \u{1}(\u{9}\u{12}\u{e}\n\u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\
+                \u{7}regions\u{18}\u{3}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\u{4}\
+                \u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{14}\n\u{12}ListTenantsReq\
+                uest\"A\n\u{13}ListTenantsResponse\u{12}*\n\u{7}tenants\u{18}\u{1}\u{20}\
+                \u{3}(\u{b}2\u{19}.martlet.v1.TenantSummary\"%\n\u{15}DescribeTenantRequest\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"m\n\u{13}UpdateTenantReq\
+                uest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}admi\
+                ns\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\u{7}regions\u{18}\u{3}\u{20}\
+                \u{3}(\u{9}\u{12}\u{12}\n\nset_admins\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\
+                \u{13}\n\u{b}set_regions\u{18}\u{5}\u{20}\u{1}(\u{8}\":\n\u{14}SuspendTenant\
+                Request\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{14}\n\u{c}\
+                is_suspended\u{18}\u{2}\u{20}\u{1}(\u{8}\"#\n\u{13}DeleteTenantRequest\u{12}\
+                \u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"i\n\u{10}SetQuotasRequest\
+                \u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}user\
                 \u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}&\n\u{6}limits\u{18}\u{3}\u{20}\u{3}(\u{b}\
                 2\u{16}.martlet.v1.QuotaLimit\u{12}\u{f}\n\u{7}removed\u{18}\u{4}\u{20}\u{3}\
                 (\u{9}\"\u{8c}\u{1}\n\u{9}TenantACL\u{12}\u{15}\n\u{d}resource_type\u{18}\

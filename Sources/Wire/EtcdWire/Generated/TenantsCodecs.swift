@@ -63,6 +63,39 @@ extension UserQuotaLimits: WireMessage, MergingMessage {
     }
 }
 
+extension ClientQuotaLimits: WireMessage, MergingMessage {
+    static var blank: ClientQuotaLimits { ClientQuotaLimits() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&client)
+            case 18: try reader.read(&user)
+            case 26: try reader.read(&limits)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, client)
+        length += WireLength.field(1, user)
+        length += WireLength.field(1, limits)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, client)
+        writer.field(18, user)
+        writer.field(26, limits)
+    }
+}
+
 extension TenantSummary: WireMessage, MergingMessage {
     static var blank: TenantSummary { TenantSummary() }
 
@@ -85,6 +118,7 @@ extension TenantSummary: WireMessage, MergingMessage {
             case 80: try reader.read(&partitionCount)
             case 88: try reader.read(&userCount)
             case 96: try reader.read(&aclCount)
+            case 106: try reader.read(&clientQuotas)
             default: try reader.skip(tag)
             }
         }
@@ -104,6 +138,7 @@ extension TenantSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, partitionCount)
         length += WireLength.field(1, userCount)
         length += WireLength.field(1, aclCount)
+        length += WireLength.field(1, clientQuotas)
         return length
     }
 
@@ -120,6 +155,7 @@ extension TenantSummary: WireMessage, MergingMessage {
         writer.field(80, partitionCount)
         writer.field(88, userCount)
         writer.field(96, aclCount)
+        writer.field(106, clientQuotas)
     }
 }
 

@@ -1,3 +1,4 @@
+internal import Logging
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
@@ -11,7 +12,10 @@ public struct StreamsAdmin: Sendable {
 
     var core: KafkaClient { client.core }
 
-    /// Creates a topic.
+    /// Creates a topic, and waits for its partitions to elect leaders.
+    ///
+    /// If that takes longer than a request may, the topic exists all the same, so the call logs a warning
+    /// and returns. Producers and consumers wait for the leaders, and ``describeTopic(_:)`` shows them.
     ///
     /// - Parameters:
     ///   - name: The topic's name.
@@ -26,14 +30,19 @@ public struct StreamsAdmin: Sendable {
         configs: [String: String] = [:]
     ) async throws {
         try MartletError.validate(name: name, of: "topic")
-        try await client.perform("create_topic", isIdempotent: false) {
-            _ = try await core.createTopic(
+        let created = try await client.perform("create_topic", isIdempotent: false) {
+            try await core.createTopic(
                 name,
                 partitions: partitions ?? -1,
                 replicas: replicationFactor ?? -1,
                 settings: configs.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
             )
         }
+        guard created.isElecting else { return }
+        client.configuration.logger.warning(
+            "the topic was created, but some partitions are still electing a leader",
+            metadata: ["topic": .string(name)]
+        )
     }
 
     /// Deletes a topic with all its records.
@@ -160,11 +169,6 @@ public struct StreamsAdmin: Sendable {
         guard offset >= 0 else {
             throw MartletError(.invalidArgument, "the offset must not be negative")
         }
-        let topic = DeleteRecordsRequest.Topic(
-            name: ByteSlice(partition.topic),
-            partitions: [.init(index: partition.partition, offset: offset)]
-        )
-        let request = DeleteRecordsRequest(topics: [topic], timeoutMs: core.timeoutMilliseconds)
         return try await client.perform("delete_records") {
             let all = try await core.topic(partition.topic).partitions
             guard let leader = all.first(where: { $0.index == partition.partition })?.leaderID
@@ -175,14 +179,11 @@ public struct StreamsAdmin: Sendable {
                     count: all.count
                 )
             }
-            let response: DeleteRecordsResponse = try await core.call(request, at: leader)
-            guard let answer = response.topics.first?.partitions.first else {
-                throw KafkaClientError.invalidResponse(
-                    "DeleteRecords lacks the requested partition"
-                )
-            }
-            try answer.errorCode.check(about: "records of \(partition)")
-            return answer.lowWatermark
+            return try await core.deleteRecords(
+                in: .init(partition.topic, partition.partition),
+                before: offset,
+                at: leader
+            )
         }
     }
 }

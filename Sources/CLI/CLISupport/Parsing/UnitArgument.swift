@@ -1,0 +1,27 @@
+import ArgumentParser
+import MartletUserInput
+
+/// Transforms for options that take a duration or size, or a bare number in the unit that each names.
+package enum UnitArgument {
+    package static func seconds(_ text: String) throws -> Int {
+        try require(Interval.count(of: .seconds, in: text), "whole seconds, such as 30, 30s or 5m")
+    }
+
+    package static func fractionalSeconds(_ text: String) throws -> Double {
+        let seconds = Double(text) ?? Interval.nanoseconds(in: text).map { Double($0) / 1e9 }
+        return try require(seconds, "seconds, or a duration such as 500ms or 5m")
+    }
+
+    package static func days(_ text: String) throws -> Int {
+        try require(Interval.count(of: .days, in: text), "whole days, such as 90, 90d or 2w")
+    }
+
+    package static func bytes(_ text: String) throws -> Int {
+        try require(ByteSize.bytes(in: text), "bytes, or a size such as 4KiB or 1MB")
+    }
+
+    private static func require<Value>(_ value: Value?, _ expected: String) throws -> Value {
+        guard let value else { throw ValidationError("expected \(expected)") }
+        return value
+    }
+}
