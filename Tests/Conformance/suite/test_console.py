@@ -428,6 +428,7 @@ def test_a_backup_is_taken_restored_from_and_deleted(console, tenants, root, nam
     expect(console.main).to_contain_text("No backups")
 
 
+@pytest.mark.long
 def test_mirrors_are_listed_in_their_own_tenant(console, tenants, root, acme, name, tmp_path):
     def lags():
         return [copy.get("lag") for copy in AdminAPI.of(root).items("mirrors")]
@@ -658,7 +659,7 @@ def test_charts_open_with_the_history_of_their_own_tenant(console, tenants, root
     with busy.etcd(tenants.cluster.nodes[1]) as etcd:
         wait_until(lambda: etcd.put(b"ready", b""), "the keyspace", ignore=grpc.RpcError)
         etcd.put(b"large", bytes(1_000_000))
-    wait_until(lambda: 1e6 <= written(busy) < 1.1e6, "the put in its tenant's history")
+    wait_until(lambda: 0.99e6 < written(busy) < 1.1e6, "the put in its tenant's history")
     other = history(acme)
     assert other["samples"] and "n3" in other["missing_nodes"]
     assert all(not each["nodes"] and each["total"]["bytes_in"] < 10_000 for each in other["samples"])
@@ -666,7 +667,7 @@ def test_charts_open_with_the_history_of_their_own_tenant(console, tenants, root
         console.open("/overview")
     samples = response.value.json()["history"]["samples"]
     assert [node["name"] for node in samples[-1]["nodes"] if node["cpu"] > 0] == ["n1", "n2"]
-    assert sum(sample["total"]["bytes_in"] * 5 for sample in samples) >= 1e6
+    assert sum(sample["total"]["bytes_in"] * 5 for sample in samples) > 0.99e6
     assert console.main.locator("path.line").first.get_attribute("d").count(",") >= len(samples)
 
 

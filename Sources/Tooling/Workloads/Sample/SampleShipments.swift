@@ -20,7 +20,8 @@ enum SampleShipments {
     static func prepare(with client: ServicesClient) async throws -> SampleTopic {
         _ = try await register(fields.dropLast(), with: client)
         let id = try await register(fields, with: client).id
-        let header: [UInt8] = [0] + withUnsafeBytes(of: id.bigEndian) { Array($0) }
+        let header: [UInt8] =
+            [0] + [24, 16, 8, 0].map { (shift: UInt32) in UInt8(id >> shift & 0xff) }
         return SampleTopic(name: topic, partitions: 2, rate: 2, period: 170) { number, time in
             let order = 100_000 + Int(number) * 4
             var body = ByteWriter()
