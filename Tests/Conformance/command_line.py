@@ -158,8 +158,9 @@ def _node(checks, folder):
         _directories(checks, folder, "third", cluster)
         _keys(checks, etcd)
         command_line_streams.compare(checks, kafka, run, refused)
-        wrong = run("kv", "get", "a", "--endpoints", http)
-        refused(checks, "the wrong port", wrong, f"{http} is an HTTP port", 69)
+        checks.equal("command line, the HTTP address serves too",
+                     run("kv", "get", "bytes", "--values-only", "--endpoints", http)[0],
+                     b"a\xc3\xbf\n")
         code, log = node.end()
         checks.check("command line, Ctrl-C ends a node in order", code == 0, log)
         checks.check("command line, and it says so", "msg=stopped" in log, log)

@@ -206,7 +206,7 @@ public actor BackupJobs {
                     job.record(finished)
                 }
             } catch {
-                metrics.noteFailure()
+                metrics.noteFailure(job.isCancelled ? nil : BackupError(error))
                 throw error
             }
             guard !options.isShared else { return }
@@ -278,7 +278,7 @@ public actor BackupJobs {
             throw BackupError(
                 failure: "the cluster cannot take or restore backups yet",
                 cause: "they need feature level \(FeatureLevel.dataMovement), on every node",
-                fix: "finish the upgrade: martlet cluster upgrade"
+                fix: "finish the upgrade: martlet cluster upgrade finalize"
             )
         }
         guard options.isShared || image.members.count <= 1 else {

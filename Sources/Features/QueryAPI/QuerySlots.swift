@@ -15,7 +15,7 @@ final class QuerySlots: Sendable {
         guard count > 0 else {
             throw APIError(
                 .forbidden,
-                "this node runs no queries (--admin-api-queries 0): use 'martlet query'"
+                "this node runs no queries (--admin-api-queries 0): use 'martlet query SQL'"
             )
         }
         let tenant = BudgetHolder.tenant(caller.identity.tenant)

@@ -72,6 +72,7 @@ enum Program {
         for warning in RepeatedOptions.warnings(in: words, of: type(of: command)) {
             Output.warn(warning)
         }
+        Hints.complete { HintCompleter(words: words).completing($0) }
         if var command = command as? any AsyncParsableCommand {
             try await command.run()
         } else {
@@ -91,16 +92,18 @@ struct Martlet: AsyncParsableCommand {
               martlet kv put hello world   (or: etcdctl put hello world)
               martlet topic create orders && martlet produce orders hello
               martlet demo                 run three local nodes
-              martlet context create       save a cluster's endpoints and credentials
+              martlet context --help       save a cluster's endpoints and credentials
             """,
         version: Version.text,
         subcommands: [
             ServerCommands.start, ServerCommands.config, ServerCommands.demo,
             ClusterCommands.contexts, StorageCommands.kv, StorageCommands.keyspaces,
+            StorageCommands.leases, StorageCommands.alarms,
             StreamCommands.topics, StreamCommands.produce, StreamCommands.consume,
             StreamCommands.consumerGroups, StreamCommands.queues, StreamCommands.query,
             ClusterCommands.users, ClusterCommands.tenants, ClusterCommands.acls,
             ClusterCommands.quota, ClusterCommands.apply, ClusterCommands.diff,
+            ClusterCommands.export,
             ClusterCommands.cluster, ClusterCommands.doctor, ClusterCommands.top,
             ClusterCommands.debug, ClusterCommands.certs, ClusterCommands.audit,
             StorageCommands.backup, StorageCommands.snapshot, StreamCommands.mirror,

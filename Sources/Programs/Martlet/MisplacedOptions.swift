@@ -8,15 +8,22 @@ enum MisplacedOptions {
         "--token-file", "--keyspace", "--timeout", "--output", "-o",
     ]
 
-    /// Moves connection and output options from before the command to after it, as etcdctl allows.
+    /// Moves connection and output options from before or within the command's name to after it.
     static func reordered(_ words: [String]) -> [String] {
-        var count = 0
-        while count < words.count, global.contains(words[count].prefix { $0 != "=" }) {
-            count += words[count].contains("=") ? 1 : 2
+        var (name, moved, rest) = ([String](), [String](), words[...])
+        while let word = rest.first {
+            if global.contains(word.prefix { $0 != "=" }) {
+                let count = word.contains("=") ? 1 : 2
+                moved += rest.prefix(count)
+                rest = rest.dropFirst(count)
+                continue
+            }
+            guard !word.hasPrefix("-") else { break }
+            name.append(rest.removeFirst())
+            let command = try? CommandPath.check(name, under: Martlet.self).command
+            if command?.configuration.subcommands.isEmpty != false { break }
         }
-        let rest = words.dropFirst(count)
-        let command = rest.prefix { !$0.hasPrefix("-") }
-        return Array(command + words.prefix(count) + rest.dropFirst(command.count))
+        return name + moved + rest
     }
 
     /// Throws for the first unknown long option, whose value the parser would blame instead.

@@ -1,7 +1,7 @@
 public import NIOSSL
 internal import NIOCore
 
-/// Finds out what listens at an endpoint, to explain a failed connection.
+/// Finds out what listens at an endpoint.
 ///
 /// It never logs in.
 public struct EndpointProbe: Sendable {
@@ -30,18 +30,28 @@ public struct EndpointProbe: Sendable {
     /// - Parameter tls: Nil for plaintext.
     /// - Returns: `.etcd` in preference to `.http`, because the etcd port serves both.
     public func service(tls: NIOSSLContext?) async -> Service? {
-        let access = ClientAccess(timeoutSeconds: timeoutSeconds, tls: tls)
         async let http = httpFailure(tls: tls)
-        if let etcd = try? await EtcdClient.connect(to: [endpoint], access) {
-            await etcd.close()
-            return .etcd
-        }
+        if await servesEtcd(tls: tls) { return .etcd }
         guard let failure = await http else { return .http }
         // Last, because HTTP servers leave a Kafka request unanswered. A broker rejects HTTP at once.
-        guard failure != .timedOut, let kafka = try? await BrokerConnection.open(endpoint, access)
-        else { return nil }
-        await kafka.close()
+        guard failure != .timedOut, await servesKafka(tls: tls) else { return nil }
         return .kafka
+    }
+
+    /// Whether the server completes an HTTP/2 handshake.
+    public func servesEtcd(tls: NIOSSLContext?) async -> Bool {
+        let access = ClientAccess(timeoutSeconds: timeoutSeconds, tls: tls)
+        let client = try? await EtcdClient.connect(to: [endpoint], access)
+        await client?.close()
+        return client != nil
+    }
+
+    /// Whether the server answers ApiVersions.
+    public func servesKafka(tls: NIOSSLContext?) async -> Bool {
+        let access = ClientAccess(timeoutSeconds: timeoutSeconds, tls: tls)
+        let connection = try? await BrokerConnection.open(endpoint, access)
+        await connection?.close()
+        return connection != nil
     }
 
     /// Sends an HTTP/1.1 request.

@@ -1,5 +1,7 @@
 internal import MartletAPIKit
 internal import MartletCacheFront
+internal import MartletClientCore
+internal import MartletController
 internal import MartletDiscovery
 internal import MartletGroups
 internal import MartletHTTPFront
@@ -26,6 +28,7 @@ struct Listeners: Sendable {
     private let gates: ConnectionGates
     private let services: NodeServices
     private let xds: XDSServer?
+    private let directory: NodeDirectory
 
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     static let readBytesMax = 128 << 10
@@ -35,8 +38,10 @@ struct Listeners: Sendable {
         http: HTTPFront,
         gates: ConnectionGates,
         services: NodeServices,
-        xds: XDSServer?
+        xds: XDSServer?,
+        directory: NodeDirectory
     ) {
+        self.directory = directory
         self.services = services
         self.xds = xds
         self.gates = gates
@@ -134,7 +139,7 @@ struct Listeners: Sendable {
         try accept(channel, on: listener, tls: tls, shard: home.runtime)
     }
 
-    /// Adds the handlers that list the connection and check its certificate.
+    /// Adds the handlers that list the connection, serve the directory and check its certificate.
     ///
     /// It returns `session` if its certificate identifies the user.
     private func track(
@@ -154,12 +159,33 @@ struct Listeners: Sendable {
             shard.shard.metadata
         }
         try pipeline.addHandler(tracker)
+        try serveDirectory(to: channel, on: listener, shard: shard)
         let identifying = listener.identifiesUserByCertificate ? session : nil
         if identifying != nil {
             let front = shard.front(ConnectionFront.self)
             try pipeline.addHandler(CertificateNameGate(tracker.connection, front))
         }
         return identifying
+    }
+
+    private func serveDirectory(
+        to channel: any Channel,
+        on listener: ListenerConfiguration,
+        shard: ShardRuntime
+    ) throws {
+        let current = directory.listeners.first {
+            $0.service == listener.service.rawValue && $0.name == listener.name
+        }
+        guard let current else { return }
+        let handler = DirectoryHandler { [directory] in
+            var answer = directory
+            answer.current = current
+            for node in shard.shard.metadata?.nodes ?? [] where node.broker != .none {
+                answer.brokers[Int(node.broker.number)] = node.name
+            }
+            return answer
+        }
+        try channel.pipeline.syncOperations.addHandler(handler)
     }
 
     private func accept(
@@ -170,7 +196,7 @@ struct Listeners: Sendable {
     ) throws {
         let service = listener.service
         let gate = gates.gate(for: service)
-        try gate.admit(channel, on: service.rawValue)
+        try gate.admit(channel, on: service.rawValue, of: shard)
         let pipeline = channel.pipeline.syncOperations
         let pacer = shards[shard.shard.id.number].pacer(among: shards)
         let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)

@@ -143,7 +143,8 @@ public final class Node: Sendable {
                 http: host.http,
                 gates: host.gates,
                 services: host.services,
-                xds: host.xds
+                xds: host.xds,
+                directory: configuration.makeDirectory()
             )
             .open(certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

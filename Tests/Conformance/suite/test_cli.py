@@ -145,7 +145,8 @@ def test_managing_contexts(contexts, tmp_path):
     assert contexts("context", "current", MARTLET_CONTEXT="c3").stdout == "c3\n"
     shown = json.loads(contexts("context", "show", "-o", "json").stdout)
     assert shown == {"name": "c2", "current": True, "etcd_endpoints": ["localhost:2"]}
-    assert_error(contexts("topic", "list"), 64, "has no Kafka endpoints")
+    contexts("context", "set", "--etcd-endpoints", unused := f"127.0.0.1:{free_port()}")
+    assert_error(contexts("topic", "list"), 69, f"cannot connect to {unused}")
     assert_error(contexts("context", "set", "--etcd-endpoints", "nowhere"), 64, "nowhere:2379")
 
     assert contexts("context", "delete", "c2", "--dry-run").stdout == "would delete context c2\n"
@@ -169,15 +170,14 @@ def test_connection_errors_name_their_cause(degraded, single, tmp_path):
             ((secure, *wrong_ca), 69, "is not trusted"),
             ((f"127.0.0.1:{node.ports[role]}", *ca), 69, "is not valid for '127.0.0.1'"),
             ((secure, "--cacert", tmp_path / "empty.pem"), 64, "empty.pem"),
-            ((getattr(plain, other),), 69, other_name),
-            ((getattr(node, other), *ca), 69, other_name),
-            ((plain.http,), 69, "an HTTP port"),
+            ((getattr(plain, other), *ca), 69, other_name),
+            ((getattr(node, other), *ca), 77, "requires a login"),
+            ((node.http,), 69, "requires TLS"),
             ((f"127.0.0.1:{free_port()}",), 69, "Connection refused"),
             ((secure, *ca), 77, "requires a login"),
             ((secure, *ca, "--user", USER), 77, f"authentication failed for user {USER}"),
         ):
             cases.append(((*command, "--endpoints", *flags), code, text))
-    # In parallel, because an HTTP server lets a Kafka request time out.
     with ThreadPoolExecutor(4) as pool:
         results = pool.map(lambda case: martlet(*case[0], env={"MARTLET_PASSWORD": "wrong"}), cases)
     for done, (_, code, text) in zip(results, cases, strict=True):

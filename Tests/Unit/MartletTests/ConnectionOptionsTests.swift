@@ -91,7 +91,6 @@ final class ConnectionOptionsTests {
 
     @Test(arguments: [
         ("--context prd", "there is no context 'prd'"), ("--timeout 0", "invalid --timeout 0"),
-        ("--context test", "context 'test' has no etcd endpoints"),
         ("--timeout 9223372036854775807", "invalid --timeout 9223372036854775807"),
     ])
     func invalidSelections(_ line: String, failure: String) {

@@ -36,7 +36,10 @@ struct BenchKV: AsyncParsableCommand {
     @Option(help: "The number of requests. (default: 10000)")
     var count: Int?
 
-    @Option(help: "Run for this many seconds instead of --count requests.")
+    @Option(
+        help: ArgumentHelp("Run for this long instead of --count requests.", valueName: "duration"),
+        transform: UnitArgument.fractionalSeconds
+    )
     var duration: Double?
 
     @Option(help: "Requests per second, regardless of responses.")
@@ -45,10 +48,16 @@ struct BenchKV: AsyncParsableCommand {
     @Option(help: "The number of distinct keys.")
     var keySpace = 1
 
-    @Option(help: "The key size in bytes.")
+    @Option(
+        help: ArgumentHelp("The key size. (default: 24)", valueName: "size"),
+        transform: UnitArgument.bytes
+    )
     var keyBytes = 24
 
-    @Option(help: "The value size in bytes.")
+    @Option(
+        help: ArgumentHelp("The value size. (default: 256)", valueName: "size"),
+        transform: UnitArgument.bytes
+    )
     var valueBytes = 256
 
     @Flag(help: "Choose keys at random instead of sequentially.")
@@ -69,6 +78,7 @@ struct BenchKV: AsyncParsableCommand {
     func run() async throws {
         Bench.warnOfDevelopmentBuild()
         let target = try etcd.target(.keyspace)
+        try await target.connection.locate()
         var plan = try plan(for: target)
         do {
             plan.token = try await logIn(to: target)

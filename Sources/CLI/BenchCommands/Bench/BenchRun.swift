@@ -47,7 +47,7 @@ struct BenchRun: AsyncParsableCommand {
     @Option(
         name: [.long, .customLong("brokers")],
         help: ArgumentHelp(
-            "The Kafka endpoints, for a workload with topics. (default: 127.0.0.1:9092)",
+            "The Kafka endpoints, if they cannot be found from --endpoints.",
             valueName: "host:port,..."
         )
     )
@@ -60,7 +60,7 @@ struct BenchRun: AsyncParsableCommand {
         let source = try TextFile.read(file)
         let workload = try workload(source)
         let urls = try NodeMeter.urls(in: metrics)
-        let (keys, kafka) = try connections(for: workload)
+        let (keys, kafka) = try await connections(for: workload)
         let run = try makeRun(workload, keys, kafka)
         let trap = SignalTrap { isFirst in if isFirst { run.stop.set() } else { Output.endAtOnce() }
         }
@@ -109,30 +109,14 @@ struct BenchRun: AsyncParsableCommand {
 
     /// An endpoint flag for one port never combines with the default or a context for the other,
     /// which could be another cluster.
-    private func connections(for workload: Workload) throws(CLIError) -> (EtcdTarget?, Connection?)
-    {
-        let (namesEtcd, namesKafka) = (!etcd.endpoints.isEmpty, !kafkaEndpoints.isEmpty)
-        func missing(_ option: String, _ what: String, port: Int) -> CLIError {
-            CLIError(
-                failure: "\(option) is missing",
-                cause: "the workload uses \(what), and only the other port's endpoints are given",
-                fix: "add \(option) HOST:\(port), or use a context that has both"
-            )
-        }
-        if workload.usesKeys, namesKafka, !namesEtcd {
-            throw missing("--endpoints", "keys", port: 2379)
-        }
-        guard !workload.topics.isEmpty else { return (try etcd.target(.keyspace), nil) }
-        guard namesKafka || !namesEtcd else {
-            throw missing("--kafka-endpoints", "topics", port: 9092)
-        }
-        var settings = try etcd.shared.settings(for: .kafka, endpoints: kafkaEndpoints)
-        // Without keys, the etcd port serves only for metrics, and a context need not name it.
-        let hasEtcd =
-            namesEtcd
-            || (!namesKafka && (try? etcd.shared.settings(for: .etcd, endpoints: [])) != nil)
-        guard workload.usesKeys || hasEtcd else { return (nil, try Connection(settings)) }
-        let keys = try etcd.target(.keyspace)
+    private func connections(for workload: Workload) async throws -> (EtcdTarget?, Connection?) {
+        var options = etcd
+        if options.endpoints.isEmpty { options.endpoints = kafkaEndpoints }
+        let keys = try options.target(.keyspace)
+        if workload.usesKeys { try await keys.connection.locate() }
+        guard !workload.topics.isEmpty else { return (keys, nil) }
+        let brokers = kafkaEndpoints.isEmpty ? etcd.endpoints : kafkaEndpoints
+        var settings = try etcd.shared.settings(for: .kafka, endpoints: brokers)
         if let user = keys.connection.access.user, user.name == settings.user {
             // A prompt or a pipe gives the password only once.
             if settings.password == keys.connection.settings.password {
@@ -140,7 +124,11 @@ struct BenchRun: AsyncParsableCommand {
             }
         }
         if settings.note == keys.connection.settings.note { settings.note = nil }
-        return (keys, try Connection(settings))
+        let kafka = try Connection(settings)
+        try await kafka.locate()
+        // Without keys, the etcd port serves only for metrics, and Apache Kafka has none.
+        if case .found = await keys.connection.search() { return (keys, kafka) }
+        return (workload.usesKeys ? keys : nil, kafka)
     }
 
     private func makeRun(

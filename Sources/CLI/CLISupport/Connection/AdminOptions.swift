@@ -6,12 +6,7 @@ package import MartletUserInput
 package struct AdminOptions: ParsableArguments {
     package init() {}
 
-    @Option(
-        help: ArgumentHelp(
-            "The etcd endpoints, tried in order. Repeatable. (default: 127.0.0.1:2379)",
-            valueName: "host:port,..."
-        )
-    )
+    @Option(help: Service.etcd.endpointsHelp)
     package var endpoints: [String] = []
 
     @OptionGroup package var shared: ConnectionOptions

@@ -6,6 +6,7 @@ import MartletUserInput
 // The messages and exit codes for errors of the admin API.
 extension Connection {
     package func explain(_ error: AdminError) async -> any Error {
+        if let searchFailure { return searchFailure }
         switch error {
         case .unreachable(let failures):
             return await ConnectionDiagnosis(connection: self).explain(failures)
@@ -17,7 +18,7 @@ extension Connection {
                 .unavailable,
                 failure: "\(endpoint) does not serve the admin API",
                 cause:
-                    "it is not an HTTP port, or its node has --admin-api off or an older version "
+                    "it is not Martlet's HTTP port, or its node has --admin-api off or an older version "
                     + "(status \(status))",
                 fix:
                     "set \(settings.endpointsOption) to a node's HTTP address, by default port 8080"

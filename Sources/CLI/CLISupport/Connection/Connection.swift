@@ -1,32 +1,35 @@
 import ArgumentParser
 package import MartletClientCore
 package import MartletUserInput
+import NIOSSL
 
-/// Connection settings with their files loaded, and the errors that both protocols share.
-package struct Connection {
+/// Connection settings with their files loaded, and the errors that all protocols share.
+package struct Connection: Sendable {
     package let settings: ConnectionSettings
-    package let addresses: [Endpoint]
     package let access: ClientAccess
+
+    /// The addresses as the user gave them, which may be those of any protocol.
+    let given: [Endpoint]
+    let ports = Ports()
+
+    /// Without ALPN; nil for plaintext.
+    let tls: TLSConfiguration?
 
     package init(_ settings: ConnectionSettings) throws(CLIError) {
         if let note = settings.note { Output.note(note) }
-        self.settings = settings
-        addresses = try settings.addresses()
-        access = try settings.access()
+        try self.init(settings, access: nil)
     }
 
-    /// A connection with a login that has been loaded already.
-    package init(_ settings: ConnectionSettings, access: ClientAccess) throws(CLIError) {
+    /// `access` has a login that has been loaded already.
+    package init(_ settings: ConnectionSettings, access: ClientAccess?) throws(CLIError) {
         self.settings = settings
-        addresses = try settings.addresses()
-        self.access = access
+        given = try settings.addresses()
+        tls = try settings.tls.configuration(protocols: [])
+        if let access { self.access = access } else { self.access = try settings.access(tls) }
     }
 
     /// The command that shows the cluster's state.
-    package var statusCommand: String {
-        let isOtherPort = settings.service != .etcd && settings.origin == .flag
-        return "martlet cluster status" + (isOtherPort ? " --endpoints HOST:2379" : settings.flags)
-    }
+    package var statusCommand: String { "martlet cluster status" + settings.flags }
 
     package var timedOut: CommandFailure {
         CommandFailure(
@@ -73,22 +76,20 @@ package struct Connection {
             case .prompt: "the password"
             }
         let isInTenant = settings.user?.contains("/") == true
-        let hasOwnUsers = settings.service == .etcd && !isInTenant
         return CommandFailure(
             .denied,
             failure: "authentication failed for user \(settings.user ?? "")",
             cause: "the user name or password is wrong"
                 + (isInTenant ? ", or the tenant is suspended" : "")
                 + (hasSpace ? "; the password starts or ends with whitespace" : ""),
-            fix: "check \(source); a tenant's user logs in as TENANT/USER; see 'martlet user list'"
-                + (hasOwnUsers ? " and 'etcdctl user list'" : "")
+            fix: "check \(source); a tenant's user logs in as TENANT/USER; an admin can reset it"
         )
     }
 
     /// The command that lists the ACLs that apply to the caller.
     var aclListCommand: String {
         let tenant = settings.user?.split(separator: "/").dropLast().first
-        return "martlet acl list" + (tenant.map { " --tenant \($0)" } ?? "")
+        return "martlet acl list" + (tenant.map { " --tenant \($0)" } ?? "") + settings.flags
     }
 
     package func throttled(_ message: String) -> CommandFailure {

@@ -11,6 +11,7 @@ struct ConnectionDiagnosis {
     private var settings: ConnectionSettings { connection.settings }
 
     func explain(_ failures: [ConnectionFailure]) async -> CommandFailure {
+        if let failure = connection.searchFailure { return failure }
         let summary = failures.map(\.description).joined(separator: "; ")
         // A node that responded says more about the settings than one that is down.
         guard let failure = failures.max(by: { $0.reason.rank < $1.reason.rank }) else {
@@ -41,7 +42,7 @@ struct ConnectionDiagnosis {
         )
     }
 
-    private func certificate(_ failure: ConnectionFailure) -> CommandFailure {
+    func certificate(_ failure: ConnectionFailure) -> CommandFailure {
         let endpoint = failure.endpoint
         let show = "openssl s_client -connect \(endpoint) </dev/null | openssl x509 -noout"
         switch failure.reason {
@@ -96,10 +97,7 @@ struct ConnectionDiagnosis {
         }
         let found = usesTLS ? await probe.service(tls: connection.access.tls) : inPlaintext
         guard let found else { return nil }
-        let expected: [Service: EndpointProbe.Service] = [
-            .etcd: .etcd, .kafka: .kafka, .http: .http,
-        ]
-        guard found == expected[settings.service] else {
+        guard found == settings.service.probed else {
             return wrongPort(endpoint, found)
         }
         guard settings.tls.isEnabled, !usesTLS else { return nil }
@@ -118,14 +116,20 @@ struct ConnectionDiagnosis {
             case .kafka: "a Kafka port"
             case .http: "an HTTP port"
             }
+        var option = "--endpoints"
+        if case .context = settings.origin {
+            option = settings.advice(adding: "--\(settings.service.contextField.rawValue)")
+        }
         let wanted = settings.service.rawValue
         let example = Endpoint(host: endpoint.host, port: settings.service.defaultPort)
         return CommandFailure(
             .unavailable,
             failure: "\(endpoint) is \(actual)",
-            cause: "this command connects to the \(wanted) port",
+            cause: "this command connects to the \(wanted) port"
+                + (settings.takesAnyPort
+                    ? ", which older nodes and other servers do not name" : ""),
             fix:
-                "use the node's \(wanted) address, by default \(settings.endpointsOption) \(example)"
+                "use the node's \(wanted) address, by default \(option) \(example)"
         )
     }
 
@@ -151,6 +155,8 @@ struct ConnectionDiagnosis {
 }
 
 extension ConnectionFailure.Reason {
+    var concernsCertificate: Bool { rank == Self.untrustedCertificate.rank }
+
     /// How much the failure reveals about the cause.
     fileprivate var rank: Int {
         switch self {

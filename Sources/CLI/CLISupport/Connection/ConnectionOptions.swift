@@ -14,7 +14,10 @@ package struct ConnectionOptions: ParsableArguments {
     )
     package var context: String?
 
-    @Option(help: ArgumentHelp("How long to wait for a response.", valueName: "seconds"))
+    @Option(
+        help: ArgumentHelp("How long to wait for a response. (default: 5s)", valueName: "duration"),
+        transform: UnitArgument.seconds
+    )
     package var timeout = 5
 
     @OptionGroup package var tls: TLSOptions
@@ -24,6 +27,7 @@ package struct ConnectionOptions: ParsableArguments {
     ///
     /// A context's user and certificate go only to its own endpoints. If `--endpoints` names others, a
     /// context named by `--context` still provides its CA and keyspace, and any other is ignored.
+    /// `MARTLET_ENDPOINTS` stands for `--endpoints` if neither option is given.
     package func settings(
         for service: Service,
         endpoints flags: [String],
@@ -38,16 +42,20 @@ package struct ConnectionOptions: ParsableArguments {
         }
         var settings = ConnectionSettings(service: service, timeoutSeconds: timeout)
         var saved = try store.select(context)
-        if !flags.isEmpty {
-            settings.endpoints = flags.joined(separator: ",")
-            settings.origin = .flag
+        let variable = context == nil ? store.environment["MARTLET_ENDPOINTS"] ?? "" : ""
+        if !flags.isEmpty || !variable.isEmpty {
+            settings.endpoints = flags.isEmpty ? variable : flags.joined(separator: ",")
+            settings.origin = flags.isEmpty ? .environment : .flag
+            settings.takesAnyPort = true
             if let context = saved, !Self.contains(context, settings) {
-                (saved, settings.note) = restricted(context)
+                (saved, settings.note) = restricted(context, by: settings.endpointsOption)
             }
         } else if let saved {
             settings.endpoints = try Self.endpoints(of: saved, service)
             settings.origin = .context(saved.name)
+            settings.takesAnyPort = saved[service.contextField] == nil
         }
+        settings.mechanism = try saved?.mechanism()
         settings.keyspace = saved?[.keyspace]
         settings.tls = ClientTLS(
             cacert: tls.cacert ?? saved?[.cacert],
@@ -73,12 +81,11 @@ package struct ConnectionOptions: ParsableArguments {
         of context: Context,
         _ service: Service
     ) throws(CLIError) -> String {
-        if let text = context[service.contextField] { return text }
+        if let text = context[service.contextField] ?? context.endpointLists.first { return text }
         throw CLIError(
             failure: "context '\(context.name)' has no \(service.rawValue) endpoints",
             cause: "this command connects to the \(service.rawValue) port",
-            fix: "martlet context set \(context.name) --\(service.contextField.rawValue) "
-                + "HOST:\(service.defaultPort)"
+            fix: "martlet context set \(context.name) --endpoints HOST:\(service.defaultPort)"
         )
     }
 
@@ -87,12 +94,12 @@ package struct ConnectionOptions: ParsableArguments {
         func addresses(_ text: String) -> Set<String> {
             Set(EndpointList.split(text).map { Address.authority($0.lowercased()[...]) })
         }
-        let own = addresses(context[settings.service.contextField] ?? "")
+        let own = addresses(context.endpointLists.joined(separator: ","))
         return addresses(settings.endpoints).isSubset(of: own)
     }
 
     /// What remains of a context for other endpoints, and a note if that omits something.
-    private func restricted(_ full: Context) -> (Context, note: String?) {
+    private func restricted(_ full: Context, by option: String) -> (Context, note: String?) {
         var kept = Context(name: full.name)
         if context != nil {
             kept[.cacert] = full[.cacert]
@@ -107,6 +114,13 @@ package struct ConnectionOptions: ParsableArguments {
         }
         guard !omitted.isEmpty else { return (kept, nil) }
         let names = omitted.map(\.rawValue).joined(separator: ", ")
-        return (kept, "--endpoints are not those of context '\(full.name)'; ignoring its \(names)")
+        return (kept, "\(option) are not those of context '\(full.name)'; ignoring its \(names)")
+    }
+}
+
+extension Context {
+    /// The fields with addresses that are set, starting with the one for all protocols.
+    package var endpointLists: [String] {
+        ([.endpoints] + Service.allCases.map(\.contextField)).compactMap { self[$0] }
     }
 }

@@ -1,5 +1,6 @@
 package import MartletClientCore
 package import MartletUserInput
+import NIOSSL
 
 /// Where and how a command connects, after flags and context are combined.
 ///
@@ -9,6 +10,7 @@ package struct ConnectionSettings {
     package enum Origin: Equatable {
         case builtIn
         case flag
+        case environment
         case context(String)
     }
 
@@ -24,10 +26,14 @@ package struct ConnectionSettings {
     /// Comma-separated, as the user wrote them.
     package var endpoints: String
     package var origin = Origin.builtIn
+
+    /// Whether the endpoints may be those of another protocol.
+    package var takesAnyPort = false
     package var tls = ClientTLS()
     package var user: String?
     package var password = PasswordSource.prompt
     package var tokenFile: String?
+    package var mechanism: SASLMechanismName?
 
     /// The context's keyspace.
     package var keyspace: String?
@@ -35,19 +41,13 @@ package struct ConnectionSettings {
     /// Explains which of the context's fields were ignored.
     package var note: String?
 
+    /// The options for suggested commands that ``Hints`` cannot take from the command line, as for a mirror.
+    package var flags = ""
+
     package init(service: Service, timeoutSeconds: Int) {
         self.service = service
         self.timeoutSeconds = timeoutSeconds
         endpoints = "127.0.0.1:\(service.defaultPort)"
-    }
-
-    /// The flags with which a suggested command reaches the same cluster.
-    package var flags: String {
-        switch origin {
-        case .builtIn: ""
-        case .flag: " --endpoints \(endpoints)"
-        case .context(let name): " --context \(name)"
-        }
     }
 
     /// How to apply `options`: to the context if the endpoints came from one, or else to the command.
@@ -58,7 +58,8 @@ package struct ConnectionSettings {
 
     /// The option that sets the endpoints.
     var endpointsOption: String {
-        guard case .context = origin else { return "--endpoints" }
+        if origin == .environment { return "MARTLET_ENDPOINTS" }
+        guard case .context = origin, !takesAnyPort else { return "--endpoints" }
         return "--\(service.contextField.rawValue)"
     }
 
@@ -73,9 +74,13 @@ package struct ConnectionSettings {
 
     /// Reads the TLS files and the password, which may prompt.
     package func access() throws(CLIError) -> ClientAccess {
+        try access(tls.configuration(protocols: []))
+    }
+
+    func access(_ loaded: TLSConfiguration?) throws(CLIError) -> ClientAccess {
         ClientAccess(
             timeoutSeconds: Int64(timeoutSeconds),
-            tls: try tls.context(protocols: service == .etcd ? ["h2"] : []),
+            tls: try tls.context(loaded, protocols: service == .etcd ? ["h2"] : []),
             user: try credentials(),
             token: try token()
         )
@@ -112,6 +117,6 @@ package struct ConnectionSettings {
                 fix: "convert it with iconv"
             )
         }
-        return ClientAccess.User(name: user, password: text)
+        return ClientAccess.User(name: user, password: text, mechanism: mechanism?.value)
     }
 }

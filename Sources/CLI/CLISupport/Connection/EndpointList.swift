@@ -1,3 +1,4 @@
+package import ArgumentParser
 package import MartletClientCore
 package import MartletUserInput
 
@@ -15,6 +16,26 @@ package enum Service: String, CaseIterable {
         }
     }
 
+    /// The `protocol` of a node's `--listener`.
+    var listenerProtocol: String { rawValue.lowercased() }
+
+    var probed: EndpointProbe.Service {
+        switch self {
+        case .etcd: .etcd
+        case .kafka: .kafka
+        case .http: .http
+        }
+    }
+
+    /// The help of `--endpoints` in the commands that use this port.
+    package var endpointsHelp: ArgumentHelp {
+        ArgumentHelp(
+            "Any client addresses of the nodes, tried in order. Repeatable. (default: "
+                + "MARTLET_ENDPOINTS, the context's, or 127.0.0.1:\(defaultPort))",
+            valueName: "host:port,..."
+        )
+    }
+
     package var contextField: Context.Field {
         switch self {
         case .etcd: .etcdEndpoints
@@ -24,9 +45,7 @@ package enum Service: String, CaseIterable {
     }
 }
 
-/// Comma-separated `HOST:PORT` addresses.
-///
-/// Those of etcd and HTTP may be URLs.
+/// Comma-separated `HOST:PORT` addresses or HTTP URLs.
 package enum EndpointList {
     package static func split(_ text: String) -> [String] {
         text.split { $0 == "," || $0.isWhitespace }.map(String.init)
@@ -40,7 +59,7 @@ package enum EndpointList {
     ) throws(CLIError) -> [Endpoint] {
         var endpoints: [Endpoint] = []
         for part in split(text).isEmpty ? [text] : split(text) {
-            let plain = service != .kafka ? try Address.hostAndPort(part[...], byTLS: hasTLS) : part
+            let plain = try Address.hostAndPort(part[...], byTLS: hasTLS)
             guard !plain.contains("/"), let address = Address(plain) else {
                 let rest = part.firstRange(of: "://").map { String(part[$0.upperBound...]) } ?? part
                 let example = [rest, "\(rest):\(service.defaultPort)"].compactMap { Address($0) }

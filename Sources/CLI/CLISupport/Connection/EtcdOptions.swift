@@ -13,12 +13,7 @@ package struct EtcdOptions: ParsableArguments {
     /// A context's keyspace does not apply to the whole cluster.
     package enum Scope { case keyspace, cluster }
 
-    @Option(
-        help: ArgumentHelp(
-            "The etcd endpoints, tried in order. Repeatable. (default: 127.0.0.1:2379)",
-            valueName: "host:port,..."
-        )
-    )
+    @Option(help: Service.etcd.endpointsHelp)
     package var endpoints: [String] = []
 
     @Option(help: "The keyspace to use; see 'martlet keyspace list'. (default: default)")

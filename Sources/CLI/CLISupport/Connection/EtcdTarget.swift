@@ -30,6 +30,7 @@ package struct EtcdTarget {
 
     /// Connects and runs `body`, converting client errors to messages and exit codes.
     package func run(_ body: (EtcdClient, EtcdTarget) async throws -> Void) async throws {
+        try await connection.locate()
         do {
             try await withClient(at: connection.addresses) { try await body($0, self) }
         } catch let error as ClientError {
@@ -76,7 +77,7 @@ package struct EtcdTarget {
                     + "has expired",
                 fix:
                     "use another --user, or ask an admin to check '\(connection.aclListCommand)' or "
-                    + "'etcdctl user get \(user ?? "NAME") --detail'"
+                    + "the user's roles in the keyspace"
             )
         }
         guard !error.isUnimplemented else {
@@ -97,11 +98,12 @@ package struct EtcdTarget {
             } else if isOwn, message.contains("keyspace") {
                 "martlet keyspace list\(connection.settings.flags)"
             } else if message.hasSuffix("database space exceeded") {
-                "delete keys and compact; check 'etcdctl alarm list' and the storage quota in 'martlet quota list'"
+                "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "
+                    + "'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
             } else if message.hasSuffix("create the watch again") {
                 "run the command again, which shows the reason if it is now denied"
             } else if message.hasSuffix("requested lease not found") {
-                "list the leases: etcdctl lease list"
+                "list the leases: martlet lease list"
             } else if Self.permanentCodes.contains(code) {
                 "correct the request; retrying it will not help"
             } else {

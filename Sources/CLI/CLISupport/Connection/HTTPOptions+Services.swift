@@ -12,10 +12,29 @@ extension HTTPOptions {
         _ body: (ServicesClient) async throws -> Value
     ) async throws -> Value {
         let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
+        try await connection.locate()
         let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
         defer { client.shutdown() }
         do {
             return try await body(client)
+        } catch {
+            guard let failure = error as? MartletError else { throw error }
+            throw await connection.explain(services: failure)
+        }
+    }
+
+    /// Like `withServices`, for a command that also starts while the nodes are down.
+    ///
+    /// `body` gets a function that looks for the port and returns a new client, which it must shut down.
+    package func withServicesOnDemand<Value>(
+        _ body: (@escaping @Sendable () async throws -> ServicesClient) async throws -> Value
+    ) async throws -> Value {
+        let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
+        do {
+            return try await body {
+                if let failure = await connection.search().failure { throw failure }
+                return try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+            }
         } catch {
             guard let failure = error as? MartletError else { throw error }
             throw await connection.explain(services: failure)
@@ -29,9 +48,7 @@ extension Connection {
     /// The SDK's configuration for these HTTP endpoints.
     package func services() throws -> ClientConfiguration {
         var configuration = ClientConfiguration(endpoints: addresses.map(\.description))
-        if let tls = try settings.tls.configuration(protocols: []) {
-            configuration.tls = .configuration(tls)
-        }
+        if let tls { configuration.tls = .configuration(tls) }
         if let user = access.user {
             configuration.credentials = .password(user: user.name, password: user.password)
         } else if let first = access.token?.text {

@@ -8,12 +8,7 @@ import NIOSSL
 package struct HTTPOptions: ParsableArguments {
     package init() {}
 
-    @Option(
-        help: ArgumentHelp(
-            "The HTTP endpoints, tried in order. Repeatable. (default: 127.0.0.1:8080)",
-            valueName: "host:port,..."
-        )
-    )
+    @Option(help: Service.http.endpointsHelp)
     package var endpoints: [String] = []
 
     @OptionGroup package var shared: ConnectionOptions
@@ -21,10 +16,11 @@ package struct HTTPOptions: ParsableArguments {
     /// Runs `body` with a client, and converts its errors to messages and exit codes.
     package func withClient(_ body: (AdminClient) async throws -> Void) async throws {
         let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
+        try await connection.locate()
         let access = connection.access
         var configuration = AdminClient.Configuration(
             endpoints: connection.addresses,
-            tls: try connection.settings.tls.configuration(protocols: []),
+            tls: connection.tls,
             credentials: access.user.map { .password(user: $0.name, password: $0.password) }
                 ?? access.token.map { .token($0.text) }
         )

@@ -8,13 +8,7 @@ import MartletKafkaWire
 package struct KafkaOptions: ParsableArguments {
     package init() {}
 
-    @Option(
-        name: [.long, .customLong("brokers")],
-        help: ArgumentHelp(
-            "The Kafka endpoints, tried in order. Repeatable. (default: 127.0.0.1:9092)",
-            valueName: "host:port,..."
-        )
-    )
+    @Option(name: [.long, .customLong("brokers")], help: Service.kafka.endpointsHelp)
     package var endpoints: [String] = []
 
     @OptionGroup package var shared: ConnectionOptions
@@ -28,6 +22,7 @@ package struct KafkaOptions: ParsableArguments {
     package func withConnection(_ body: (KafkaClient, Connection) async throws -> Void) async throws
     {
         let connection = try Connection(shared.settings(for: .kafka, endpoints: endpoints))
+        try await connection.locate()
         do {
             try await KafkaClient.withConnection(to: connection.addresses, connection.access) {
                 client in
@@ -80,7 +75,7 @@ package struct KafkaOptions: ParsableArguments {
                 cause:
                     "the certificate's tenant is unknown, suspended or over its connections quota, or "
                     + "the listener accepts only passwords",
-                fix: "ask a cluster admin to check 'martlet tenant describe', or add --user"
+                fix: "ask a cluster admin to check the tenant, or add --user"
             )
         case .loginRequired: connection.loginRequired
         case .unreachable(let reason): connection.unreachable(reason)

@@ -66,8 +66,12 @@ package struct ClientTLS {
     /// Returns nil for plaintext.
     ///
     /// `protocols` are offered by ALPN.
-    package func context(protocols: [String]) throws(CLIError) -> NIOSSLContext? {
-        guard let configuration = try configuration(protocols: protocols) else { return nil }
+    func context(
+        _ loaded: TLSConfiguration?,
+        protocols: [String]
+    ) throws(CLIError) -> NIOSSLContext? {
+        guard var configuration = loaded else { return nil }
+        configuration.applicationProtocols = protocols
         do {
             return try NIOSSLContext(configuration: configuration)
         } catch {
@@ -75,7 +79,7 @@ package struct ClientTLS {
         }
     }
 
-    /// Like `context(protocols:)`, for a library that makes its own context.
+    /// Reads the files; returns nil for plaintext.
     package func configuration(protocols: [String]) throws(CLIError) -> TLSConfiguration? {
         try checkCombination()
         guard let cacert else { return nil }

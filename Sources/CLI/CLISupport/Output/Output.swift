@@ -24,16 +24,18 @@ package enum Output {
     }
 
     package static func warn(_ text: String) {
-        writeError("warning: \(TerminalText.escape(text))\n")
+        writeError("warning: \(TerminalText.escape(Hints.completed(text)))\n")
     }
 
-    package static func note(_ text: String) { writeError("note: \(TerminalText.escape(text))\n") }
+    package static func note(_ text: String) {
+        writeError("note: \(TerminalText.escape(Hints.completed(text)))\n")
+    }
 
     package static func printError(_ error: CLIError) {
         let escaped = CLIError(
-            failure: TerminalText.escape(error.failure),
+            failure: TerminalText.escape(Hints.completed(error.failure)),
             cause: TerminalText.escape(error.cause),
-            fix: TerminalText.escape(error.fix)
+            fix: TerminalText.escape(Hints.completed(error.fix))
         )
         writeError("\(escaped)\n")
     }

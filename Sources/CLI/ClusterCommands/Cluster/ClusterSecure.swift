@@ -75,7 +75,26 @@ struct ClusterSecure: AsyncParsableCommand {
                     ? "authentication \(verb) optional"
                     : "authentication \(verb) required; admins: \(NameList.text(state.admins))"
             )
+            if !disable, output.format == .table { await showConsole(of: target.connection) }
         }
+    }
+
+    /// The admin API takes logins from other machines only with TLS, which `--http` does not have.
+    private func showConsole(of connection: Connection) async {
+        guard let node = await connection.directory() else { return }
+        let secure = node.listeners.filter { $0.service == "http" && $0.tls }
+        guard let listener = secure.first(where: { !$0.requiresCertificate }) ?? secure.first,
+            var address = listener.advertised.first.flatMap({ Address($0) })
+        else {
+            return Output.note(
+                "to use backups, apply and the console from other machines, start each node with a "
+                    + "certificate and --listener protocol=http,address=0.0.0.0:8443,tls=on"
+            )
+        }
+        if address.isWildcard { address.host = connection.addresses[0].host }
+        let condition =
+            listener.requiresCertificate ? " for browsers with a client certificate" : ""
+        Output.note("the console is at https://\(address)/\(condition)")
     }
 
     private func warn(of users: [String]) {

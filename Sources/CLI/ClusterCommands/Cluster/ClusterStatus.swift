@@ -7,7 +7,8 @@ import MartletKeyspaceModel
 extension Cluster {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show each node's role, Raft progress, broker ID, replicas and location.",
+            abstract:
+                "Show each node's role, version, Raft progress, replicas, location and disk use.",
             discussion: "Exits with 2 if a node is unreachable or down."
         )
 
@@ -30,9 +31,14 @@ extension Cluster {
                 let queries = list.members.map { member in
                     Task { await NodeStatus(member, nodes.first { $0.id == member.id }, target) }
                 }
+                let sizes = await NodeSizes(client)
                 var rows: [NodeStatus] = []
                 for query in queries { rows.append(await query.value) }
-                output.show(.list(rows.map(\.value)), table: NodeStatus.table(rows))
+                let sizeCells = [NodeSizes.header] + rows.map { sizes.cells(of: $0.member.id) }
+                output.show(
+                    .list(rows.map { $0.value.appending(sizes.fields(of: $0.member.id)) }),
+                    table: zip(NodeStatus.table(rows), sizeCells).map { $0 + $1 }
+                )
                 for node in nodes where node.isRemoved && node.replicas > 0 {
                     Output.note(
                         "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) "
@@ -82,6 +88,9 @@ private struct NodeStatus {
     private(set) var status: StatusResponse?
     private(set) var error: ClientError?
 
+    /// Nil for etcd, and for releases that do not report it.
+    private var martletVersion: String?
+
     init(_ member: Member, _ summary: NodeSummary?, _ target: EtcdTarget) async {
         self.member = member
         self.summary = summary
@@ -90,6 +99,7 @@ private struct NodeStatus {
             status = try await target.withClient(at: [endpoint]) { client -> StatusResponse in
                 try await client.call(.status, StatusRequest())
             }
+            martletVersion = await target.connection.directory(at: endpoint)?.version
         } catch {
             self.error = error as? ClientError
         }
@@ -106,6 +116,10 @@ private struct NodeStatus {
         return status.leader == member.id ? "leader" : status.leader == 0 ? "no leader" : "follower"
     }
 
+    private var version: String? {
+        martletVersion ?? status.map { summary == nil ? $0.version : "older" }
+    }
+
     private var broker: Int64? { summary.flatMap { $0.broker > 0 ? $0.broker : nil } }
     private var state: String? { summary.map { $0.isDown ? "down" : "up" } }
     private var region: String? { summary.flatMap { $0.region.isEmpty ? nil : $0.region } }
@@ -117,7 +131,7 @@ private struct NodeStatus {
         let cells: [String?] = [
             member.name.isEmpty ? nil : member.name, member.hex, member.endpoint?.description, role,
             status?.raftTerm.description, status?.raftAppliedIndex.description,
-            status?.header?.revision.description, status?.version, broker?.description,
+            status?.header?.revision.description, version, broker?.description,
             state.map { $0 + leaving + drained }, summary.map { "\($0.inSync)/\($0.replicas)" },
         ]
         return cells.map { $0 ?? "-" }
@@ -134,6 +148,7 @@ private struct NodeStatus {
             "in_sync_replicas": .integer(summary?.inSync), "error": .optional(error?.description),
             "region": .optional(region), "rack": .optional(rack),
             "drained": .flag(summary?.isDrained == true),
+            "martlet_version": .optional(martletVersion),
         ]
     }
 }

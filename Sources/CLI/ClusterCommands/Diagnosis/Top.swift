@@ -61,7 +61,7 @@ struct Top: AsyncParsableCommand {
         while true {
             var hasSampled = false
             do {
-                try await target.withClient(at: target.connection.addresses) { client in
+                try await target.withClient(at: target.connection.located()) { client in
                     while true {
                         let later = try await client.reports([.traffic])
                         try Screen.draw(

@@ -15,11 +15,16 @@ struct Banner: CustomStringConvertible {
         return (["\(title)  (\(membership))"] + table + notes + suggestions).joined(separator: "\n")
     }
 
+    /// Prefers a listener at which a browser can log in from another machine.
     private var console: String? {
-        guard node.adminAPI.mode != .off, let http = node.listeners(of: .http).first else {
-            return nil
-        }
-        return "Web console: \(http.tls == nil ? "http" : "https")://\(local(http))/"
+        let all = node.listeners(of: .http)
+        let secure = all.first { $0.tls != nil && $0.tls?.clientAuthority == nil }
+        guard node.adminAPI.mode != .off, let http = secure ?? all.first else { return nil }
+        let address = secure?.advertised ?? local(http)
+        let line = "Web console: \(http.tls == nil ? "http" : "https")://\(address)/"
+        guard secure == nil, node.listeners.contains(where: { $0.tls != nil }) else { return line }
+        return line + "\nFor password logins from other machines, add: "
+            + "--listener protocol=http,address=HOST:PORT,tls=on,auth=none"
     }
 
     private var membership: String {
@@ -86,20 +91,9 @@ struct Banner: CustomStringConvertible {
             let probes = "/livez /readyz /health /version /metrics"
             return node.adminAPI.mode == .off ? probes : "console at /, /api/v1 " + probes
         }
-        let addresses = advertised(by: listener)
+        let addresses = node.advertised(by: listener)
         guard !addresses.isEmpty, addresses != [listener.address] else { return "" }
         return "advertised as " + addresses.map(\.description).joined(separator: ", ")
-    }
-
-    /// etcd's advertised URLs belong to the node, so they are matched to listeners by scheme.
-    private func advertised(by listener: ListenerConfiguration) -> [Address] {
-        if let advertised = listener.advertised { return [advertised] }
-        guard listener.service == .etcd, !node.clientURLs.contains(listener.url) else { return [] }
-        let taken = node.listeners(of: .etcd).map(\.url)
-        return node.clientURLs
-            .filter { !taken.contains($0) }
-            .filter { $0.hasPrefix(Address.secureScheme) == (listener.tls != nil) }
-            .compactMap { Address(Address.authority($0[...])) }
     }
 
     /// Commands for this host.
@@ -118,7 +112,7 @@ struct Banner: CustomStringConvertible {
         let health = node.listeners(of: .http).first { $0.tls == nil }
         let first = health.map { "Ready. Try:  curl http://\(local($0))/readyz" } ?? "Ready."
         guard let secure = etcd.first else { return [first] }
-        let address = advertised(by: secure).first ?? local(secure)
+        let address = node.advertised(by: secure).first ?? local(secure)
         let identity = secure.tls?.clientAuthority == nil ? "" : " --cert CERT_FILE --key KEY_FILE"
         return [
             first,

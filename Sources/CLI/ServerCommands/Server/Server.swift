@@ -93,7 +93,7 @@ extension NodeEnding {
                 failure: "this node was removed from the cluster",
                 cause: "a removed member's ID and data cannot be used again",
                 fix: "to rejoin as a new member: martlet cluster add HOST:PORT, then "
-                    + "martlet start --join HOST:PORT with an empty --data-dir"
+                    + "martlet start --name NAME --peer HOST:PORT --join HOST:PORT --data-dir EMPTY_DIR"
             )
         case .diskRefused(let reason): .refusedDisk(reason)
         case .outdated:

@@ -7,7 +7,7 @@ struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Inspect a node's settings.",
         discussion:
-            "For the replicated settings of a running cluster, see 'martlet cluster config'.",
+            "For the replicated settings of a running cluster, see 'martlet cluster config list'.",
         subcommands: [Show.self]
     )
 

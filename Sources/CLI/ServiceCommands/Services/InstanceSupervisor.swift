@@ -28,7 +28,10 @@ struct InstanceSupervisor: Sendable {
     /// Runs `command`, which may be empty, and returns its exit status.
     ///
     /// If the instance cannot be registered for a lasting reason, it stops the command and throws.
-    func run(_ command: [ByteArgument], with discovery: DiscoveryClient) async throws -> Int32 {
+    func run(
+        _ command: [ByteArgument],
+        connect: @escaping @Sendable () async throws -> ServicesClient
+    ) async throws -> Int32 {
         let (events, continuation) = AsyncStream.makeStream(of: Event.self)
         let forwarded = ChildProcess.applicationSignals + (forwardsHangup ? [SIGHUP] : [])
         let stopping = [SIGINT, SIGTERM, SIGHUP].filter { !forwarded.contains($0) }
@@ -46,7 +49,7 @@ struct InstanceSupervisor: Sendable {
         }
         let registering = Task {
             do {
-                try await keepRegistered(with: discovery)
+                try await keepRegistered(connect)
             } catch {
                 if !Task.isCancelled { continuation.yield(.failed(error)) }
             }
@@ -91,13 +94,15 @@ struct InstanceSupervisor: Sendable {
     }
 
     /// An outage of the cluster is no reason to stop the command, so it is waited out.
-    private func keepRegistered(with discovery: DiscoveryClient) async throws {
+    private func keepRegistered(_ connect: () async throws -> ServicesClient) async throws {
         var instance = instance
         var isFailing = false
         while true {
             try await check?.waitUntilHealthy { Output.note("waiting for the health check: \($0)") }
             do {
-                instance = try await discovery.withRegistration(
+                let client = try await connect()
+                defer { client.shutdown() }
+                instance = try await client.discovery.withRegistration(
                     of: instance,
                     in: service,
                     timeToLive: timeToLive,

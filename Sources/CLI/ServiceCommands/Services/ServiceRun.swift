@@ -85,8 +85,8 @@ struct ServiceRun: AsyncParsableCommand {
             drainTime: try InstanceOptions.duration(drainTime, for: "--drain-time", atLeast: "0s"),
             forwardsHangup: forwardSighup
         )
-        let status = try await http.withServices {
-            try await supervisor.run(command, with: $0.discovery)
+        let status = try await http.withServicesOnDemand {
+            try await supervisor.run(command, connect: $0)
         }
         if status != 0 { throw ExitCode(status) }
     }

@@ -1,6 +1,7 @@
 import MartletCLISupport
 import MartletNode
 import ArgumentParser
+import MartletAdminClient
 import MartletBackup
 import MartletBackupService
 import MartletNodeSettings
@@ -10,13 +11,21 @@ import MartletObjectStorage
 extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the finished backups in an object store, oldest first."
+            abstract: "List the finished backups of a cluster or in an object store, oldest first.",
+            discussion:
+                "Without an object store, it asks the cluster of --endpoints or the context."
         )
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+        @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
+            if try store.settings() == nil,
+                try http.shared.settings(for: .http, endpoints: http.endpoints).origin != .builtIn
+            {
+                return try await http.withClient { show(try await $0.backups()) }
+            }
             let (summaries, unreadable) = try await store.withBackups {
                 try await $0.summaries(of: $0.ids())
             }
@@ -25,13 +34,40 @@ extension BackupCommand {
                 "IDENTITY",
             ]
             output.show(.list(summaries.map(\.output)), table: [header] + summaries.map(\.row))
-            for backup in summaries {
-                guard let count = backup.omitted else { continue }
-                Output.note(
-                    "backup \(backup.id) leaves out \(Count.of(count, "unfinished resource"))"
-                )
-            }
+            for backup in summaries { Self.noteOmitted(backup.omitted ?? 0, from: backup.id) }
             for backup in unreadable { Output.warn("\(backup.error)") }
+        }
+
+        private func show(_ backups: [ListedBackup]) {
+            var rows = [
+                ["ID", "CREATED", "CLUSTER", "KIND", "KEYSPACES", "TOPICS", "BYTES", "NEW"]
+            ]
+            var values: [OutputValue] = []
+            for backup in backups {
+                if let error = backup.error { Output.warn("\(error)") }
+                guard let details = backup.details else { continue }
+                let created = UTCTime.text(details.createdMs)
+                let kind = details.scheduled ? "scheduled" : "manual"
+                let names: [String] = [backup.id, created, details.own ? "this" : "other", kind]
+                let numbers = [
+                    details.keyspaces, details.topics, details.bytes, details.uploadedBytes,
+                ]
+                rows.append(names + numbers.map(\.description))
+                values.append([
+                    "id": .text(backup.id), "created": .text(created), "own": .flag(details.own),
+                    "scheduled": .flag(details.scheduled), "encrypted": .flag(details.encrypted),
+                    "keyspaces": .integer(details.keyspaces), "topics": .integer(details.topics),
+                    "bytes": .integer(details.bytes), "omitted": .integer(details.omitted),
+                    "uploaded_bytes": .integer(details.uploadedBytes),
+                ])
+                Self.noteOmitted(details.omitted, from: backup.id)
+            }
+            output.show(.list(values), table: rows)
+        }
+
+        private static func noteOmitted(_ count: Int, from id: String) {
+            guard count > 0 else { return }
+            Output.note("backup \(id) leaves out \(Count.of(count, "unfinished resource"))")
         }
     }
 

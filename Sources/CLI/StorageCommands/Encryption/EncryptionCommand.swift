@@ -182,7 +182,7 @@ struct EncryptionCommand: AsyncParsableCommand {
         throw CLIError(
             failure: "the keyring of \(directory) belongs to another user",
             cause: "the node could not read a keyring that you write",
-            fix: "run the command as that user: sudo -u '#\(owner)' martlet encryption ..."
+            fix: "run the command as that user, with sudo -u '#\(owner)'"
         )
     }
 }

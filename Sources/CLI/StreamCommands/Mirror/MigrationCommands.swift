@@ -54,7 +54,10 @@ struct MirrorPreflight: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let (settings, source, target) = try options.resolve(sourceTimeout: 30)
+        let (settings, source, target) = try await options.resolve(
+            sourceTimeout: 30,
+            needsKafka: true
+        )
         let (from, to) = try await (source.reachableKafka(), target.reachableKafka())
         let report = await Preflight(settings, from: from, to: to, acls: acls.resolved)
         var values: [OutputValue] = []
@@ -97,7 +100,7 @@ struct MirrorImportACLs: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let (_, source, target) = try options.resolve(sourceTimeout: 30)
+        let (_, source, target) = try await options.resolve(sourceTimeout: 30, needsKafka: true)
         let (from, to) = try await (source.reachableKafka(), target.reachableKafka())
         var plan = try await source.explaining { try await ACLImport(from: from, acls.resolved) }
         try await target.explaining { try await plan.compare(with: to) }

@@ -32,8 +32,9 @@ struct MirrorStatus: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Wait this long for the target to catch up, and fail if it does not.",
-            valueName: "seconds"
-        )
+            valueName: "duration"
+        ),
+        transform: UnitArgument.seconds
     )
     var wait: Int?
 
@@ -47,7 +48,7 @@ struct MirrorStatus: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let (settings, source, target) = try options.resolve(sourceTimeout: 10)
+        let (settings, source, target) = try await options.resolve(sourceTimeout: 10)
         if wait != nil, !source.has(.etcd) { try source.require(.kafka, for: "for --wait") }
         let deadline = ContinuousClock.now + .seconds(wait ?? 0)
         let report = try await Self.caughtUpReport(settings, target, by: deadline)
@@ -111,7 +112,7 @@ struct MirrorPromote: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-        let (settings, _, target) = try options.resolve(sourceTimeout: 10)
+        let (settings, _, target) = try await options.resolve(sourceTimeout: 10)
         let report = try await MirrorReport.read(settings, target)
         let chosen = report.copies.filter { $0.isPromotable || $0.state == .promoted }
         guard !chosen.isEmpty else {

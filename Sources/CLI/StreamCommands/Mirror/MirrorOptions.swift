@@ -35,8 +35,9 @@ struct MirrorOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "How long to wait for a response. (default: 30; 10 for the source of a report)",
-            valueName: "seconds"
-        )
+            valueName: "duration"
+        ),
+        transform: UnitArgument.seconds
     )
     var timeout: Int?
 
@@ -60,12 +61,20 @@ struct MirrorOptions: ParsableArguments {
         }
     }
 
-    /// Checks that the target has the ports that the selection needs.
+    /// Finds both sides' ports, and checks that the target has those that the selection needs.
+    ///
+    /// With `waits`, it waits for a side that is down instead of leaving that to the caller.
     func resolve(
-        sourceTimeout: Int
-    ) throws(CLIError) -> (settings: MirrorSettings, source: MirrorSide, target: MirrorSide) {
-        let from = try source.side(timeoutSeconds: timeout ?? sourceTimeout)
-        let to = try target.side(timeoutSeconds: timeout ?? 30)
+        sourceTimeout: Int,
+        needsKafka: Bool = false,
+        waits: Bool = false
+    ) async throws -> (settings: MirrorSettings, source: MirrorSide, target: MirrorSide) {
+        var from = try source.side(timeoutSeconds: timeout ?? sourceTimeout)
+        var to = try target.side(timeoutSeconds: timeout ?? 30)
+        var needed: [Service] = keyspaces.isEmpty ? [] : [.etcd]
+        if needsKafka || !topics.isEmpty { needed.append(.kafka) }
+        try await from.findPorts(needed, waits: waits)
+        try await to.findPorts(needed, waits: waits)
         if !keyspaces.isEmpty { try to.require(.etcd, for: "for keyspaces") }
         if !topics.isEmpty || !to.has(.etcd) { try to.require(.kafka, for: "for topics") }
         var settings = MirrorSettings(source: try from.address(), target: try to.address())
@@ -92,6 +101,9 @@ struct MirrorSourceOptions: ParsableArguments {
         help: ArgumentHelp("The context of the cluster to copy from.", valueName: "context")
     )
     var sourceContext: String?
+
+    @Option(help: ArgumentHelp("Any client addresses of the source.", valueName: "host:port,..."))
+    var sourceEndpoints: String?
 
     @Option(
         name: .customLong("source-kafka-endpoints"),
@@ -152,15 +164,15 @@ struct MirrorSourceOptions: ParsableArguments {
     )
     var sourceTokenFile: String?
 
-    @Option(name: .customLong("source-sasl-mechanism"), help: MirrorSide.Mechanism.help)
-    var sourceMechanism: MirrorSide.Mechanism?
+    @Option(name: .customLong("source-sasl-mechanism"), help: SASLMechanismName.help)
+    var sourceMechanism: SASLMechanismName?
 
     func side(timeoutSeconds: Int) throws(CLIError) -> MirrorSide {
         let flags: [Context.Field: String?] = [
             .kafkaEndpoints: sourceKafka, .etcdEndpoints: sourceEtcd, .cacert: sourceAuthority,
             .cert: sourceCert, .key: sourceKey, .user: sourceUser,
             .passwordFile: sourcePasswordFile,
-            .tokenFile: sourceTokenFile,
+            .tokenFile: sourceTokenFile, .endpoints: sourceEndpoints,
         ]
         return try MirrorSide(
             "source",
@@ -179,6 +191,9 @@ struct MirrorTargetOptions: ParsableArguments {
         help: ArgumentHelp("The context of the cluster to copy to.", valueName: "context")
     )
     var targetContext: String?
+
+    @Option(help: ArgumentHelp("Any client addresses of the target.", valueName: "host:port,..."))
+    var targetEndpoints: String?
 
     @Option(
         name: .customLong("target-kafka-endpoints"),
@@ -239,15 +254,15 @@ struct MirrorTargetOptions: ParsableArguments {
     )
     var targetTokenFile: String?
 
-    @Option(name: .customLong("target-sasl-mechanism"), help: MirrorSide.Mechanism.help)
-    var targetMechanism: MirrorSide.Mechanism?
+    @Option(name: .customLong("target-sasl-mechanism"), help: SASLMechanismName.help)
+    var targetMechanism: SASLMechanismName?
 
     func side(timeoutSeconds: Int) throws(CLIError) -> MirrorSide {
         let flags: [Context.Field: String?] = [
             .kafkaEndpoints: targetKafka, .etcdEndpoints: targetEtcd, .cacert: targetAuthority,
             .cert: targetCert, .key: targetKey, .user: targetUser,
             .passwordFile: targetPasswordFile,
-            .tokenFile: targetTokenFile,
+            .tokenFile: targetTokenFile, .endpoints: targetEndpoints,
         ]
         return try MirrorSide(
             "target",

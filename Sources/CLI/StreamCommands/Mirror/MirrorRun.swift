@@ -39,9 +39,10 @@ struct MirrorRun: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "How often topics, settings and group offsets are compared.",
-            valueName: "seconds"
-        )
+            "How often topics, settings and group offsets are compared. (default: 5s)",
+            valueName: "duration"
+        ),
+        transform: UnitArgument.fractionalSeconds
     )
     var refreshInterval = 5.0
 
@@ -68,7 +69,7 @@ struct MirrorRun: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let (selection, source, target) = try options.resolve(sourceTimeout: 30)
+        let (selection, source, target) = try await options.resolve(sourceTimeout: 30, waits: true)
         var settings = selection
         if !options.topics.isEmpty { try source.require(.kafka, for: "for topics") }
         if !options.keyspaces.isEmpty { try source.require(.etcd, for: "for keyspaces") }

@@ -7,29 +7,6 @@ import MartletUserInput
 
 /// One cluster of a mirror: a context, with the flags that override its fields.
 struct MirrorSide {
-    /// A SASL mechanism for passwords, by its name in any case.
-    struct Mechanism: ExpressibleByArgument {
-        private static let named: [String: BrokerSettings.PasswordMechanism] = [
-            "SCRAM-SHA-256": .scramSHA256, "SCRAM-SHA-512": .scramSHA512, "PLAIN": .plain,
-        ]
-
-        static var allValueStrings: [String] { named.keys.sorted() }
-
-        static var help: ArgumentHelp {
-            ArgumentHelp(
-                "How the Kafka port checks the password. (default: SCRAM-SHA-256)",
-                valueName: "name"
-            )
-        }
-
-        let value: BrokerSettings.PasswordMechanism
-
-        init?(argument: String) {
-            guard let value = Self.named[argument.uppercased()] else { return nil }
-            self.value = value
-        }
-    }
-
     /// `source` or `target`, as in the flags.
     let role: String
     private var context: Context
@@ -41,21 +18,24 @@ struct MirrorSide {
     init(
         _ role: String,
         context name: String?,
-        mechanism: Mechanism? = nil,
+        mechanism: SASLMechanismName? = nil,
         flags: [Context.Field: String?],
         timeoutSeconds: Int,
         store: ContextStore = ContextStore()
     ) throws(CLIError) {
         self.role = role
-        self.mechanism = mechanism?.value ?? .scramSHA256
         self.timeoutSeconds = timeoutSeconds
         password = store.environment["MARTLET_\(role.uppercased())_PASSWORD"]
         let saved = name == nil ? nil : try store.select(name)
+        let savedMechanism = try saved?.mechanism()
+        self.mechanism = (mechanism ?? savedMechanism)?.value ?? .scramSHA256
         context = saved ?? Context(name: role)
         let given = flags.compactMapValues { $0 }
         // A context's credentials go only to its own endpoints.
         if saved != nil,
-            let field = Service.allCases.map(\.contextField).first(where: { given[$0] != nil })
+            let field = ([.endpoints] + Service.allCases.map(\.contextField)).first(where: {
+                given[$0] != nil
+            })
         {
             throw CLIError(
                 failure: "--\(role)-\(field.rawValue) cannot be combined with --\(role)",
@@ -83,16 +63,72 @@ struct MirrorSide {
             failure: "the \(role) has no \(service.rawValue) endpoints",
             cause: "they are needed \(purpose)",
             fix:
-                "add --\(role)-\(service.contextField.rawValue) HOST:\(service.defaultPort), or --\(role) CONTEXT"
+                "add --\(role)-endpoints HOST:\(service.defaultPort), or --\(role) CONTEXT"
         )
+    }
+
+    /// Looks for the ports that are not given by protocol: the `needed` ones, or else all that there are.
+    mutating func findPorts(_ needed: [Service], waits: Bool) async throws {
+        // Naming one protocol's endpoints limits a command without a selection to that protocol.
+        guard let given = context.endpointLists.first, !needed.isEmpty || context[.endpoints] != nil
+        else { return }
+        var unanswered: [(service: Service, connection: Connection)] = []
+        for service in needed.isEmpty ? [.etcd, .kafka] : needed where !has(service) {
+            let connection = try connection(service, at: given, takesAnyPort: true)
+            switch waits ? try await awaitAnswer(to: connection) : await connection.search() {
+            case .found(let found):
+                context[service.contextField] = found.map(\.description).joined(separator: ",")
+            case .missing where needed.isEmpty: continue
+            case .missing(let failure), .unreachable(let failure): throw failure
+            case .unknown: unanswered.append((service, connection))
+            }
+        }
+        let isUp = has(.etcd) || has(.kafka)
+        for (service, connection) in unanswered {
+            // etcd and Apache Kafka have one protocol. Otherwise the port counts as down, not as absent.
+            if needed.isEmpty, isUp, await connection.servesOnlyAnotherProtocol() { continue }
+            context[service.contextField] = given
+        }
+    }
+
+    private func awaitAnswer(to connection: Connection) async throws -> PortSearch {
+        var hasWarned = false
+        while true {
+            let result = await connection.search()
+            guard case .unknown = result else { return result }
+            let service = connection.settings.service
+            if await connection.servesOnlyAnotherProtocol() {
+                try require(service, for: "for the selection, and its server does not name them")
+            }
+            if !hasWarned {
+                var side = self
+                side.context[service.contextField] = connection.settings.endpoints
+                try await side.checkLogins()
+            }
+            hasWarned = true
+            try await Task.sleep(for: .seconds(1))
+        }
     }
 
     /// Loads the files of a port; nil if it has no endpoints.
     func connection(_ service: Service) throws(CLIError) -> Connection? {
         guard let endpoints = context[service.contextField] else { return nil }
+        return try connection(service, at: endpoints, takesAnyPort: false)
+    }
+
+    private func connection(
+        _ service: Service,
+        at endpoints: String,
+        takesAnyPort: Bool
+    ) throws(CLIError) -> Connection {
         var settings = ConnectionSettings(service: service, timeoutSeconds: timeoutSeconds)
         settings.endpoints = endpoints
         settings.origin = .flag
+        settings.takesAnyPort = takesAnyPort
+        let fields: [Context.Field] = [.cacert, .cert, .key, .user, .passwordFile, .tokenFile]
+        settings.flags =
+            Hints.option("--endpoints", endpoints)
+            + fields.map { Hints.option("--\($0.rawValue)", context[$0]) }.joined()
         settings.tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])
         settings.user = context[.user]
         settings.tokenFile = settings.user == nil ? context[.tokenFile] : nil

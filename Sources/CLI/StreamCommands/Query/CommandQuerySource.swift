@@ -12,22 +12,23 @@ import MartletSchemas
 
 /// The connection options of `martlet query`, which may use the Kafka, etcd and HTTP ports.
 struct QueryConnectionOptions: ParsableArguments {
-    @Option(
-        help: ArgumentHelp(
-            "The Kafka endpoints for a query of topics, or the etcd endpoints for one of keys. Repeatable. (default: 127.0.0.1:9092 or :2379)",
-            valueName: "host:port,..."
-        )
-    )
+    @Option(help: Service.kafka.endpointsHelp)
     var endpoints: [String] = []
 
     @Option(
         name: [.long, .customLong("brokers")],
-        help: ArgumentHelp("The Kafka endpoints, for a query of both.", valueName: "host:port,...")
+        help: ArgumentHelp(
+            "The Kafka endpoints, instead of --endpoints.",
+            valueName: "host:port,..."
+        )
     )
     var kafkaEndpoints: [String] = []
 
     @Option(
-        help: ArgumentHelp("The etcd endpoints, for a query of both.", valueName: "host:port,...")
+        help: ArgumentHelp(
+            "The etcd endpoints, instead of --endpoints.",
+            valueName: "host:port,..."
+        )
     )
     var etcdEndpoints: [String] = []
 
@@ -65,9 +66,9 @@ final class CommandQuerySource: QuerySource {
         return try result.get()
     }
 
-    func topics() throws -> any TopicSource {
+    func topics() async throws -> any TopicSource {
         if let kafka { return kafka.topics }
-        let connection = try connect(to: .kafka, options.kafkaEndpoints)
+        let connection = try await connect(to: .kafka, options.kafkaEndpoints)
         var settings = BrokerSettings()
         settings.isCancellable = true
         let client = KafkaClient(connection.addresses, connection.access, settings)
@@ -77,7 +78,7 @@ final class CommandQuerySource: QuerySource {
     }
 
     func range(_ request: RangeRequest, inKeyspace name: String?) async throws -> RangeResponse {
-        let target = try etcd ?? etcdTarget()
+        let target = try await etcdTarget()
         etcd = target
         lastKeyspace = name ?? target.keyspace
         if let client = keyspaces[lastKeyspace] { return try await client.range(request) }
@@ -105,26 +106,22 @@ final class CommandQuerySource: QuerySource {
         }
     }
 
-    private func etcdTarget() throws(CLIError) -> EtcdTarget {
-        let connection = try connect(to: .etcd, options.etcdEndpoints)
-        let ofHost = connection.addresses.first.flatMap { KeyspaceHost($0.host)?.keyspace }
+    private func etcdTarget() async throws -> EtcdTarget {
+        if let etcd { return etcd }
+        let connection = try await connect(to: .etcd, options.etcdEndpoints)
+        let ofHost = try connection.settings.addresses().first.flatMap {
+            KeyspaceHost($0.host)?.keyspace
+        }
         return EtcdTarget(
             connection: connection,
             keyspace: options.keyspace ?? connection.settings.keyspace ?? ofHost
         )
     }
 
-    private func connect(to service: Service, _ own: [String]) throws(CLIError) -> Connection {
-        let endpoints = own.isEmpty ? options.endpoints : own
-        // A default or a context for the other port could be another cluster's.
-        let named = options.kafkaEndpoints + options.etcdEndpoints
-        guard !endpoints.isEmpty || named.isEmpty else {
-            throw CLIError(
-                failure: "the query also needs the \(service.rawValue) port",
-                cause: "endpoints were given only for the other port",
-                fix: "add --\(service.contextField.rawValue) HOST:\(service.defaultPort)"
-            )
-        }
+    private func connect(to service: Service, _ own: [String]) async throws -> Connection {
+        // A default or a context could be another cluster than the one named for the other port.
+        let lists = [own, options.endpoints, options.kafkaEndpoints, options.etcdEndpoints]
+        let endpoints = lists.first { !$0.isEmpty } ?? []
         var settings = try options.shared.settings(for: service, endpoints: endpoints)
         // The password may have come from a prompt or a pipe, which give it only once.
         if let user = (kafka?.connection ?? etcd?.connection)?.access.user,
@@ -132,7 +129,9 @@ final class CommandQuerySource: QuerySource {
         {
             settings.password = .text(user.password)
         }
-        return try Connection(settings)
+        let connection = try Connection(settings)
+        try await connection.locate()
+        return connection
     }
 
     private func explain(_ error: any Error) async -> any Error {

@@ -9,8 +9,7 @@ import MartletSchemaDecoding
 struct RegistryOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The HTTP endpoints of the schema registry. Repeatable. (default: the context's, or "
-                + "port 8080 of the --endpoints hosts)",
+            "The HTTP endpoints of the schema registry. Repeatable. (default: the cluster's own)",
             valueName: "host:port,..."
         )
     )
@@ -24,7 +23,7 @@ struct RegistryOptions: ParsableArguments {
         beside other: Connection,
         _ body: (RecordDecoder) async throws -> Value
     ) async throws -> Value {
-        let connection = try connection(shared, beside: other)
+        let connection = try await connection(shared, beside: other)
         let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
         defer { client.shutdown() }
         do {
@@ -44,10 +43,8 @@ struct RegistryOptions: ParsableArguments {
     private func connection(
         _ shared: ConnectionOptions,
         beside other: Connection
-    ) throws(CLIError) -> Connection {
-        guard !registry.isEmpty else {
-            return try Connection(Self.defaults(beside: other), access: other.access)
-        }
+    ) async throws -> Connection {
+        guard !registry.isEmpty else { return try await Self.ownRegistry(beside: other) }
         // As for --endpoints, a context's login goes only to the context's own endpoints.
         let settings = try shared.settings(for: .http, endpoints: registry)
         if let note = settings.note {
@@ -60,10 +57,12 @@ struct RegistryOptions: ParsableArguments {
             hasTLS: settings.tls.isEnabled
         )
         let isSameUser = settings.user != nil && settings.user == other.settings.user
-        return try Connection(settings, access: isSameUser ? other.access : settings.access())
+        let connection = try Connection(settings, access: isSameUser ? other.access : nil)
+        _ = await connection.search()
+        return connection
     }
 
-    private static func defaults(beside other: Connection) throws(CLIError) -> ConnectionSettings {
+    private static func ownRegistry(beside other: Connection) async throws -> Connection {
         var settings = ConnectionSettings(
             service: .http,
             timeoutSeconds: other.settings.timeoutSeconds
@@ -76,13 +75,16 @@ struct RegistryOptions: ParsableArguments {
             let saved = try ContextStore().select(name)?[.httpEndpoints]
         {
             (settings.endpoints, settings.origin) = (saved, .context(name))
-        } else {
-            let port = Service.http.defaultPort
-            let addresses = other.addresses.map { "\(Endpoint(host: $0.host, port: port))" }
-            (settings.endpoints, settings.origin) = (
-                Set(addresses).sorted().joined(separator: ","), .flag
-            )
+            return try Connection(settings, access: other.access)
         }
-        return settings
+        (settings.endpoints, settings.origin) = (other.settings.endpoints, .flag)
+        settings.takesAnyPort = true
+        let connection = try Connection(settings, access: other.access)
+        // A failed search is reported only if a record needs the registry.
+        guard case .unknown = await connection.search() else { return connection }
+        let port = Service.http.defaultPort
+        let addresses = other.addresses.map { "\(Endpoint(host: $0.host, port: port))" }
+        settings.endpoints = Set(addresses).sorted().joined(separator: ",")
+        return try Connection(settings, access: other.access)
     }
 }

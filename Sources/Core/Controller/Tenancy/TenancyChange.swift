@@ -75,7 +75,7 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
         case .defaultTenant:
             "the default tenant cannot be suspended, deleted or restricted to regions"
         case .authenticationNotRequired:
-            "tenants need required authentication: run 'martlet cluster secure' first"
+            "tenants need required authentication: run 'martlet cluster secure --admin NAME' first"
         case .tenantsExist: "authentication stays required while tenants exist: delete them first"
         case .noAdmin:
             "the default tenant needs an admin while authentication is required: name another first"

@@ -98,7 +98,7 @@ public final class DiskVerifier {
             .diskRefused(
                 "the data directory \(finding). A member that has lost votes and acknowledged writes "
                     + "cannot rejoin. Replace it with a new member: martlet cluster replace "
-                    + "NAME HOST:PORT, then martlet start --join with an empty --data-dir"
+                    + "NAME HOST:PORT, then start the node with --join and an empty --data-dir"
             )
         )
     }

@@ -55,14 +55,15 @@ struct RestorePreflight {
             throw BackupError(
                 failure: "backup \(request.backup) is of a cluster that requires authentication",
                 cause: "this cluster does not, so everybody could read the restored data",
-                fix: "create an admin with 'martlet user create', and run 'martlet cluster secure'"
+                fix:
+                    "create an admin with 'martlet user create NAME', and run 'martlet cluster secure --admin NAME --user NAME'"
             )
         }
         guard request.replace != true || image.level ?? .first >= .recovery else {
             throw BackupError(
                 failure: "the cluster cannot restore in place yet",
                 cause: "that needs feature level \(FeatureLevel.recovery), on every node",
-                fix: "finish the upgrade: martlet cluster upgrade"
+                fix: "finish the upgrade: martlet cluster upgrade finalize"
             )
         }
         guard !plan.includesAccess else { return }

@@ -8,7 +8,7 @@ extension ErrorMapping {
             GRPCStatus(
                 .failedPrecondition,
                 "martlet: an import into this keyspace has not finished; wait for it, run it again, "
-                    + "or discard it with martlet keyspace abort-import"
+                    + "or discard it with martlet keyspace abort-import NAME"
             )
         case .notEmpty:
             GRPCStatus(

@@ -10,14 +10,14 @@ extension ErrorMapping {
         return GRPCStatus(
             .failedPrecondition,
             "martlet: removing the member would lose partitions that have no live majority: \(list); "
-                + "start the nodes that are down, or accept the loss with martlet cluster remove --force"
+                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME"
         )
     }
 
     static let handoverNeedsUpgrade = GRPCStatus(
         .failedPrecondition,
         "martlet: the member holds partitions, and some nodes are too old to hand them over safely; "
-            + "upgrade all nodes first, or risk the partitions with martlet cluster remove --force"
+            + "upgrade all nodes first, or risk the partitions with martlet cluster remove --force NAME"
     )
 
     static let removalCancelled = GRPCStatus(

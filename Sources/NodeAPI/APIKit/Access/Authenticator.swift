@@ -12,7 +12,7 @@ public struct Authenticator: Sendable {
     /// The port served only health and metrics before, so nothing makes its data public by default.
     public static let disabledMessage =
         "the admin API needs a login, but the cluster does not require authentication: run "
-        + "'martlet cluster secure', or start the node with --admin-api anonymous"
+        + "'martlet cluster secure --admin NAME', or start the node with --admin-api anonymous"
 
     public let node: LocalNode
     public let allowsAnonymous: Bool

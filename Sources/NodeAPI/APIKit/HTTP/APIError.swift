@@ -48,7 +48,7 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
 extension APIError {
     private static let loginNeeded =
         "the etcd or Kafka port requires a login, so anonymous access is not enough: "
-        + "run 'martlet cluster secure' and log in"
+        + "run 'martlet cluster secure --admin NAME' and log in"
 
     public init(_ error: any Error) {
         switch error {

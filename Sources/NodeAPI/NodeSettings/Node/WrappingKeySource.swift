@@ -36,7 +36,8 @@ extension Settings {
             throw CLIError(
                 failure: "\(file.label) cannot be combined with \(vault.label)",
                 cause: "data keys are wrapped either by a key file or by Vault",
-                fix: "remove one of them; to change between them, use 'martlet encryption rewrap'"
+                fix:
+                    "remove one of them; to change between them, see 'martlet encryption rewrap --help'"
             )
         }
         guard let vault else { return nil }

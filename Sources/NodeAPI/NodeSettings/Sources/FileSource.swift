@@ -58,7 +58,7 @@ enum FileSource {
                 cause: "keys are the names of the flags in 'martlet start --help'",
                 fix: SettingName.suggestion(for: entry.key).map { "did you mean '\($0)'?" }
                     ?? (entry.key.contains(".")
-                        ? "remove it; for Kafka's broker settings, see 'martlet cluster config'"
+                        ? "remove it; for Kafka's broker settings, see 'martlet cluster config list'"
                         : "remove the key")
             )
         }

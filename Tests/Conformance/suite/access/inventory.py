@@ -71,7 +71,7 @@ def admin_routes():
 
 
 def routes():
-    yield from [*admin_routes(), "GET /api/v1/openapi.json"]
+    yield from [*admin_routes(), "GET /api/v1/openapi.json", "GET /.well-known/martlet"]
     for source in _sources().values():
         for method, expression in re.findall(r"\.add(?:AtRoot|Confluent)\(\s*\.(\w+),\s*([^,)]+)", source):
             yield from (f"{method.upper()} /{path}" for path in _strings(expression.strip(), source))

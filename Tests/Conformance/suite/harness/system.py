@@ -29,6 +29,7 @@ def wait_until(condition, what="the condition", timeout=60, ignore=(), interval=
 def environment(extra=None):
     """The caller's environment without proxies and contexts: everything under test is on loopback."""
     inherited = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+    inherited.pop("MARTLET_ENDPOINTS", None)
     return inherited | {"MARTLET_CONTEXTS": os.devnull, "MARTLET_CONTEXT": ""} | (extra or {})
 
 

@@ -1,0 +1,96 @@
+package import MartletClientCore
+import MartletKafkaWire
+import Synchronization
+
+// From the addresses that the user gave to the ports of the connection's protocol.
+extension Connection {
+    /// The result of the last search, which all copies of a connection share.
+    final class Ports: Sendable {
+        let last = Mutex(PortSearch.unknown)
+    }
+
+    /// The ports that have been found, or else the given addresses.
+    package var addresses: [Endpoint] {
+        let found = ports.last.withLock { $0.endpoints }
+        return found.isEmpty ? given : found
+    }
+
+    /// Why the last search found no port, which explains a failed connection better than its error.
+    var searchFailure: CommandFailure? { ports.last.withLock { $0.failure } }
+
+    /// Looks for the ports, unless they are known.
+    package func search() async -> PortSearch {
+        // Too many programs use 8080 for it to tell the protocol.
+        let service = settings.service
+        let areUsual = service != .http && given.allSatisfy { $0.port == service.defaultPort }
+        guard settings.takesAnyPort, !areUsual else { return .found(given) }
+        let known = ports.last.withLock { $0 }
+        guard known.endpoints.isEmpty else { return known }
+        let finder = PortFinder(self, timeoutSeconds: settings.timeoutSeconds)
+        let result = await finder.search(from: given)
+        ports.last.withLock { $0 = result }
+        return result
+    }
+
+    /// Returns the addresses to connect to, for a command that outlasts failed connections.
+    package func located() async -> [Endpoint] {
+        _ = await search()
+        return addresses
+    }
+
+    /// Sets `addresses`, and throws if connecting would be in vain.
+    package func locate() async throws(CommandFailure) {
+        let deadline = ContinuousClock.now + .seconds(settings.timeoutSeconds)
+        let result = await search()
+        if let failure = result.failure { throw failure }
+        guard result.endpoints.isEmpty, ContinuousClock.now >= deadline else { return }
+        // The command would wait as long again, so a short attempt supplies the reasons.
+        let probe = PortProbe(self, timeoutSeconds: 1)
+        var failures: [ConnectionFailure] = []
+        for endpoint in given {
+            do throws(ConnectionFailure) {
+                _ = try await probe.directory(at: endpoint)
+                _ = await search()
+                return
+            } catch {
+                guard error.reason != PortProbe.noDirectory else { return }
+                failures.append(error)
+            }
+        }
+        throw await ConnectionDiagnosis(connection: self).explain(failures)
+    }
+
+    /// Whether a server is up that speaks another protocol, and cannot name a port of this one.
+    package func servesOnlyAnotherProtocol() async -> Bool {
+        for endpoint in given {
+            let probe = EndpointProbe(endpoint, timeoutSeconds: access.timeoutSeconds)
+            guard let found = await probe.service(tls: access.tls) else { continue }
+            guard found != settings.service.probed else { return false }
+            return await directory(at: endpoint) == nil
+        }
+        return false
+    }
+
+    /// Returns nil if the server is down, is older, or is not Martlet.
+    package func directory(at endpoint: Endpoint) async -> NodeDirectory? {
+        try? await PortProbe(self, timeoutSeconds: settings.timeoutSeconds).directory(at: endpoint)
+    }
+
+    /// The directory of the first node that answers.
+    package func directory() async -> NodeDirectory? {
+        await PortProbe.first(
+            of: addresses.map { endpoint -> @Sendable () async -> NodeDirectory? in
+                { await directory(at: endpoint) }
+            }
+        )
+    }
+
+    /// The nodes' names by broker ID; empty for older nodes and Apache Kafka.
+    package func brokerNames(_ client: KafkaClient) async -> [Int32: String] {
+        // Apache Kafka's cluster IDs are not numbers, and it would log the question as an error.
+        guard let id = try? await client.metadata(of: []).clusterID, UInt64(id, radix: 16) != nil,
+            let node = await directory()
+        else { return [:] }
+        return Dictionary(node.brokers.map { (Int32(clamping: $0.key), $0.value) }) { $1 }
+    }
+}

@@ -1,0 +1,43 @@
+/// A node's answer to `GET /.well-known/martlet`, by which a client finds its other ports.
+///
+/// Every etcd, Kafka, HTTP and cache listener serves it as JSON, without a login or a quorum.
+public struct NodeDirectory: Codable, Sendable {
+    public static let path = "/.well-known/martlet"
+
+    public struct Listener: Codable, Sendable {
+        /// `etcd`, `kafka`, `http` or `resp`.
+        public var service = ""
+        public var name = ""
+
+        /// The port that the node has bound.
+        public var port = 0
+
+        /// Addresses as `HOST:PORT`; the host may be a wildcard.
+        public var advertised: [String] = []
+        public var tls = false
+        public var requiresCertificate = false
+        public var requiresPassword = false
+
+        public init() {}
+    }
+
+    public var name = ""
+
+    /// Martlet's version.
+    public var version = ""
+
+    /// Random for each start of the node.
+    public var instance = ""
+
+    /// The cluster ID in hexadecimal; clusters with the same founders' names and addresses share it.
+    public var cluster = ""
+
+    /// The listener that was asked.
+    public var current = Listener()
+    public var listeners: [Listener] = []
+
+    /// The names of the cluster's nodes by broker ID, as far as this node knows them.
+    public var brokers: [Int: String] = [:]
+
+    public init() {}
+}
