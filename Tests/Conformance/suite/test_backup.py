@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -15,7 +14,6 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from harness import consume, create_topic, free_port, produce, rpc, run, wait_until
 from harness.admin import AdminAPI, with_admin_api
 from harness.cluster import MARTLET, PASSWORD, USER
-from harness.runbook import Runbook
 from harness.tenants import Account
 
 INPUTS = 4_000
@@ -186,26 +184,23 @@ def source(make_module_cluster, s3, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def restored(source, make_module_cluster):
-    """The admin of a single node that was restored from the last backup, by following the guide."""
-    cluster = make_module_cluster(1, secured=True, start=False)
-    node = cluster.nodes[0]
+    """The admin of a single node that was restored from the last backup."""
+    key = ["--encryption-key-file", source.key]
+    cluster = make_module_cluster(1, secured=True, start=False, flags=["--backup-store", source.store, *key])
+    node, last = cluster.nodes[0], source.ids[-1]
+    assert last in run(MARTLET, "backup", "list", "--object-store", source.store).stdout
+    assert "is intact" in run(MARTLET, "backup", "verify", last, "--object-store", source.store, *key).stdout
     node.ports["http-tls"] = free_port()
-    shutil.copy(source.key, node.folder)
-    with Runbook(cluster, "docs/operations/restore.md", "Restore after a disaster") as guide:
-        for step in guide.steps:
-            step.command = (
-                step.command.replace("/mnt/backups", str(source.store))
-                .replace("20270131-020000-9f3c01d2", source.ids[-1])
-                .replace("10.0.0.1:8443", f"localhost:{node.ports['http-tls']}")
-            )
-        assert source.ids[-1] in guide.run("backup list").stdout
-        guide.run("backup verify")
-        guide.run("martlet start")
-        guide.run("user create", input=PASSWORD + "\n", retry=True)
-        guide.run("cluster secure", retry=True)
-        guide.run("backup restore")
-        guide.run("topic list")
-    return Account(cluster, USER, PASSWORD)
+    node.flags += [
+        "--listener",
+        f"protocol=http,name=admin,address=localhost:{node.ports['http-tls']},tls=on",
+    ]
+    node.start()
+    root = Account(cluster, USER, PASSWORD)
+    wait_until(lambda: cluster.cli("user", "create", USER, input=PASSWORD + "\n"), ignore=AssertionError)
+    wait_until(lambda: root.cli("cluster", "secure", "--admin", USER), ignore=AssertionError)
+    backup(root, "restore", last, "--bump-revision", "1000000000", "--mark-compacted")
+    return root
 
 
 def moved(account, root, tenant=None):

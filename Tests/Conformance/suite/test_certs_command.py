@@ -10,10 +10,21 @@ from types import SimpleNamespace
 import pytest
 from kafka.protocol.metadata import MetadataRequest
 
-from harness import MARTLET, ROOT, Identity, Process, consume, create_topic, produce, run, wait_until
+from harness import (
+    MARTLET,
+    ROOT,
+    Identity,
+    Process,
+    consume,
+    create_topic,
+    free_port,
+    produce,
+    run,
+    wait_until,
+)
 from harness.tenants import Account
 
-PORTS = {"2379": "etcd", "9092": "kafka", "2380": "peer", "8080": "http"}
+PORTS = {"2379": "etcd", "9092": "kafka", "2380": "peer", "8080": "http", "8443": "admin"}
 
 
 def certs(folder, *words, **options):
@@ -105,7 +116,7 @@ def documented_commands():
                 commands.append(line)
                 continue
             for number in "123":
-                own = re.sub(r"(?<= )10\.0\.0\.1:", f"10.0.0.{number}:", line)
+                own = re.sub(r"(?:(?<= )|(?<=address=))10\.0\.0\.1:", f"10.0.0.{number}:", line)
                 commands.append(own.replace("--name n1", f"--name n{number}"))
     return commands
 
@@ -120,9 +131,11 @@ def documented(make_module_cluster):
     """Runs the page's commands, with loopback ports for its hosts and a folder for each node's disk."""
     cluster = make_module_cluster(3, start=False)
     by_host = {f"10.0.0.{number}": node for number, node in enumerate(cluster.nodes, 1)}
+    for node in cluster.nodes:
+        node.ports["admin"] = free_port()
 
     def local(match):
-        return getattr(by_host[match[1]], PORTS[match[2]]) if match[2] else "127.0.0.1"
+        return f"127.0.0.1:{by_host[match[1]].ports[PORTS[match[2]]]}" if match[2] else "127.0.0.1"
 
     commands = documented_commands()
     assert len(commands) < 10
@@ -188,6 +201,12 @@ def test_certificates_are_identities_on_both_protocols(documented):
         produce(client, "orders", [client.login.encode()])
     for client in (admin, alice):
         assert [message.value() for message in consume(client, "orders")] == [client.login.encode()]
+
+
+def test_the_admins_certificate_reaches_the_admin_api(documented):
+    admin = account(documented, "clients/admin")
+    admin.cli("apply", "-f", "-", input="topics: [{name: applied}]\n")
+    assert "applied" in admin.cli("topic", "list").stdout
 
 
 @pytest.mark.parametrize("stem", ["nodes/n1/server", "nodes/n1/peer"])

@@ -12,7 +12,6 @@ import shutil
 import signal
 import subprocess
 from contextlib import ExitStack
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -20,27 +19,7 @@ import pytest
 from harness import ROOT, Process, etcd_program, wait_until
 from harness.installation import MAKE, make_checkout
 from harness.network import Network
-
-
-@dataclass
-class Step:
-    command: str
-    output: str = ""
-
-    def matches(self, actual):
-        return re.fullmatch(".*".join(map(re.escape, self.output.strip().split("..."))), actual.strip(), re.S)
-
-
-def steps(page):
-    found = []
-    for language, block in re.findall(r"^```(\w*)\n(.*?)^```$", page.read_text(), re.M | re.S):
-        assert language in ("sh", "console"), f"{page.name}: a block that would not be run:\n{block}"
-        for line in filter(None, block.replace("\\\n", " ").splitlines()):
-            if language == "sh" or line.startswith("$ "):
-                found.append(Step(line.removeprefix("$ ")))
-            else:
-                found[-1].output += line + "\n"
-    return found
+from harness.runbook import steps
 
 
 class Terminals(ExitStack):
@@ -119,7 +98,9 @@ def signal_group(process, number):
 
 @pytest.mark.parametrize("page", ["README.md", "docs/start.md"])
 def test_commands_work_as_shown(page, tmp_path):
-    page_steps = steps(ROOT / page)
+    text = (ROOT / page).read_text()
+    assert set(re.findall(r"^```(\w*)$", text, re.M)[::2]) <= {"sh", "console"}, "a block would not be run"
+    page_steps = steps(text)
     assert any(step.output for step in page_steps)
     with Terminals(tmp_path) as terminals:
         for number, step in enumerate(page_steps):

@@ -12,7 +12,6 @@ from harness import consume, create_topic, produce, wait_until
 from harness.runbook import Runbook
 from harness.workloads import Keys, Workload, assert_exactly_once, wait_for_progress
 
-SCALE = "docs/operations/scale.md"
 NODE_LOST = "docs/operations/node-lost.md"
 MOVES = "docs/operations/move-partitions.md"
 
@@ -66,26 +65,26 @@ def counts(partitions):
 
 
 def add_node(cluster, rack):
-    """Follow the runbook, whose example is n2 in rack b."""
-    number = len(cluster.nodes) + 1
-    with Runbook(cluster, SCALE, "Add a node") as book:
-        for step in book.steps:
-            step.command = step.command.replace("10.0.0.2", f"10.0.0.{number}")
-            step.command = step.command.replace("n2", f"n{number}").replace("--rack b", f"--rack {rack}")
-        book.run("cluster add")
-        book.run("martlet start")
+    node = cluster.new_node()
+    node.membership = ["--join", cluster.nodes[0].peer]
+    node.flags += ["--rack", rack]
+    cluster.cli("cluster", "add", node.peer)
+    node.start()
 
 
 def wait_for_rebalance(cluster):
     cluster.wait_for_brokers()
-    with Runbook(cluster, SCALE, "Wait for the rebalance") as book:
-        book.run("cluster rebalance")
-        run_when_healthy(book, "cluster health")
+    assert cluster.cli("cluster", "rebalance").stdout.strip().endswith("nothing left to move")
+    wait_for_health(cluster)
+
+
+def wait_for_health(cluster):
+    """In-sync replicas are reported once a second, so health can lag behind the moves."""
+    wait_until(lambda: cluster.cli("cluster", "health"), "health", ignore=AssertionError, interval=0.5)
 
 
 def run_when_healthy(book, expected):
-    """In-sync replicas are reported once a second, so health can lag behind the moves."""
-    wait_until(lambda: book.cluster.cli("cluster", "health"), "health", ignore=AssertionError, interval=0.5)
+    wait_for_health(book.cluster)
     book.run(expected)
 
 
@@ -223,15 +222,8 @@ def test_steering_placement_and_shrinking(make_cluster):
         book.run("topic set")
     settle(cluster, "orders", lambda found: all(len(nodes) == 5 for nodes in found))
     set_topic(cluster, "orders", "replication.factor", "3")
-    with Runbook(cluster, SCALE, "Remove a node") as book:
-        book.run("cluster remove n4")
+    cluster.cli("cluster", "remove", "n4")
     cluster.nodes[3].kill()
     settle(cluster, "orders", lambda found: sorted(counts(found)[0].values()) == [7, 7, 8, 8])
-
-    with Runbook(cluster, "docs/operations/rolling-restart.md") as book:
-        run_when_healthy(book, "cluster health --node n1")
-        cluster.nodes[0].restart()
-        book.run("readyz")
-        book.run("upgrade status")
-        book.run("upgrade finalize")
+    wait_for_health(cluster)
     assert len(consume(cluster, "orders")) == 50

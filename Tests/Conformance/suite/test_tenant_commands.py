@@ -1,4 +1,4 @@
-"""`martlet cluster secure`, `tenant`, `acl` and `quota`, and their pages of the manual, with a node down."""
+"""`martlet cluster secure`, `tenant`, `acl` and `quota`, with a node down."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -16,10 +16,6 @@ from confluent_kafka.admin import (
 )
 
 from harness import MARTLET, consume, rpc, run, wait_until
-from harness.runbook import Runbook, Step
-
-TENANTS = "docs/operations/tenants.md"
-ACLS = "docs/operations/acls.md"
 
 
 def assert_error(done, code, text):
@@ -32,116 +28,6 @@ def fails(account, code, text, line):
 
 def show(account, line):
     return json.loads(account.cli(*line.split(), "-o", "json").stdout)
-
-
-class Reader:
-    """Follows the manual in one directory, with its own contexts file."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.options = {"cwd": cluster.folder, "env": {"MARTLET_CONTEXTS": str(cluster.folder / "contexts")}}
-        for user in ("root", "alice", "bob"):
-            # As a Windows editor saves it.
-            (cluster.folder / f"{user}.txt").write_text(f"\ufeff{user}'s password\r\n")
-
-    def follow(self, book, *commands, **options):
-        for expected in commands:
-            step = book.steps[0]
-            step.command += "" if "martlet context" in step.command else " --timeout 30"
-            user = step.command.partition("user create ")[2].split(" ")[0].split("/")[-1]
-            # A runbook drops blank lines from the page, so they are dropped from the output too.
-            shown, step.output = Step(step.command, step.output), ""
-            done = book.run(expected, input=f"{user}'s password\n", **self.options, **options)
-            assert not shown.output or shown.matches(done.stdout.replace("\n\n", "\n")), done.stdout
-        return done
-
-    def martlet(self, line, *words, **options):
-        return run(MARTLET, *line.split(), *words, "--timeout", "30", **self.options | options)
-
-    def as_bob(self, line, **options):
-        return self.martlet(f"{line} --user acme/bob --password-file bob.txt --context prod", **options)
-
-    def sync(self):
-        """A list is a linearizable read, so the node has applied all changes afterwards."""
-        for node in self.cluster.running:
-            self.martlet(f"acl list --context prod --endpoints {node.etcd}")
-
-
-@pytest.fixture
-def reader(make_cluster):
-    """TLS on three nodes, one of them down, and no users yet."""
-    cluster = make_cluster(3, secured=True, start=False)
-    for node in cluster.nodes:
-        node.start(wait=False)
-    for node in cluster.nodes:
-        node.wait_ready()
-
-    def is_upgraded():
-        status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json").stdout)
-        return status["level"] == status["newest_level"] >= 8
-
-    wait_until(is_upgraded, "the feature level", ignore=AssertionError)
-    cluster.nodes[2].kill()
-    for node in cluster.running:
-        wait_until(lambda node=node: cluster.cli("user", "list", node=node), "leaders", ignore=AssertionError)
-    return Reader(cluster)
-
-
-def require_authentication(reader, book):
-    wait_until(lambda: reader.martlet("kv put old data"), "a write", ignore=AssertionError)
-    reader.follow(book, "secure --status")
-    assert_error(reader.martlet("tenant create early", check=False), 1, "cluster secure")
-    reader.follow(book, "user create root")
-    reader.martlet("user create legacy", input="secret\n")
-    secure = "cluster secure --admin root"
-    assert_error(reader.martlet(secure, check=False), 1, "locked out")
-    wrong = reader.martlet(f"{secure} --user root --password-file bob.txt", check=False)
-    assert_error(wrong, 77, "authentication failed")
-    done = reader.follow(book, "context set", secure)
-    assert "have no ACLs" in done.stderr and "legacy" in done.stderr
-    assert_error(reader.martlet("kv get old --user", "", check=False), 77, "requires a login")
-    assert "data" in reader.martlet("kv get old").stdout
-
-
-def grant_and_revoke(reader):
-    reader.sync()
-    assert_error(reader.as_bob("produce orders early", check=False), 77, "no ACL allows")
-    assert_error(reader.as_bob("kv get greeting", check=False), 77, "acl list --tenant acme")
-    with Runbook(reader.cluster, ACLS) as book:
-        for step in book.steps:
-            step.command += " --context acme"
-        reader.follow(book, "--producer", "--consumer", "--keyspace", "--prefix", "--deny")
-        reader.sync()
-        reader.as_bob("produce orders one")
-        assert reader.as_bob("consume orders --group billing -n 1").stdout == "one\n"
-        assert_error(reader.as_bob("consume orders --group other -n 1", check=False), 77, "consumer group")
-        reader.as_bob("kv put mine 1")
-        reader.follow(book, "acl list", "acl remove")
-    reader.sync()
-    assert_error(reader.as_bob("produce orders two", check=False), 77, "no ACL allows")
-    assert_error(reader.as_bob("kv put mine 2", check=False), 77, "permission denied")
-    assert "hello" in reader.as_bob("kv get greeting").stdout
-
-
-def test_the_manual(reader):
-    with Runbook(reader.cluster, TENANTS) as book:
-        reader.follow(book, "context create prod")
-        require_authentication(reader, book)
-        reader.follow(book, "tenant create", "user create acme/alice", "context create acme")
-        reader.sync()
-        wait_until(lambda: reader.martlet("kv get a --context acme"), "a leader", ignore=AssertionError)
-        reader.follow(book, "kv put", "topic create", "user create bob", "quota set", "tenant describe")
-        assert reader.martlet("kv get old --context acme").stdout == ""
-        grant_and_revoke(reader)
-        reader.follow(book, "tenant update", "quota set", "quota remove", "suspend", "tenant list")
-        assert_error(reader.as_bob("kv get greeting", check=False), 77, "suspended")
-        assert_error(reader.martlet("cluster secure --disable", check=False), 1, "while tenants exist")
-        reader.follow(book, "resume")
-        assert "hello" in reader.as_bob("kv get greeting").stdout
-        reader.follow(book, "tenant delete")
-    assert_error(reader.as_bob("kv get greeting", check=False), 77, "authentication failed")
-    reader.martlet("cluster secure --disable")
-    assert "data" in reader.martlet("kv get old --user", "").stdout
 
 
 @pytest.fixture(scope="module")

@@ -25,6 +25,7 @@ ADDRESS = re.compile(rf"\b10\.0\.0\.(\d+):({'|'.join(ROLES)})\b")
 class Step:
     command: str
     output: str = ""
+    input: str = ""
 
     def matches(self, actual):
         return re.fullmatch(".*".join(map(re.escape, self.output.strip().split("..."))), actual.strip(), re.S)
@@ -44,10 +45,16 @@ def section(text, heading):
     return text[start:]
 
 
-def steps(text):
-    """The commands of the `sh` and `console` blocks, which may be indented in a list."""
+def steps(text, files=False):
+    """The commands of the `sh` and `console` blocks, which may be indented in a list.
+
+    With `files`, a `yaml` block that starts with `# PATH` or `# PATH on PLACE` is appended to that file.
+    """
     found = []
     for indent, language, block in re.findall(r"^( *)```(\w*)\n(.*?)^\1```$", text, re.M | re.S):
+        if files and language == "yaml":
+            target = re.match(r" *# (.*)", block)[1].replace(" on ", " # on ")
+            found.append(Step(f"cat >>{target}", input=block))
         if language not in ("sh", "console"):
             continue
         for indented in re.sub(r" *\\\n *", " ", block).splitlines():
