@@ -1,5 +1,181 @@
 # Alerts for Martlet. Each has a runbook in docs/operations/alerts.md, and a test in tests/alerts.yml.
 groups:
+  # The nodes judge their own state. The other groups add what only Prometheus sees: silence, rates and trends.
+  - name: martlet-health
+    rules:
+      - alert: MartletNoLeader
+        expr: martlet_health_status{check="quorum"} == 3
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum."
+          runbook_url: docs/operations/alerts.md#martletnoleader
+
+      - alert: MartletGroupsOffline
+        # A node that is cut off sees every group as offline, so only nodes with a quorum count.
+        expr: |
+          max by (job, check) (
+            martlet_health_status{check="replication"}
+            unless on (job, instance) martlet_health_status{check="quorum"} == 3
+          ) == 3
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Groups have no leader."
+          runbook_url: docs/operations/alerts.md#martletgroupsoffline
+
+      - alert: MartletGroupsUnderReplicated
+        expr: max by (job, check) (martlet_health_status{check="replication"}) >= 2
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Groups have too few in-sync replicas, or break a placement rule."
+          runbook_url: docs/operations/alerts.md#martletgroupsunderreplicated
+
+      - alert: MartletDataDamaged
+        expr: martlet_health_status{check="integrity"} == 3
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} found corrupt data."
+          runbook_url: docs/operations/alerts.md#martletdatadamaged
+
+      - alert: MartletSlowSyncs
+        expr: martlet_health_status{check="fsync"} == 3
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Journal syncs on {{ $labels.instance }} are slow."
+          runbook_url: docs/operations/alerts.md#martletslowsyncs
+
+      - alert: MartletLoadShedding
+        expr: martlet_health_status{check="overload"} >= 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and sheds requests."
+          runbook_url: docs/operations/alerts.md#martletloadshedding
+
+      - alert: MartletDiskFull
+        expr: martlet_health_status{check="disk"} == 3
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} rejects writes because its disk is full."
+          runbook_url: docs/operations/alerts.md#martletdiskfull
+
+      - alert: MartletReplicaLimitNear
+        expr: martlet_health_status{check="replica-limit"} >= 2
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} holds most of the replicas that fit in its memory."
+          runbook_url: docs/operations/alerts.md#martletreplicalimitnear
+
+      - alert: MartletFileDescriptorsLow
+        expr: martlet_health_status{check="descriptors"} >= 2
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has few file descriptors left."
+          runbook_url: docs/operations/alerts.md#martletfiledescriptorslow
+
+      - alert: MartletKeyspaceNearQuota
+        expr: max by (job, check) (martlet_health_status{check="keyspaces"}) >= 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A keyspace is near its size quota, or rejects writes."
+          runbook_url: docs/operations/alerts.md#martletkeyspacenearquota
+
+      - alert: MartletCertificateExpiring
+        expr: martlet_health_status{check="certificates"} >= 2
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} is due for renewal."
+          runbook_url: docs/operations/alerts.md#martletcertificateexpiring
+
+      - alert: MartletCertificateAboutToExpire
+        expr: martlet_health_status{check="certificates"} == 3
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} is about to expire, or has expired."
+          runbook_url: docs/operations/alerts.md#martletcertificateabouttoexpire
+
+      - alert: MartletTenantStorageNearQuota
+        expr: max by (job, check) (martlet_health_status{check="storage-quotas"}) >= 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A tenant is near its storage quota, or has reached it."
+          runbook_url: docs/operations/alerts.md#martlettenantstoragenearquota
+
+      - alert: MartletAuditEventsDropped
+        expr: martlet_health_status{check="audit"} >= 2
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} dropped audit events, or cannot write them."
+          runbook_url: docs/operations/alerts.md#martletauditeventsdropped
+
+      # The remaining checks and statuses.
+      - alert: MartletHealthCritical
+        expr: |
+          max by (job, check) (
+            martlet_health_status{check!~"quorum|replication|integrity|fsync|disk|certificates|storage-quotas"}
+          ) == 3
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The check {{ $labels.check }} is critical; 'martlet doctor' names the cause and the fix."
+          runbook_url: docs/operations/alerts.md#martlethealthcritical
+
+      - alert: MartletHealthWarning
+        expr: |
+          max by (job, check) (
+            martlet_health_status{check!~"replication|overload|replica-limit|descriptors|keyspaces|certificates|storage-quotas|audit"}
+          ) == 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The check {{ $labels.check }} needs attention; 'martlet doctor' names the cause and the fix."
+          runbook_url: docs/operations/alerts.md#martlethealthwarning
+
+      - alert: MartletHealthUnknown
+        expr: count by (job, instance) (martlet_health_status == 1)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot run {{ $value }} of its health checks."
+          runbook_url: docs/operations/alerts.md#martlethealthunknown
+
+      - alert: MartletMirrorFailing
+        expr: sum by (job, instance) (martlet_mirror_problems) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The mirror {{ $labels.instance }} cannot copy everything."
+          runbook_url: docs/operations/alerts.md#martletmirrorfailing
+
   - name: martlet-availability
     rules:
       - alert: MartletNodeDown
@@ -20,38 +196,6 @@ groups:
           summary: "Half or more of the nodes of {{ $labels.job }} are down."
           runbook_url: docs/operations/alerts.md#martletquorumlost
 
-      - alert: MartletNoLeader
-        expr: etcd_server_has_leader{job=~"martlet.*"} == 0
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} knows no leader of the default keyspace."
-          runbook_url: docs/operations/alerts.md#martletnoleader
-
-      - alert: MartletGroupsOffline
-        # A node that is cut off sees every group as offline, so only nodes that see a majority count.
-        expr: |
-          sum by (job, kind) (
-            martlet_groups_offline
-            and on (job, instance) martlet_members{state="up"} > ignoring (state) martlet_members{state="down"}
-          ) > 0
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $value }} {{ $labels.kind }} groups have no leader."
-          runbook_url: docs/operations/alerts.md#martletgroupsoffline
-
-      - alert: MartletGroupsUnderReplicated
-        expr: sum by (job, kind) (martlet_groups_under_replicated) > 0
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $value }} {{ $labels.kind }} groups have too few in-sync replicas."
-          runbook_url: docs/operations/alerts.md#martletgroupsunderreplicated
-
       - alert: MartletFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job=~"martlet.*"}[15m]) >= 4
         for: 5m
@@ -70,25 +214,8 @@ groups:
           summary: "{{ $labels.instance }} fails {{ $value | humanize }} proposals per second."
           runbook_url: docs/operations/alerts.md#martletfailedproposals
 
-      - alert: MartletDataDamaged
-        expr: martlet_groups_damaged > 0 or increase(martlet_scrub_damages_total[1h]) > 0
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} found corrupt data."
-          runbook_url: docs/operations/alerts.md#martletdatadamaged
-
   - name: martlet-performance
     rules:
-      - alert: MartletSlowSyncs
-        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~"martlet.*"}[5m])) > 0.5
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: "The 99th percentile of journal syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
-          runbook_url: docs/operations/alerts.md#martletslowsyncs
-
       - alert: MartletSlowPeers
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~"martlet.*"}[5m])) > 0.15
         for: 10m
@@ -107,15 +234,6 @@ groups:
           summary: "Shards of {{ $labels.instance }} keep stalling for more than 100 ms."
           runbook_url: docs/operations/alerts.md#martleteventloopstalls
 
-      - alert: MartletLoadShedding
-        expr: rate(martlet_shed_requests_total[5m]) > 0
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} is overloaded and sheds requests."
-          runbook_url: docs/operations/alerts.md#martletloadshedding
-
   - name: martlet-capacity
     rules:
       - alert: MartletDiskFillingUp
@@ -129,15 +247,6 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day."
           runbook_url: docs/operations/alerts.md#martletdiskfillingup
 
-      - alert: MartletDiskFull
-        expr: martlet_disk_pressure > 0 or martlet_storage_full == 1
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} rejects writes because its disk is full."
-          runbook_url: docs/operations/alerts.md#martletdiskfull
-
       - alert: MartletMemoryGrowing
         expr: |
           predict_linear(process_resident_memory_bytes{job=~"martlet.*"}[4h], 4 * 3600) > martlet_memory_limit_bytes
@@ -148,53 +257,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will reach its memory limit within four hours."
           runbook_url: docs/operations/alerts.md#martletmemorygrowing
-
-      - alert: MartletReplicaLimitNear
-        expr: martlet_replicas / martlet_replica_capacity > 0.8
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} holds {{ $value | humanizePercentage }} of the replicas that fit in its memory."
-          runbook_url: docs/operations/alerts.md#martletreplicalimitnear
-
-      - alert: MartletFileDescriptorsLow
-        expr: process_open_fds{job=~"martlet.*"} / process_max_fds > 0.6
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
-          runbook_url: docs/operations/alerts.md#martletfiledescriptorslow
-
-      - alert: MartletKeyspaceNearQuota
-        expr: |
-          martlet_keyspace_size_bytes{keyspace!="(other)"}
-          / on (job, instance) group_left etcd_server_quota_backend_bytes > 0.8
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: "Keyspace {{ $labels.keyspace }} is at {{ $value | humanizePercentage }} of its size quota."
-          runbook_url: docs/operations/alerts.md#martletkeyspacenearquota
-
-      - alert: MartletCertificateExpiring
-        expr: martlet_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
-          runbook_url: docs/operations/alerts.md#martletcertificateexpiring
-
-      - alert: MartletCertificateAboutToExpire
-        expr: martlet_certificate_expiry_timestamp_seconds - time() < 86400
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires within a day, or has expired."
-          runbook_url: docs/operations/alerts.md#martletcertificateabouttoexpire
 
   - name: martlet-clients
     rules:
@@ -221,25 +283,6 @@ groups:
         annotations:
           summary: "More than 10% of the requests of tenant {{ $labels.tenant }} are throttled."
           runbook_url: docs/operations/alerts.md#martlettenantthrottled
-
-      - alert: MartletTenantStorageNearQuota
-        expr: |
-          max by (job, tenant) (martlet_tenant_stored_bytes)
-          / max by (job, tenant) (martlet_tenant_quota{quota="storage"}) > 0.9
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: "Tenant {{ $labels.tenant }} is at {{ $value | humanizePercentage }} of its storage quota."
-          runbook_url: docs/operations/alerts.md#martlettenantstoragenearquota
-
-      - alert: MartletAuditEventsDropped
-        expr: increase(martlet_audit_events_dropped_total[15m]) > 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} dropped audit events."
-          runbook_url: docs/operations/alerts.md#martletauditeventsdropped
 
       - alert: MartletMetricNamesOmitted
         expr: |

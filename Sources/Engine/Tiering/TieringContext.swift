@@ -101,6 +101,7 @@ final class TieringContext {
             warn("a request to the object store failed: \(reason)")
         case .damaged(let reason):
             counters.damagedObjects += 1
+            settings.noteDamage(reason)
             warn("a tiered object is missing or damaged: \(reason)")
         case .wrongStore(let arguments):
             counters.storeErrors += 1

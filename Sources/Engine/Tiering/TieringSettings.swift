@@ -47,6 +47,9 @@ public struct TieringSettings: Sendable {
     /// Logs a warning; the messages contain no secret.
     public var warn: @Sendable (String) -> Void = { _ in }
 
+    /// Called for every read of a missing or damaged object, while warnings are rate-limited.
+    public var noteDamage: @Sendable (_ reason: String) -> Void = { _ in }
+
     public init(store: any RemoteStore) { self.store = store }
 }
 

@@ -1,18 +1,26 @@
 internal import MartletBackup
+public import MartletDiagnosticReports
 internal import MartletGroups
 internal import MartletModel
 public import MartletSessions
 internal import MartletTelemetry
 internal import Synchronization
 
-/// The counters of a node's backups.
+/// The counters and the health of a node's backups.
 public final class BackupMetrics: Sendable {
     private struct Values {
         var lastSuccess: UInt64 = 0
         var completed: UInt64 = 0
         var failed: UInt64 = 0
         var uploadedBytes: UInt64 = 0
+        var failure: (error: BackupError, at: ContinuousClock.Instant)?
+
+        /// When the scheduled backup that is due will be late.
+        var overdueAt: ContinuousClock.Instant?
     }
+
+    /// How long a failure is reported, because the next backup may succeed on another node.
+    private static let failureLifetime = Duration.seconds(3_600)
 
     private let values = Mutex(Values())
 
@@ -32,11 +40,39 @@ public final class BackupMetrics: Sendable {
         noteExisting(summary)
         values.withLock {
             $0.completed += 1
+            ($0.failure, $0.overdueAt) = (nil, nil)
             $0.uploadedBytes += UInt64(summary.uploadedBytes)
         }
     }
 
-    func noteFailure() { values.withLock { $0.failed += 1 } }
+    /// `error` is nil for a job that was cancelled.
+    func noteFailure(_ error: BackupError?) {
+        values.withLock {
+            $0.failed += 1
+            if let error { $0.failure = (error, .now) }
+        }
+    }
+
+    /// Notes that a scheduled backup should finish within `limit`, or for nil that none is due.
+    func noteDue(within limit: Duration?) {
+        let deadline = limit.map { ContinuousClock.now + $0 }
+        values.withLock { $0.overdueAt = deadline == nil ? nil : $0.overdueAt ?? deadline }
+    }
+
+    /// Leaves the schedule's problems to the new leader, which tries at once.
+    func noteHandover() { values.withLock { ($0.failure, $0.overdueAt) = (nil, nil) } }
+
+    public var condition: Condition? {
+        let values = values.withLock { $0 }
+        if let (error, time) = values.failure, time.duration(to: .now) < Self.failureLifetime {
+            let finding = "the latest backup failed: \(error.failure): \(error.cause)"
+            let fix = "\(error.fix); then run 'martlet backup create'"
+            return Condition(.backups, .warning, finding, fix: fix)
+        }
+        guard let deadline = values.overdueAt, deadline < .now else { return nil }
+        let fix = "see its progress with 'martlet backup jobs'"
+        return Condition(.backups, .warning, "a scheduled backup is overdue", fix: fix)
+    }
 
     fileprivate func write(into page: inout Exposition) {
         let values = values.withLock { $0 }

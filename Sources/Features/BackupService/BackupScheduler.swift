@@ -32,15 +32,21 @@ struct BackupScheduler {
 
     /// Returns when its task is cancelled.
     mutating func run() async {
+        var leads = false
         var pause = min(interval / 4, Self.pollMax)
         while (try? await Task.sleep(for: pause)) != nil {
             pause = min(interval / 4, Self.pollMax)
-            guard await leadsCluster() else { continue }
+            let hasLed = leads
+            leads = await leadsCluster()
+            if hasLed, !leads { jobs.metrics.noteHandover() }
+            guard leads else { continue }
             do {
                 try await jobs.checkReady()
                 let owner = try await jobs.owner()
                 let existing = try await summaries(of: owner)
-                guard isDue(after: existing) else { continue }
+                let isNeeded = isDue(after: existing)
+                jobs.metrics.noteDue(within: isNeeded ? max(interval, Self.retryMax) : nil)
+                guard isNeeded else { continue }
                 let (progress, task) = try await jobs.startBackup(isScheduled: true)
                 await task.value
                 guard progress.job.state == .succeeded else {
@@ -51,7 +57,7 @@ struct BackupScheduler {
                 try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }
-                jobs.metrics.noteFailure()
+                jobs.metrics.noteFailure(BackupError(error))
                 let reason = LogRecord.Field.text("reason", "\(BackupError(error))")
                 jobs.log.tell(LogRecord(.error, "the backup schedule failed", [reason]))
                 pause = min(interval, Self.retryMax)

@@ -90,6 +90,7 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
     private func awaitInput(on channel: any Channel, for patience: TimeAmount) {
         guard patience > .zero else { return channel.close(promise: nil) }
         if charge?.isEvicted == true, let connection = ConnectionTracker.connection(of: channel) {
+            charge?.noteEviction()
             charge = nil
             return connection.close()
         }

@@ -1,8 +1,10 @@
 internal import MartletBytes
+internal import MartletDiagnosticReports
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
+internal import MartletTelemetry
 
 /// Collects the members' diagnostic reports, and answers other members' requests; it has no clients.
 ///
@@ -16,6 +18,9 @@ final class DiagnosticsFront: ProtocolFront {
     let router: Router<DiagnosticsFront>
     let builder: ReportBuilder
     let collector: MemberCollector
+    private var sampler: TrafficSampler
+    private let board: ConditionBoard
+    private var shedCount: UInt64 = 0
 
     /// Other members' collections for which a report is being built, so that duplicates are ignored.
     private var answering: [(node: NodeID, collection: UInt64)] = []
@@ -30,6 +35,8 @@ final class DiagnosticsFront: ProtocolFront {
             builder: builder,
             workers: sources.workers
         )
+        sampler = TrafficSampler(context, sources)
+        board = sources.board
         router.attach(self)
         context.peers.handle(DiagnosticsNote.self) { [self] note, node in
             if case .request(let query) = note.body {
@@ -43,13 +50,29 @@ final class DiagnosticsFront: ProtocolFront {
 
     var connectionCount: Int { 0 }
 
-    func advance(to now: Instant) {}
+    func advance(to now: Instant) {
+        sampler.advance(to: now)
+        guard shedCount < context.quotas.shedCount else { return }
+        shedCount = context.quotas.shedCount
+        let fix = "find the busiest tenants with 'martlet top', and give them quotas or add nodes"
+        let finding = "requests were shed in the last minute"
+        board.raise(.shedding, Condition(.overload, .warning, finding, fix: fix), forMinutes: 1)
+    }
 
     func deliver(_ effects: ShardEffects) {}
 
     func flush() {}
 
     func beginShutdown() {}
+
+    func writeMetrics(into page: inout Exposition) {
+        let counts = context.quotas.rejectedConnections.counts
+        page.write(.connectionsRejected) { samples in
+            for limit in RejectedConnections.Limit.allCases {
+                samples.add(Exposition.labels([("limit", limit.rawValue)]), counts[limit] ?? 0)
+            }
+        }
+    }
 
     private func answer(_ query: ReportQuery, in collection: UInt64, to node: NodeID) {
         guard !answering.contains(where: { $0 == (node, collection) }) else { return }

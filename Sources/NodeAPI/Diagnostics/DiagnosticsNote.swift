@@ -12,11 +12,13 @@ struct ReportQuery: Sendable, Equatable {
     /// The tenant to which the report is reduced; nil for a cluster admin.
     let tenant: TenantID?
 
-    /// Skips unknown names, and for a tenant every section but the traffic.
+    /// Skips unknown names, and for a tenant every section but the traffic and the conditions.
     init(sectionNames names: [String], tenant: TenantID?) {
-        sections = (tenant == nil ? ReportSection.allCases : [.traffic]).filter {
-            names.contains($0.rawValue)
-        }
+        sections =
+            (tenant == nil ? ReportSection.allCases : [.traffic, .conditions, .trafficHistory])
+            .filter {
+                names.contains($0.rawValue)
+            }
         self.tenant = tenant
     }
 

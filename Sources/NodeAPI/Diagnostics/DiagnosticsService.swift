@@ -1,7 +1,10 @@
 public import MartletController
 public import MartletDiagnosticReports
+internal import MartletDoctor
 public import MartletEnvironment
+internal import MartletGroups
 public import MartletKeyspaceModel
+internal import MartletModel
 public import MartletSessions
 internal import Synchronization
 
@@ -10,6 +13,7 @@ public struct ReportSources: Sendable {
     public var nodeName: String
     public var timeline: EventTimeline
     public var settings: [SettingReport] = []
+    public var board = ConditionBoard()
 
     /// Threads that only build reports, which matter most when the node's other workers are stuck or busy.
     public var workers: any Workers
@@ -19,6 +23,10 @@ public struct ReportSources: Sendable {
 
     /// Like `host`, but cheap enough for every traffic sample.
     public var process: @Sendable () -> TrafficSample.Process? = { nil }
+
+    /// The process's CPU time; it is called on a shard, and must not block.
+    public var cpuMicroseconds: @Sendable () -> UInt64 = { 0 }
+    let history = TrafficHistory()
 
     public init(nodeName: String, timeline: EventTimeline, workers: any Workers) {
         self.nodeName = nodeName
@@ -60,6 +68,26 @@ public final class DiagnosticsService: Sendable {
     ) {
         guard let post = home.withLock({ $0 }) else { return reply(nil) }
         let query = ReportQuery(sectionNames: request.sections, tenant: tenant)
-        post { $0.collector.begin(query, reply: reply) }
+        post { $0.collector.begin(query, peerQuery: query, reply: reply) }
+    }
+
+    /// Nil if the node has not started, or the task is cancelled.
+    func observe() async -> LocalObservation? {
+        guard let post = home.withLock({ $0 }) else { return nil }
+        let (results, continuation) = AsyncStream.makeStream(of: LocalObservation.self)
+        post { front in
+            let observed = LocalObservation(front.context)
+            // The oldest versions would count each request as a bad one.
+            let mayAskPeers = front.context.shard.controlPlane.cluster.commonLevel >= .isolation
+            front.collector.begin(
+                ReportQuery(sectionNames: ClusterFacts.sections.map(\.rawValue), tenant: nil),
+                peerQuery: mayAskPeers ? ReportQuery(sectionNames: [], tenant: nil) : nil
+            ) {
+                var complete = observed
+                complete.reports = $0
+                continuation.yield(complete)
+            }
+        }
+        return await results.first { _ in true }
     }
 }

@@ -27,6 +27,9 @@ enum Limits {
     static let sectionsMax = 32
     static let sectionNameBytesMax = 64
 
+    /// Conditions of each check in one node's report, the critical ones first.
+    static let conditionsPerCheckMax = 50
+
     /// Open transactions in one node's report.
     static let transactionsMax = 100
 

@@ -19,7 +19,12 @@ struct MemberCollector {
     let builder: ReportBuilder
     let workers: any Workers
 
-    func begin(_ query: ReportQuery, reply: @escaping @Sendable (CollectReportsResponse?) -> Void) {
+    /// Asks this node for `query`, and the other members for `peerQuery` unless that is nil.
+    func begin(
+        _ query: ReportQuery,
+        peerQuery: ReportQuery?,
+        reply: @escaping @Sendable (CollectReportsResponse?) -> Void
+    ) {
         let own = context.shard.node
         var collection = ReportCollection(
             query,
@@ -28,7 +33,7 @@ struct MemberCollector {
             timeMilliseconds: context.wallClock.milliseconds
         )
         var asked: [NodeID] = []
-        for member in context.host.members {
+        for member in context.host.members where member.id == own || peerQuery != nil {
             let isReachable = member.id == own || context.host.isConnected(to: member.id)
             collection.add(member.id, name: member.name, isConnected: isReachable)
             if isReachable, member.id != own { asked.append(member.id) }
@@ -45,7 +50,7 @@ struct MemberCollector {
             return nil
         }
         guard let id else { return reply(nil) }
-        for node in asked { context.send(.request(query), id, to: node) }
+        for node in asked { context.send(.request(peerQuery ?? query), id, to: node) }
         builder.build(query, isCompressed: false) { deliver(.finished($0), from: own, to: id) }
     }
 

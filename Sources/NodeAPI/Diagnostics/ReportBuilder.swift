@@ -52,7 +52,7 @@ final class ReportBuilder {
         )
         for shard in shards {
             router.send(to: shard) { front in
-                let inspection = ShardInspection(front.context.shard, for: query)
+                let inspection = ShardInspection(front.context, for: query)
                 front.router.send(to: .home) { home in
                     home.builder.add(to: id) { $0.shards.append(inspection) }
                 }

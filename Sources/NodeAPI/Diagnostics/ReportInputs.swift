@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletDiagnosticReports
+internal import MartletDoctor
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
@@ -16,6 +17,7 @@ struct ReportInputs: Sendable {
     private let query: ReportQuery
     private let image: MetadataImage
     private let boot: UInt64
+    private let copiedAt: Instant
     private let timeMilliseconds: Int64
     private let uptimeMilliseconds: Int64
     private let supportedLevel: Int
@@ -23,6 +25,7 @@ struct ReportInputs: Sendable {
     private let keyMemory: KeyMemory?
     private let hasEtcdAuthentication: Bool
     private let slowRequests: SlowRequestLog
+    private let cluster: ClusterConditions?
 
     /// Copies the home shard's part.
     init(_ query: ReportQuery, _ context: FrontContext, startedAt: Instant) {
@@ -30,6 +33,7 @@ struct ReportInputs: Sendable {
         self.query = query
         image = shard.metadata ?? MetadataImage()
         boot = shard.boots
+        copiedAt = context.clock.now
         timeMilliseconds = context.wallClock.milliseconds
         uptimeMilliseconds = Int64((context.clock.now.number - startedAt.number) / 1_000_000)
         supportedLevel = Int(shard.controlPlane.upgrade.supportedLevel(of: shard.node)?.number ?? 0)
@@ -37,6 +41,8 @@ struct ReportInputs: Sendable {
         keyMemory = shard.keyspaces.memory
         hasEtcdAuthentication = shard.keyspace(.defaultKeyspace)?.isGuarded == true
         slowRequests = context.slowRequests
+        cluster =
+            query.includes(.conditions) ? ClusterConditions(context, image, for: query.tenant) : nil
     }
 
     func report(_ sources: ReportSources) -> NodeReport {
@@ -45,8 +51,11 @@ struct ReportInputs: Sendable {
         for section in query.sections {
             switch section {
             case .host: report.host = host(completing: sources.host())
+            case .conditions: report.conditions = conditions(adding: sources.board.conditions)
             case .transactions: report.transactions = transactions
             case .traffic: report.traffic = sample(sources)
+            case .trafficHistory:
+                report.trafficHistory = sources.history.intervals(of: query.tenant, at: copiedAt)
             case .events:
                 report.events = sources.timeline.report(node: sources.nodeName, names: names)
             case .settings:
@@ -64,6 +73,28 @@ struct ReportInputs: Sendable {
             }
         }
         return report
+    }
+
+    private func conditions(adding posted: [Condition]) -> [Condition] {
+        var all = posted + (cluster?.all ?? [])
+        for shard in shards {
+            all += shard.conditions + (shard.mirrors?.conditions(atMs: timeMilliseconds) ?? [])
+        }
+        if let id = query.tenant {
+            guard let tenant = image.tenancy[id]?.name else { return [] }
+            all = all.filter { $0.tenant == tenant } + shortages(of: tenant)
+        }
+        return Dictionary(grouping: all, by: \.check).values.flatMap { same in
+            (same.filter { $0.severity == .critical } + same.filter { $0.severity != .critical })
+                .prefix(Limits.conditionsPerCheckMax)
+        }
+    }
+
+    /// What a tenant, which may not see the node's measurements, is told about them.
+    private func shortages(of tenant: String) -> [Condition] {
+        var measured = host(completing: HostReport())
+        if measured.keyMemory?.tenant != tenant { measured.keyMemory?.tenantBytes = 0 }
+        return measured.shortages
     }
 
     private func host(completing process: HostReport) -> HostReport {

@@ -1,6 +1,7 @@
 internal import MartletDiagnosticReports
 internal import MartletGroups
 internal import MartletModel
+internal import MartletSessions
 internal import MartletStreams
 
 /// What a report needs from one shard, copied on its thread.
@@ -22,17 +23,24 @@ struct ShardInspection: Sendable {
 
     /// For each partition led here that has open transactions, the one that has been idle longest.
     private(set) var transactions: [Transaction] = []
+    private(set) var conditions: [Condition] = []
+    private(set) var mirrors: MirrorInspection?
     private(set) var isStorageFull = false
     private(set) var damagedGroupCount = 0
 
     /// Whether `query` has a section that each shard contributes to.
     static func isNeeded(for query: ReportQuery) -> Bool {
-        query.includes(.host) || query.includes(.groups) || query.includes(.transactions)
+        [.host, .groups, .transactions, .conditions].contains(where: query.includes)
     }
 
-    init(_ shard: Shard, for query: ReportQuery) {
+    init(_ context: FrontContext, for query: ReportQuery) {
+        let shard = context.shard
+        if query.includes(.conditions), let image = shard.metadata {
+            conditions = ShardConditions(context: context, image: image).all
+            mirrors = MirrorInspection(shard, image)
+        }
+        isStorageFull = shard.isStorageFull
         if query.includes(.host) {
-            isStorageFull = shard.isStorageFull
             damagedGroupCount = shard.damagedGroupCount
         }
         if query.includes(.groups) {

@@ -1,10 +1,13 @@
 public import MartletClientCore
-internal import MartletDiagnosticReports
+public import MartletDiagnosticReports
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
 /// What the checks examine; whatever could not be read is nil.
 public struct ClusterFacts: Sendable {
+    /// The sections of the nodes' reports that the checks need.
+    public static let sections: [ReportSection] = [.host, .transactions, .conditions]
+
     public var members: [Member]
 
     /// The member whose view this is.
@@ -12,9 +15,18 @@ public struct ClusterFacts: Sendable {
     public var health: DescribeHealthResponse?
     public var upgrade: DescribeUpgradeResponse?
 
-    /// With the host and the transactions.
+    /// With `sections`.
     public var answers: [MemberAnswer]?
     public var traffic: Traffic?
+
+    /// For a node that checks itself: the other members, which were asked only for their clocks.
+    public var otherClocks: [MemberAnswer] = []
+
+    /// The advertised addresses that a client could not connect to; nil if none were tried.
+    public var addressFailures: [Verdict]?
+
+    /// Whether these are only one tenant's conditions.
+    private(set) var isOfTenant = false
 
     /// Why something is nil.
     public var failure: String?
@@ -29,25 +41,49 @@ public struct ClusterFacts: Sendable {
         source = list.header?.memberID ?? 0
     }
 
-    /// Reads everything, which takes about a second.
+    /// Reads the conditions of the tenant that the caller administers.
+    public static func readTenant(from client: EtcdClient) async throws(ClientError) -> ClusterFacts
+    {
+        let answers = try await client.reports([.conditions])
+        let members = answers.map { Member(id: $0.id, name: $0.name) }
+        var facts = ClusterFacts(MemberListResponse(members: members))
+        (facts.answers, facts.isOfTenant) = (answers, true)
+        return facts
+    }
+
+    /// Reads everything; measuring the traffic takes about a second.
     ///
     /// - Throws: `ClientError` if the caller is not a cluster admin or the node does not answer at all.
     ///   Later failures only leave facts out.
-    public static func read(from client: EtcdClient) async throws(ClientError) -> ClusterFacts {
+    public static func read(
+        from client: EtcdClient,
+        withTraffic: Bool = true
+    ) async throws(ClientError) -> ClusterFacts {
         var facts = ClusterFacts(try await client.call(.memberList, MemberListRequest()))
         do throws(ClientError) {
             facts.health = try await client.health()
-            facts.upgrade = try? await client.upgradeStatus()
-            facts.answers = try await client.reports([.host, .transactions])
-            facts.traffic = try await client.traffic()
+            await facts.readReports(from: client, withTraffic: withTraffic)
         } catch {
-            guard facts.health != nil || error.isTransient || error.isUnimplemented else {
-                throw error
-            }
-            let reason = error.isUnimplemented ? "it runs an older version" : error.description
-            facts.failure = "\(facts.name(of: facts.source)) cannot report: \(reason)"
+            guard error.isTransient || error.isUnimplemented else { throw error }
+            facts.note(error)
         }
         return facts
+    }
+
+    /// Reads what follows `health`; a failure only leaves facts out.
+    public mutating func readReports(from client: EtcdClient, withTraffic: Bool) async {
+        do throws(ClientError) {
+            upgrade = try? await client.upgradeStatus()
+            answers = try await client.reports(Self.sections)
+            if withTraffic { traffic = try await client.traffic() }
+        } catch {
+            note(error)
+        }
+    }
+
+    private mutating func note(_ error: ClientError) {
+        let reason = error.isUnimplemented ? "it runs an older version" : error.description
+        failure = "\(name(of: source)) cannot report: \(reason)"
     }
 
     /// The member's name, or else its ID in hexadecimal.

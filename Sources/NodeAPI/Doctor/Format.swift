@@ -29,12 +29,12 @@ public enum Format {
     }
 
     /// For example `1 group` or `3 groups`.
-    static func count(_ number: some BinaryInteger, _ noun: String) -> String {
+    public static func count(_ number: some BinaryInteger, _ noun: String) -> String {
         "\(number) \(noun)\(number == 1 ? "" : "s")"
     }
 
     /// The first few items, and how many more there are.
-    static func list(_ items: [String], separator: String = ", ") -> String {
+    public static func list(_ items: [String], separator: String = ", ") -> String {
         let shown = items.prefix(5).joined(separator: separator)
         return items.count > 5 ? "\(shown)\(separator)and \(items.count - 5) more" : shown
     }

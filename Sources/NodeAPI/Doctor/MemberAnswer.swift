@@ -1,7 +1,7 @@
 public import MartletClientCore
 public import MartletDiagnosticReports
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+public import MartletKeyspaceModel
 
 /// The answer of one member to a collection.
 public struct MemberAnswer: Sendable {
@@ -30,7 +30,7 @@ public struct MemberAnswer: Sendable {
         self.report = report
     }
 
-    init(_ member: MemberReport) {
+    public init(_ member: MemberReport) {
         let report = member.error.isEmpty ? ReportJSON.report(from: member.json) : nil
         self.init(id: member.id, name: member.name, report: report)
         isConnected = member.isConnected
@@ -44,7 +44,7 @@ public struct MemberAnswer: Sendable {
 extension EtcdClient {
     /// Asks every member for a report, through the connected node; this needs no quorum.
     ///
-    /// - Parameter sections: What the reports include. A tenant's admin may ask only for the traffic.
+    /// - Parameter sections: What the reports include. A tenant's admin may ask only for its traffic and conditions.
     /// - Returns: One answer per member, sorted by name.
     /// - Throws: `ClientError.refused` unless the caller administers the cluster or its tenant.
     public func reports(_ sections: [ReportSection]) async throws(ClientError) -> [MemberAnswer] {

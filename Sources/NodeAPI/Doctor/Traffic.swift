@@ -76,6 +76,9 @@ public struct Traffic: Encodable, Sendable {
     public var partitions: [Entry<Partition>] = []
     public var keyspaces: [Entry<Keyspace>] = []
 
+    /// Nil unless it was asked for.
+    var history: RecentTraffic?
+
     /// Computes rates from two collections of the traffic section, each member's by its own clock.
     public init(from earlier: [MemberAnswer], to later: [MemberAnswer], order: Order = .bytes) {
         timeMs = Date().milliseconds
@@ -126,12 +129,16 @@ extension Traffic.Order {
 extension EtcdClient {
     /// Measures the cluster's traffic for a second.
     ///
+    /// - Parameter historyMs: How far back the result's history reaches, if the nodes remember that much.
     /// - Returns: All resources, or for a tenant's admin those of its tenant.
     /// - Throws: `ClientError.refused` unless the caller administers the cluster or its tenant.
-    public func traffic() async throws(ClientError) -> Traffic {
-        let earlier = try await reports([.traffic])
+    public func traffic(historyMs: Int64 = 0) async throws(ClientError) -> Traffic {
+        let earlier = try await reports(historyMs > 0 ? [.traffic, .trafficHistory] : [.traffic])
+        let start = Date().milliseconds
         // Cancellation only shortens the interval.
         try? await Task.sleep(for: .seconds(1))
-        return Traffic(from: earlier, to: try await reports([.traffic]))
+        var traffic = Traffic(from: earlier, to: try await reports([.traffic]))
+        if historyMs > 0 { traffic.history = RecentTraffic(earlier, spanMs: historyMs, at: start) }
+        return traffic
     }
 }

@@ -74,6 +74,11 @@ public final class MeteringFront: ProtocolFront {
         return context.audit.count > 0 || shared.hasUnwrittenRecords ? 1 : 0
     }
 
+    /// On the home shard, the events that wait for an unavailable audit log, and all that were dropped.
+    public var auditEventCounts: (stalled: Int, dropped: UInt64) {
+        (writer?.stalledEventCount ?? 0, writer?.droppedEventCount ?? 0)
+    }
+
     public func advance(to now: Instant) {
         let current = UsageRecord.minute(of: context.wallClock.milliseconds)
         if now >= nextCollection || current != minute || isShuttingDown {

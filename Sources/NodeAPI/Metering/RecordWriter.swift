@@ -42,6 +42,14 @@ final class RecordWriter {
 
     var droppedEventCount: UInt64 { audit.droppedCount }
 
+    /// The audit events that wait for a log that is unavailable.
+    var stalledEventCount: Int {
+        guard let image = context.shard.metadata, SystemLog.isEnabled(in: image),
+            context.clock.now >= stallsAt
+        else { return 0 }
+        return pendingCount(of: .audit)
+    }
+
     /// The records that the log does not have yet, as far as this node knows.
     func pendingCount(of log: SystemLog) -> Int {
         let waiting = log == .audit ? audit.count + context.audit.count : usage.count

@@ -1,4 +1,6 @@
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTransport
@@ -29,6 +31,18 @@ struct ConnectionGates: Sendable {
                 .text("reason", rejection.reason),
             ]
             log.tell(LogRecord(.warn, "rejected a connection", fields))
+        }
+    }
+}
+
+extension ConnectionGate {
+    /// Admits a connection, or counts its rejection on `shard` and throws.
+    func admit(_ channel: any Channel, on listener: String, of shard: ShardRuntime) throws {
+        do {
+            try admit(channel, on: listener)
+        } catch {
+            shard.quotas.noteRejectedConnection(.files)
+            throw error
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import MartletCacheFront
+internal import MartletDiagnostics
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletModel
@@ -30,6 +31,7 @@ final class ServerObserver: ShardObserver {
     private let dataDirectory: String
     private let log: Log
     private let loop: LoopWatch
+    private let board: ConditionBoard
     private var housekeeping: Housekeeping?
     private let onEnd: @Sendable (NodeEnding) -> Void
 
@@ -39,6 +41,7 @@ final class ServerObserver: ShardObserver {
         dataDirectory: String,
         log: Log,
         loop: LoopWatch,
+        board: ConditionBoard,
         housekeeping: Housekeeping?,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) {
@@ -46,6 +49,7 @@ final class ServerObserver: ShardObserver {
         self.dataDirectory = dataDirectory
         self.log = log
         self.loop = loop
+        self.board = board
         self.housekeeping = housekeeping
         self.onEnd = onEnd
     }
@@ -70,11 +74,6 @@ final class ServerObserver: ShardObserver {
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )
-        let warnings = housekeeping?.memory.tick(
-            replicas: { shard.assignedReplicaCount },
-            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) }
-        )
-        for warning in warnings ?? [] { log.tell(warning) }
         if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
     }
 
@@ -82,6 +81,7 @@ final class ServerObserver: ShardObserver {
         switch event {
         case .shard(let fact):
             log.tell(fact.record)
+            board.note(fact)
             if case .storageFailed(let reason) = fact { onEnd(.storageFailed(reason)) }
             if case .diskRefused(let reason) = fact { onEnd(.diskRefused(reason)) }
             if case .outdated = fact { onEnd(.outdated) }

@@ -45,7 +45,7 @@ final class ShardHost: Sendable {
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
-    private let vaultRenewal: Task<Void, Never>?
+    private let health = NodeHealthService()
     private let isolation: PeerIsolation?
     private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
@@ -74,7 +74,7 @@ final class ShardHost: Sendable {
         self.shards = shards
         var settings = configuration.runtimeSettings
         settings.tokens = tokens
-        vaultRenewal = VaultTokenRenewal.start(for: configuration.wrappingKey, log: log)
+        let tiering = health.observing(tiering)
         let tracing = configuration.startTracing(log: log)
         exporter = tracing?.exporter
         settings.tracing = tracing?.shared
@@ -87,7 +87,8 @@ final class ShardHost: Sendable {
             timeline: timeline,
             certificates: certificates,
             storage: recovered,
-            workers: reportWorkers
+            workers: reportWorkers,
+            board: health.board
         )
         let (cache, meter) = (configuration.cacheNode(shardCount: shards.count), ServiceMeter())
         runtime = NodeRuntime(
@@ -104,6 +105,8 @@ final class ShardHost: Sendable {
         services.report(to: serviceMetrics, meter)
         xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
         schemaIDs.attach(services.schemas)
+        let jobs = JobWatch(node: node, runtime: runtime, backups: backupMetrics, cache: cache)
+        health.start(configuration, diagnostics, jobs, metrics: serviceMetrics, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -155,6 +158,7 @@ final class ShardHost: Sendable {
                     dataDirectory: path,
                     log: log,
                     loop: watch,
+                    board: health.board,
                     housekeeping: id == .home ? housekeeping(in: directory) : nil,
                     onEnd: onEnd
                 )
@@ -173,6 +177,7 @@ final class ShardHost: Sendable {
 
     /// Transfers leadership if asked to, and answers pending requests.
     func drain(transfersLeadership: Bool) async {
+        health.stop()
         await backups.stop()
         await services.cache.leave()
         await withCheckedContinuation { continuation in
@@ -186,7 +191,7 @@ final class ShardHost: Sendable {
     ///
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
-        vaultRenewal?.cancel()
+        health.stop()
         await backups.stop()
         await xds?.stop()
         await schemaIDs.stop()

@@ -124,6 +124,9 @@ public struct ListenerReport: Codable, Sendable, Equatable {
     /// Whether the listener itself requires a password or a client certificate.
     public var authenticates: Bool
 
+    /// The address that clients are told; nil for the peer port, and from an older version.
+    public var advertised: String?
+
     public init(service: String, address: String, loopback: Bool, tls: Bool, authenticates: Bool) {
         self.service = service
         self.address = address

@@ -1,7 +1,8 @@
 /// A part of a node's report that can be requested by its raw value.
 public enum ReportSection: String, Sendable, CaseIterable {
-    case host, transactions, traffic, events, settings, groups, metrics
+    case host, transactions, traffic, events, settings, groups, metrics, conditions
     case slowRequests = "slow-requests"
+    case trafficHistory = "traffic-history"
 }
 
 /// One node's answer to `CollectReports`, with a field for each section that was requested.
@@ -11,9 +12,15 @@ public enum ReportSection: String, Sendable, CaseIterable {
 public struct NodeReport: Codable, Sendable, Equatable {
     public var host: HostReport?
 
+    /// Nil from an older version.
+    public var conditions: [Condition]?
+
     /// The open transactions of the partitions that the node leads, longest idle first.
     public var transactions: [OpenTransactionReport]?
     public var traffic: TrafficSample?
+
+    /// Consecutive intervals, oldest first; the last one ended at most about one interval ago.
+    public var trafficHistory: [TrafficInterval]?
     public var events: EventsReport?
     public var settings: [SettingReport]?
     public var groups: [GroupReport]?

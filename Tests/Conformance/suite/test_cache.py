@@ -349,6 +349,7 @@ def test_what_each_mode_loses_and_nothing_comes_back(tenants, acme):
     assert read(client(acme, failing), volatile) <= {b"new", None}
     assert read(client(acme, failing), through + back) == {b"new"}
     wait_until(lambda: failing.metric("martlet_cache_lost_writes_total") > 0, "the lost writes to be counted")
+    wait_until(lambda: "writes were lost" in str(AdminAPI.of(tenants.admin).get("health")), "the condition")
 
     # A node that is stopped flushes first.
     cache.mset(dict.fromkeys(back, "last"))

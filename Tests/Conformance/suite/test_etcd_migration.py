@@ -241,6 +241,7 @@ def test_an_interrupted_import_is_visible_and_can_be_repeated_or_aborted(tenants
 
     initech.cli("keyspace", "import", "first", saved.path)
     assert describe(client) == saved.expected
+    assert "abort-import second" in tenants.admin.cli("cluster", "health", check=False).stdout
     initech.cli("keyspace", "abort-import", "second")
     assert initech.etcd(keyspace="second").put(b"a", b"1").header.revision == 2
 

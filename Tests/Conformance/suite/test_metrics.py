@@ -260,7 +260,7 @@ def test_health_as_nodes_stop(site):
 
     expected = {"leaderless": lost, "in sync": [2] * 3, "under": [1] * 3, "lag": [sum(LAG.values())]}
     wait_for(site, observe, expected | {"brokers": [2], "keyspace": [1]})
-    pending = 'ALERTS{alertname="MartletGroupsOffline",kind="partition"}'
+    pending = 'ALERTS{alertname="MartletGroupsOffline",check="replication"}'
     wait_until(lambda: site.prometheus.query(pending), "the alert to be pending")
 
     cluster.running[0].kill()

@@ -38,6 +38,7 @@ def test_a_damaged_object_is_an_error_and_orphans_go_after_a_restart(make_cluste
 
     wait_until(lambda: error() == KAFKA_STORAGE_ERROR, "the damage to be reported")
     assert node.metric("martlet_tiered_damaged_reads_total") > 0
+    assert "missing or damaged in the last hour" in cluster.cli("doctor", check=False).stdout
     wait_until(lambda: not any(file.exists() for file in orphans), "the orphans to go")
     assert unknown.exists()
     part.write_bytes(sound)

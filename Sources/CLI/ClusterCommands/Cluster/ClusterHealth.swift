@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletDoctor
 import MartletEtcdWire
 import MartletKeyspaceModel
 
@@ -9,8 +10,9 @@ extension Cluster {
         static let configuration = CommandConfiguration(
             abstract: "Check every group's leader and replicas, and which nodes are safe to stop.",
             discussion: """
-                Exits with 2 if a group is leaderless or under-replicated. It needs no quorum, and \
-                shows the view of the first endpoint that responds.
+                Exits with 2 if a group is leaderless or under-replicated, or if a disk, the memory or \
+                an alarm rejects writes. It also lists the checks of 'martlet doctor' that are not \
+                ok. It needs no quorum, and shows the view of the first endpoint that responds.
 
                 Example:
                   martlet cluster health --node n2 && ssh n2 systemctl restart martlet
@@ -32,7 +34,7 @@ extension Cluster {
             let target = try etcd.target(.cluster)
             let report: HealthReport
             do {
-                report = try await Self.fetch(from: target)
+                report = try await fetch(from: target)
             } catch let error as ClientError {
                 throw await target.explain(error)
             }
@@ -60,10 +62,10 @@ extension Cluster {
         }
 
         /// A password login needs a quorum, so this checks for one before it logs in.
-        private static func fetch(from target: EtcdTarget) async throws -> HealthReport {
+        private func fetch(from target: EtcdTarget) async throws -> HealthReport {
             var anonymous = target.connection.access
             anonymous.user = nil
-            let addresses = target.connection.addresses
+            let addresses = await target.connection.located()
             return try await EtcdClient.withConnection(
                 to: addresses,
                 keyspace: target.keyspace,
@@ -74,22 +76,34 @@ extension Cluster {
                     MemberListRequest()
                 )
                 guard target.connection.access.user != nil else {
-                    return HealthReport(try await client.health(), list.members)
+                    return try await read(from: client, list)
                 }
-                if try await hasQuorum(client) {
-                    let health = try await target.withClient(at: addresses) {
-                        try await $0.health()
+                if try await Self.hasQuorum(client) {
+                    return try await target.withClient(at: addresses) {
+                        try await read(from: $0, list)
                     }
-                    return HealthReport(health, list.members)
                 }
                 do throws(ClientError) {
-                    return HealthReport(try await client.health(), list.members)
+                    return try await read(from: client, list)
                 } catch {
                     guard error.isDenial else { throw error }
                 }
-                let down = await unreachable(list.members, anonymous)
+                let down = await Self.unreachable(list.members, anonymous)
                 return HealthReport(withoutQuorum: list, down: down)
             }
+        }
+
+        private func read(
+            from client: EtcdClient,
+            _ list: MemberListResponse
+        ) async throws(ClientError) -> HealthReport {
+            var report = HealthReport(try await client.health(), list.members)
+            guard node == nil else { return report }
+            var facts = ClusterFacts(list)
+            facts.health = report.health
+            await facts.readReports(from: client, withTraffic: false)
+            report.check(facts)
+            return report
         }
 
         private static func hasQuorum(_ client: EtcdClient) async throws(ClientError) -> Bool {

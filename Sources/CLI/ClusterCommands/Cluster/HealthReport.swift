@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletDoctor
 import MartletKeyspaceModel
 import MartletUserInput
 
@@ -11,6 +12,8 @@ struct HealthReport {
     let isComplete: Bool
 
     private let names: MemberNames
+    private var summary: HealthSummary?
+    private var rejectsWrites = false
 
     init(_ health: DescribeHealthResponse, _ members: [Member], isComplete: Bool = true) {
         self.health = health
@@ -43,7 +46,15 @@ struct HealthReport {
         self.init(health, list.members, isComplete: false)
     }
 
-    var isHealthy: Bool { health.leaderless == 0 && health.underReplicated == 0 }
+    /// Adds the results of the health checks.
+    mutating func check(_ facts: ClusterFacts) {
+        (summary, rejectsWrites) = (HealthSummary(facts), Checks.rejectsWrites(facts))
+    }
+
+    /// Scripts wait for this between restarts, so it ignores what they are about to fix, such as versions.
+    var isHealthy: Bool { health.leaderless == 0 && health.underReplicated == 0 && !rejectsWrites }
+
+    private var problems: [CheckResult] { summary?.checks.filter { $0.status != .ok } ?? [] }
 
     var value: OutputValue {
         [
@@ -56,6 +67,8 @@ struct HealthReport {
             "violations": .list(
                 health.violations.map { ["name": .text($0.name), "problem": .text($0.problem)] }
             ),
+            "status": .text((summary?.status ?? .critical).rawValue),
+            "problems": .list(problems.map(\.value)),
             "nodes": .list(nodes.map { value(of: $0) }),
         ]
     }
@@ -78,6 +91,7 @@ struct HealthReport {
 
     func showText() {
         Output.message(headline)
+        Table.showSection(CheckResult.heading, problems.flatMap(\.rows))
         Table.showSection(
             ["GROUP", "PROBLEM", "IN-SYNC", "MISSING"],
             health.unhealthy.map {
@@ -113,7 +127,8 @@ struct HealthReport {
             "\(Count.of(Int(health.groups), "group")), \(health.leaderless) leaderless, "
             + "\(health.underReplicated) under-replicated, "
             + Count.of(Int(health.violationCount), "placement violation")
-        return "\(isHealthy ? "healthy" : "unhealthy"): \(counts) (as seen by \(source))"
+        let state = !isHealthy ? "unhealthy" : problems.isEmpty ? "healthy" : "needs attention"
+        return "\(state): \(counts) (as seen by \(source))"
     }
 
     private func value(of group: UnhealthyGroupSummary) -> OutputValue {

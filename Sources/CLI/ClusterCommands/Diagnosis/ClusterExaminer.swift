@@ -38,6 +38,7 @@ struct ClusterExaminer {
             let connected = try await EtcdClient.connect(to: [endpoint], access)
             client = connected
             facts = try await ClusterFacts.read(from: connected)
+            facts.addressFailures = await AddressProbe.failures(of: facts.answers ?? [])
         } catch {
             await client?.close()
             client = nil
@@ -64,7 +65,7 @@ struct ClusterExaminer {
     private func firstResponder() async throws(ClientError) -> (Endpoint, MemberListResponse) {
         var failures: [ConnectionFailure] = []
         var lastError: ClientError?
-        for endpoint in target.connection.addresses {
+        for endpoint in await target.connection.located() {
             do throws(ClientError) {
                 return (endpoint, try await memberList(at: endpoint, isLinearizable: false))
             } catch .connectionFailed(let more) {

@@ -9,9 +9,9 @@ struct DoctorCommand: AsyncParsableCommand {
         commandName: "doctor",
         abstract: "Check a cluster or this machine for problems, and name their fixes.",
         discussion: """
-            Checks the quorum, replication, fsync latency, disks, file descriptors, clocks, \
-            certificates, versions, transactions, hot partitions and open access. It needs no \
-            quorum. Exits with 2 unless every check is ok.
+            Checks what rejects writes or endangers data: the quorum, replicas, disks, memory, \
+            alarms, quotas, certificates, keys, background jobs and advertised addresses. It \
+            needs no quorum. Exits with 2 unless every check is ok.
 
             Examples:
               martlet doctor --endpoints n1:2379,n2:2379,n3:2379
@@ -73,12 +73,7 @@ struct DoctorCommand: AsyncParsableCommand {
     }
 
     private static func show(_ checks: [CheckResult]) {
-        var rows = [["CHECK", "STATUS", "FINDING"]]
-        for check in checks {
-            rows.append([check.name, check.status.rawValue, check.finding])
-            if let fix = check.fix { rows.append(["", "", "fix: \(fix)"]) }
-        }
-        Table.show(rows)
+        Table.show([CheckResult.heading] + checks.flatMap(\.rows))
         let counts = CheckResult.Status.allCases.reversed().compactMap { status in
             let count = checks.count { $0.status == status }
             return count > 0 ? "\(count) \(status.rawValue)" : nil
@@ -88,7 +83,15 @@ struct DoctorCommand: AsyncParsableCommand {
 }
 
 extension CheckResult {
-    fileprivate var value: OutputValue {
+    static let heading = ["CHECK", "STATUS", "FINDING"]
+
+    var rows: [[String]] {
+        let row = [name, status.rawValue, finding]
+        guard let fix else { return [row] }
+        return [row, ["", "", "fix: \(Hints.completed(fix))"]]
+    }
+
+    var value: OutputValue {
         [
             "name": .text(name), "status": .text(status.rawValue), "finding": .text(finding),
             "fix": .optional(fix),

@@ -113,6 +113,7 @@ public final class QuotaEnforcer {
     }
 
     public let writeWindows = WriteWindows()
+    public private(set) var rejectedConnections = RejectedConnections()
 
     private let shard: Shard
     private let ledger: QuotaLedger
@@ -256,7 +257,18 @@ public final class QuotaEnforcer {
         }
         let permit = QuotaPermit(resource, caller.accounts.map(\.account))
         if isExceeded { caller.meter.usage.throttledRequests += 1 }
+        if isExceeded, resource == .connection {
+            noteRejectedConnection(.quota, of: .tenant(caller.identity.tenant))
+        }
         return isExceeded ? nil : permit
+    }
+
+    public func noteRejectedConnection(
+        _ limit: RejectedConnections.Limit,
+        of holder: BudgetHolder = .unauthenticated
+    ) {
+        let tenant: TenantID? = if case .tenant(let id) = holder { id } else { nil }
+        rejectedConnections.note(.init(limit: limit, tenant: tenant), at: clock.now)
     }
 
     /// Returns what each tenant has used on this shard since the last call, sorted by tenant.

@@ -5,10 +5,22 @@ extension Metric {
             groupsOffline, groupsUnderReplicated, members, movesStarted, movesInProgress,
             deletionPaused, shedding,
             shedRequests, diskSize, diskAvailable, certificateExpiry, namesMax, namesOmitted,
-            namesHidden,
+            namesHidden, healthStatus, connectionsRejected,
         ]
     }
 
+    public static let healthStatus = Metric(
+        "martlet_health_status",
+        .gauge,
+        labels: ["check"],
+        "Each health check as this node sees it: 0 ok, 1 unknown, 2 warning, 3 critical."
+    )
+    public static let connectionsRejected = Metric(
+        "martlet_connections_rejected_total",
+        .counter,
+        labels: ["limit"],
+        "Client connections that were rejected or closed at a limit: files, port, address, share or quota."
+    )
     public static let groupsOffline = Metric(
         "martlet_groups_offline",
         .gauge,

@@ -3,6 +3,7 @@ internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletDoctor
 internal import MartletNodeClient
@@ -10,13 +11,22 @@ internal import MartletNodeClient
 /// What `martlet doctor`, `top` and `debug bundle` show; the etcd front decides who may see it.
 enum DiagnosticsRoutes {
     static func add(to table: inout RouteTable) {
+        table.add(.get, "health") { _, caller in
+            let isTenant = caller.identity.tenant != .default && !caller.permissions.isClusterAdmin
+            let facts = try await caller.client.withEtcd { client -> ClusterFacts in
+                if isTenant { return try await ClusterFacts.readTenant(from: client) }
+                return try await ClusterFacts.read(from: client, withTraffic: false)
+            }
+            return try .json(HealthSummary(facts))
+        }
         table.add(.get, "diagnostics") { _, caller in
             let facts = try await caller.client.withEtcd { try await ClusterFacts.read(from: $0) }
             return try .json(["checks": Checks.run(on: facts)])
         }
-        table.add(.get, "traffic", query: ["limit"]) { request, caller in
+        table.add(.get, "traffic", query: ["limit", "history_ms"]) { request, caller in
             let limit = try request.limit
-            let traffic = try await caller.client.withEtcd { try await $0.traffic() }
+            let span = try request.integer("history_ms", in: 0...APILimits.integerMax) ?? 0
+            let traffic = try await caller.client.withEtcd { try await $0.traffic(historyMs: span) }
             return try .json(traffic.limited(to: limit))
         }
         table.add(.get, "events", query: ["limit"]) { request, caller in

@@ -19,8 +19,8 @@ public typealias ReportCollector =
 ///
 /// It reads the current users if it can. Without a quorum it trusts this node's, as `DescribeHealth` does.
 final class DiagnosticsHandler: CallHandler {
-    /// The only section that a tenant's admin may request.
-    private static let tenantSection = "traffic"
+    /// The sections that a tenant's admin may request.
+    private static let tenantSections: Set = ["traffic", "traffic-history", "conditions"]
 
     /// How long a call waits for its linearizable read.
     private static let readNanosecondsMax: UInt64 = 1_000_000_000
@@ -71,7 +71,7 @@ final class DiagnosticsHandler: CallHandler {
         let authority = calls.authority(of: call)
         let isTenantRequest =
             authority.isTenantAdmin && !authority.isClusterAdmin
-            && request.sections == [Self.tenantSection]
+            && !request.sections.isEmpty && Self.tenantSections.isSuperset(of: request.sections)
         guard isTenantRequest || calls.requireRoot(call, in: .defaultKeyspace) else { return }
         guard let collector = context.settings.reportCollector else {
             return calls.reply(call, CollectReportsResponse(source: context.shard.node.number))

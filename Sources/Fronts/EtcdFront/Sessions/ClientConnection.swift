@@ -94,8 +94,12 @@ final class ClientConnection: FlushableSession {
     func open(_ transport: any CallTransport, host: String?) -> Bool {
         precondition(id == nil, "the connection is already open")
         self.host = host ?? ""
-        id = context.admission.isShuttingDown ? nil : registry.insert(self)
-        guard id != nil else { return false }
+        guard !context.admission.isShuttingDown else { return false }
+        id = registry.insert(self)
+        guard id != nil else {
+            context.quotas.noteRejectedConnection(.port)
+            return false
+        }
         self.transport = transport
         charges.open()
         return true
@@ -127,7 +131,10 @@ final class ClientConnection: FlushableSession {
     func tick() {
         transport?.tick()
         charges.tick()
-        if charges.isEvicted { evict() }
+        if charges.isEvicted {
+            context.quotas.noteRejectedConnection(.share)
+            evict()
+        }
     }
 
     /// Closes the connection to free its share of the budgets for other clients.

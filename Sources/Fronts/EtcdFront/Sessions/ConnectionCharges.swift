@@ -73,7 +73,10 @@ final class ConnectionCharges {
     ) -> BudgetHolder? {
         let payer = context.holder(of: caller, policy)
         if payer != holder, replacesHolder(payer) {
-            guard slot?.assign(to: payer, isForced: isInProcess) == true else { return nil }
+            guard slot?.assign(to: payer, isForced: isInProcess) == true else {
+                if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
+                return nil
+            }
             unverifiedCall = caller.isClusterIdentity ? nil : call
             move(to: payer)
         }
@@ -174,6 +177,8 @@ public struct SilentConnection {
 
     /// Whether the connection must make room for others.
     public var isEvicted: Bool { slot.isEvicted(at: context.now) }
+
+    public func noteEviction() { context.quotas.noteRejectedConnection(.share) }
 }
 
 extension ShardContext {

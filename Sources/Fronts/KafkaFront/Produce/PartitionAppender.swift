@@ -215,14 +215,6 @@ final class PartitionAppender: RequestHandler {
 }
 
 extension TopicSettings {
-    /// `min.insync.replicas`, capped at the replication factor; nil if a commit already satisfies it.
-    fileprivate func replicasAboveMajority(of group: ReplicatedGroup) -> Int? {
-        guard minInSyncReplicas > 2 else { return nil }
-        let factor = min(group.replicas.count, group.establishedReplicas.count)
-        let required = min(minInSyncReplicas, factor)
-        return required > factor / 2 + 1 ? required : nil
-    }
-
     fileprivate func produceRules(version: Int16) -> ProduceRules {
         ProduceRules(
             batchBytesMax: batchBytesMax,

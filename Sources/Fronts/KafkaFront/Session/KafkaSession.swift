@@ -96,9 +96,11 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func channelOpened(_ channel: any SessionChannel) {
-        guard !context.admission.isShuttingDown, claimAddress(of: channel.peer),
-            let client = context.sessions.add(self, host: channel.peer?.host ?? "")
+        guard !context.admission.isShuttingDown else { return channel.close() }
+        let hasAddress = claimAddress(of: channel.peer)
+        guard hasAddress, let client = context.sessions.add(self, host: channel.peer?.host ?? "")
         else {
+            context.quotas.noteRejectedConnection(hasAddress ? .port : .address)
             addressPermit = nil
             return channel.close()
         }
@@ -222,7 +224,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         let payer = context.quotas.tenancy.holder(for: identity)
         guard payer != holder else { return true }
         let isExempt = isInternal || scope(of: identity).permissions.isClusterAdmin
-        guard slot?.assign(to: isExempt ? .admin : payer) == true else { return false }
+        guard slot?.assign(to: isExempt ? .admin : payer) == true else {
+            if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
+            return false
+        }
         let held = (requestBytes, responseBytes)
         (requestBytes, responseBytes, pendingBytes) = (0, 0, 0)
         holder = payer
@@ -299,6 +304,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if slot?.isEvicted(at: now) == true,
             needsLogin || !assignHolder(for: login.identity(at: now))
         {
+            if needsLogin { context.quotas.noteRejectedConnection(.share) }
             return abort()
         }
         if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }

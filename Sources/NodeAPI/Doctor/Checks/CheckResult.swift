@@ -9,9 +9,10 @@ public struct CheckResult: Codable, Sendable, Equatable {
         case warning
         case critical
 
-        public static func < (left: Status, right: Status) -> Bool {
-            allCases.firstIndex(of: left) ?? 0 < allCases.firstIndex(of: right) ?? 0
-        }
+        /// From 0 for `ok` to 3 for `critical`, as the metrics show it.
+        public var rank: Int { Self.allCases.firstIndex(of: self) ?? 0 }
+
+        public static func < (left: Status, right: Status) -> Bool { left.rank < right.rank }
     }
 
     /// Stable, for scripts.

@@ -1,35 +1,59 @@
 public import MartletDiagnosticReports
 internal import MartletKeyspaceModel
 
-/// The checks of `martlet doctor`, as pure functions of what was read from a cluster.
+/// The health model: pure functions of what was read from a cluster.
+///
+/// The commands, the admin API, the debug bundle and each node's own metrics and log all show its results.
 public struct Checks: Sendable {
     let facts: ClusterFacts
     let thresholds: Thresholds
 
-    /// Runs every check of a cluster; the names and their order are always the same.
+    /// Returns one result for each of `selection`.
     public static func run(
+        _ selection: [Check] = Check.allCases,
         on facts: ClusterFacts,
         _ thresholds: Thresholds = Thresholds()
-    )
-        -> [CheckResult]
-    {
+    ) -> [CheckResult] {
         let checks = Checks(facts: facts, thresholds: thresholds)
-        let verdicts: KeyValuePairs = [
-            "quorum": checks.quorum,
-            "replication": checks.replication,
-            "fsync": checks.onEachHost { $0.fsyncVerdict(thresholds) },
-            "disk": checks.onEachHost { $0.diskVerdict(thresholds) },
-            "descriptors": checks.onEachHost(\.descriptorsVerdict),
-            "clock-skew": checks.clockSkew,
-            "certificates": checks.onEachHost(\.certificatesVerdict),
-            "version-skew": checks.versionSkew,
-            "hanging-transactions": checks.hangingTransactions,
-            "hot-partitions": checks.hotPartitions,
-            "open-access": checks.openAccess,
-            "deletion": checks.deletion,
-            "memory": checks.onEachHost(\.memoryVerdict),
-        ]
-        return verdicts.map { CheckResult($0.key, $0.value) }
+        return selection.map { check in
+            let own = facts.isOfTenant ? checks.unlessReported("no problem") : checks.verdict(check)
+            let problems = (own.status == .ok ? [] : [own]) + checks.conditions(of: check)
+            return CheckResult(check.rawValue, Verdict.combining(problems) ?? own)
+        }
+    }
+
+    /// The verdict on the measurements, to which the nodes' conditions are added.
+    private func verdict(_ check: Check) -> Verdict {
+        switch check {
+        case .quorum: quorum
+        case .replication: replication
+        case .fsync: onEachHost { $0.fsyncVerdict(thresholds) }
+        case .disk: onEachHost { $0.diskVerdict(thresholds) }
+        case .descriptors: onEachHost(\.descriptorsVerdict)
+        case .clockSkew: clockSkew
+        case .certificates: onEachHost(\.certificatesVerdict)
+        case .versionSkew: versionSkew
+        case .hangingTransactions: hangingTransactions
+        case .hotPartitions: hotPartitions
+        case .openAccess: openAccess
+        case .deletion: deletion
+        case .memory: onEachHost(\.memoryVerdict)
+        case .keyspaces: unlessReported("no keyspace has an alarm or is near its quota")
+        case .storageQuotas: unlessReported("no tenant is near its storage quota")
+        case .minISR: unlessReported("no partition is below min.insync.replicas")
+        case .integrity: unlessReported("no damage was found in the last hour")
+        case .overload: unlessReported("no request was shed in the last minute")
+        case .connections: unlessReported("no limit rejected a connection in the last minute")
+        case .keyService: unlessReported("no encryption key is unavailable")
+        case .backups: unlessReported("no backup has failed or is overdue")
+        case .tiering: unlessReported("no request to the object store has failed recently")
+        case .mirrors: unlessReported("no mirrored topic is stalled (keyspaces are not checked)")
+        case .writeBack: unlessReported("no cache write is overdue or was lost")
+        case .audit: unlessReported("no audit event is overdue or was dropped")
+        case .moves: unlessReported("no replica move is stalled")
+        case .addresses: addresses
+        case .replicaLimit: unlessReported("every node has room for more replicas")
+        }
     }
 
     /// Runs the checks of a machine that need no node.

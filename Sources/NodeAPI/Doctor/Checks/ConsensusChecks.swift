@@ -75,7 +75,8 @@ extension Checks {
 
     /// Only skew that the round trips cannot explain counts, so a slow network raises no alarm.
     var clockSkew: Verdict {
-        let clocks = (facts.answers ?? []).compactMap { member in
+        let answers = (facts.answers ?? []) + facts.otherClocks
+        let clocks = answers.compactMap { member in
             member.clock.map {
                 (name: member.name, offset: Double($0.offsetMs), error: Double($0.roundTripMs) / 2)
             }

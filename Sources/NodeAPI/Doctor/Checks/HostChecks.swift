@@ -1,4 +1,4 @@
-internal import MartletDiagnosticReports
+public import MartletDiagnosticReports
 
 /// A verdict on one node.
 struct HostVerdict {
@@ -21,6 +21,21 @@ extension HostReport {
 
     /// A certificate is due in the last fifth of its lifetime, but at most this long before it expires.
     private static let renewalMillisecondsMax = 30 * 86_400_000.0
+
+    /// The verdicts on the disk and the memory without their figures, for a tenant.
+    public var shortages: [Condition] {
+        let verdicts: KeyValuePairs<Check, HostVerdict> = [
+            .disk: diskVerdict(Thresholds()), .memory: memoryVerdict,
+        ]
+        return verdicts.filter { $0.value.verdict.status != .ok }.map { check, host in
+            Condition(
+                check,
+                host.verdict.status == .critical ? .critical : .warning,
+                "a node is short of \(check == .disk ? "disk space" : "memory for keys")",
+                fix: "delete data that you do not need, or ask a cluster admin"
+            ).about("shortage")
+        }
+    }
 
     func fsyncVerdict(_ thresholds: Thresholds) -> HostVerdict {
         let limit = thresholds.fsyncMilliseconds
@@ -46,7 +61,8 @@ extension HostReport {
 
     func diskVerdict(_ thresholds: Thresholds) -> HostVerdict {
         let fix =
-            "enlarge the disk, lower retention or delete topics; see docs/operations/disk-full.md"
+            "enlarge the disk, or find the largest topics with 'martlet topic list' and run "
+            + "'martlet topic trim TOPIC --before 1d'; see docs/operations/disk-full.md"
         let space = disk.map {
             "\(Format.bytes($0.freeBytes)) of \(Format.bytes($0.totalBytes)) free"
         }
@@ -70,7 +86,9 @@ extension HostReport {
     }
 
     var memoryVerdict: HostVerdict {
-        let fix = "delete and compact keys, or add memory; see docs/operations/memory.md"
+        let fix =
+            "add memory, or find the largest keyspaces with 'martlet keyspace list', delete keys and "
+            + "run 'martlet keyspace compact NAME'; see docs/operations/memory.md"
         var (finding, share) = ("its version has no budget for keys", 0.0)
         if let keys = keyMemory {
             share = Double(keys.usedBytes) / Double(max(1, keys.limitBytes))

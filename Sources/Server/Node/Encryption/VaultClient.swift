@@ -58,6 +58,17 @@ actor VaultClient {
         self.token = token
     }
 
+    /// Asks without a token; it is no failure if a namespace or a proxy does not serve the path.
+    func requireUnsealed() async throws(CLIError) {
+        let response = try await send("sys/health", nil, token: nil, hiding: nil)
+        guard response.status >= 500 else { return }
+        throw CLIError(
+            failure: "Vault at \(settings.address) is sealed or unavailable",
+            cause: response.summary,
+            fix: response.serverAdvice
+        )
+    }
+
     /// Sends a POST, or a GET if `body` is nil, and returns the response whatever its status.
     func call(_ path: String, _ body: [String: String]?) async throws(CLIError) -> Response {
         if let token {

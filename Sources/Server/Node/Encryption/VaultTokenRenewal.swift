@@ -1,3 +1,5 @@
+internal import MartletDiagnosticReports
+internal import MartletDiagnostics
 internal import MartletJSON
 internal import MartletNodeSettings
 internal import MartletTelemetry
@@ -30,18 +32,23 @@ struct VaultTokenRenewal {
 
     private let settings: VaultSettings
     private let log: Log
+    private let board: ConditionBoard
     private var pauseSeconds = retrySecondsMax
 
     /// The last warning, which is repeated once an hour while it applies.
     private var warned: (message: String, at: ContinuousClock.Instant)?
 
     /// Renews the token until the task is cancelled; nil if the node has none.
-    static func start(for source: WrappingKeySource?, log: Log) -> Task<Void, Never>? {
+    static func start(
+        for source: WrappingKeySource?,
+        log: Log,
+        board: ConditionBoard
+    ) -> Task<Void, Never>? {
         guard case .vault(let settings) = source, case .token(let file) = settings.auth else {
             return nil
         }
         return Task {
-            var renewal = Self(settings, log: log)
+            var renewal = Self(settings, log: log, board: board)
             if let file, TextFile.isSpecial(file) {
                 return renewal.warn("cannot renew the Vault token", "\(file) can be read only once")
             }
@@ -53,9 +60,10 @@ struct VaultTokenRenewal {
         }
     }
 
-    private init(_ settings: VaultSettings, log: Log) {
+    private init(_ settings: VaultSettings, log: Log, board: ConditionBoard) {
         self.settings = settings
         self.log = log
+        self.board = board
     }
 
     /// Returns whether to continue after `pauseSeconds`.
@@ -81,6 +89,8 @@ struct VaultTokenRenewal {
                     "the Vault token will expire",
                     "it cannot be extended beyond \(seconds) seconds from now"
                 )
+            } else {
+                board.set(.vaultToken, to: [])
             }
             pauseSeconds = min(seconds > 0 ? max(1, seconds / 3) : .max, Self.pauseSecondsMax)
         } catch {
@@ -109,6 +119,10 @@ struct VaultTokenRenewal {
     }
 
     private mutating func warn(_ message: String, _ reason: String, fix: String = advice) {
+        board.set(
+            .vaultToken,
+            to: [Condition(.keyService, .warning, "\(message): \(reason)", fix: fix)]
+        )
         if let warned, warned.message == message,
             warned.at.duration(to: .now) < .seconds(Self.pauseSecondsMax)
         {

@@ -12,7 +12,8 @@ extension NodeConfiguration {
         timeline: EventTimeline,
         certificates: CertificateStore,
         storage: NodeStorage,
-        workers: any Workers
+        workers: any Workers,
+        board: ConditionBoard
     ) -> DiagnosticsService {
         let syncs = storage.shards.map(\.storage.syncs)
         let reserveBytes = DiskLayout(self, shardCount: syncs.count).reserveBytes
@@ -32,7 +33,10 @@ extension NodeConfiguration {
                 isOpaque: $0.isIgnored
             )
         }
+        sources.board = board
+        if storage.shards.contains(where: { !$0.damages.isEmpty }) { board.noteDamage() }
         sources.process = process
+        sources.cpuMicroseconds = { UInt64(clamping: clock()) }
         sources.host = { [listenerReports, memory] in
             let current = process()
             var host = HostReport()
@@ -52,13 +56,15 @@ extension NodeConfiguration {
 
     private var listenerReports: [ListenerReport] {
         var reports = listeners.map {
-            ListenerReport(
+            var report = ListenerReport(
                 service: $0.service.rawValue,
                 address: "\($0.address)",
                 loopback: $0.address.isLoopback,
                 tls: $0.tls != nil,
                 authenticates: $0.requiresPassword || $0.tls?.clientAuthority != nil
             )
+            report.advertised = "\($0.advertisedAddress)"
+            return report
         }
         guard let peer else { return reports }
         reports.append(

@@ -5,17 +5,9 @@ internal import MartletNodeSettings
 internal import MartletSessions
 internal import MartletTelemetry
 
-/// Logs when a node outgrows its memory budget, and exports the budget as metrics.
-///
-/// The node keeps running either way: rejecting stored data would only make it unavailable.
+/// Exports a node's memory budget as metrics, and returns freed keys' memory to the system.
 struct MemoryMonitor {
-    /// Five seconds.
-    static let ticksBetweenChecks = 100
-
     private let budget: MemoryBudget
-    private var ticksUntilCheck = 0
-    private var isOverCapacity = false
-    private var isNearLimit = false
 
     /// Each shard's thread has its own heap, so what one frees of its keys is of no use to another.
     var trimmer: HeapTrimmer
@@ -23,16 +15,6 @@ struct MemoryMonitor {
     init(_ budget: MemoryBudget) {
         self.budget = budget
         trimmer = HeapTrimmer(allowedBytes: budget.limit.bytes / 4 * 3)
-    }
-
-    /// Returns a warning once each time a threshold is crossed; the closures are called only for a check.
-    mutating func tick(replicas: () -> Int, residentBytes: () -> Int) -> [LogRecord] {
-        ticksUntilCheck -= 1
-        guard ticksUntilCheck <= 0 else { return [] }
-        ticksUntilCheck = Self.ticksBetweenChecks
-        return [check(replicas: replicas()), check(residentBytes: residentBytes())].compactMap(
-            \.self
-        )
     }
 
     func writeMetrics(of shard: Shard, into page: inout Exposition) {
@@ -53,36 +35,6 @@ struct MemoryMonitor {
         }
         page.write(.replicas, UInt64(shard.assignedReplicaCount))
         page.write(.replicaCapacity, UInt64(budget.replicaCapacity))
-    }
-
-    private mutating func check(replicas: Int) -> LogRecord? {
-        let wasOver = isOverCapacity
-        isOverCapacity = replicas > budget.replicaCapacity
-        guard isOverCapacity, !wasOver else { return nil }
-        return LogRecord(
-            .warn,
-            "the node holds more replicas than its memory budget has room for: give it more memory, "
-                + "or move or delete partitions",
-            [
-                .number("replicas", UInt64(replicas)),
-                .number("replica_capacity", UInt64(budget.replicaCapacity)),
-            ]
-        )
-    }
-
-    /// Warns above 90% of the limit, and again only after a fall below 80%.
-    private mutating func check(residentBytes: Int) -> LogRecord? {
-        let wasNear = isNearLimit
-        isNearLimit = residentBytes > budget.limit.bytes / 10 * (wasNear ? 8 : 9)
-        guard isNearLimit, !wasNear else { return nil }
-        return LogRecord(
-            .warn,
-            "the node uses more than 90% of its memory: give it more, or compact or delete keys",
-            [
-                .number("resident_bytes", UInt64(residentBytes)),
-                .number("memory_bytes", UInt64(budget.limit.bytes)),
-            ]
-        )
     }
 }
 

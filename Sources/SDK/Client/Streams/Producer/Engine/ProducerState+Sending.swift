@@ -87,11 +87,15 @@ extension ProducerState {
 
     private func timeout(_ subject: String, after reason: MartletError?) -> MartletError {
         let message = "\(subject) within the delivery timeout of \(configuration.deliveryTimeout)"
+        var cause = KafkaClientError.timedOut
+        if case .connectionFailed(let failures)? = reason?.kafkaError {
+            cause = .connectionFailed(failures)
+        }
         return MartletError(
             .timedOut,
             message + (reason.map { "; last error: \($0.message)" } ?? ""),
             isRetryable: true,
-            cause: KafkaClientError.timedOut
+            cause: cause
         )
     }
 

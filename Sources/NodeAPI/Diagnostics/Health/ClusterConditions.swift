@@ -1,0 +1,182 @@
+internal import MartletAdministration
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletDoctor
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+
+/// The conditions that follow from the metadata: copied on the home shard, and evaluated on a worker.
+struct ClusterConditions: Sendable {
+    private static let storageWarningShare = 0.9
+    private static let replicasWarningShare = 0.8
+
+    private let node: NodeID
+    private let image: MetadataImage
+    private let down: [NodeID]
+    private let defaults: TopicSettings
+    private var storage: [(tenant: String, bytes: Double, quota: Double)] = []
+
+    /// The partitions that lack a replica, of the topics that may need more than a majority.
+    private var lagging: [(topic: TopicRecord, partition: ReplicatedGroup, inSync: Int)] = []
+
+    /// For a tenant, which may not call `DescribeHealth`: its name, and the input of that call.
+    private var own: (tenant: TenantRecord, survey: HealthSurvey)?
+
+    init(_ context: FrontContext, _ image: MetadataImage, for tenant: TenantID?) {
+        let shard = context.shard
+        (node, self.image, down) = (shard.node, image, shard.downMembers)
+        defaults = ClusterSettings(image.clusterSettings).topicDefaults
+        for tenant in image.tenancy.tenants {
+            guard let quota = tenant.quotas[.storageBytes] else { continue }
+            let bytes = context.quotas.storageBytes(of: tenant.id)
+            storage.append((tenant.name, Double(bytes), Double(quota)))
+        }
+        for topic in image.topics {
+            let minimum = topic.setting("min.insync.replicas").flatMap { Int($0) }
+            guard minimum ?? defaults.minInSyncReplicas > 2 else { continue }
+            for partition in topic.partitions {
+                let count = shard.inSyncReplicas(of: partition).count
+                if count < partition.replicas.count { lagging.append((topic, partition, count)) }
+            }
+        }
+        if let record = tenant.flatMap({ image.tenancy[$0] }), let survey = HealthSurvey(shard) {
+            own = (record, survey)
+        }
+    }
+
+    var all: [Condition] {
+        let lists = [storageQuotas, minISR, restores, moves, replicaLimit, addresses, ownGroups]
+        return lists.flatMap(\.self)
+    }
+
+    private var storageQuotas: [Condition] {
+        storage.filter { $0.bytes > Self.storageWarningShare * $0.quota }.map {
+            tenant,
+            bytes,
+            quota in
+            let usage = "\(Format.bytes(bytes)) stored, with a quota of \(Format.bytes(quota))"
+            return Condition(
+                .storageQuotas,
+                bytes >= quota ? .critical : .warning,
+                bytes >= quota ? "writes are rejected: \(usage)" : usage,
+                fix: "trim topics or compact keyspaces, or as a cluster admin run "
+                    + "'martlet quota set --tenant \(tenant) storage=SIZE'"
+            ).about("storage", of: tenant)
+        }
+    }
+
+    private var minISR: [Condition] {
+        var reported: Set<String> = []
+        return lagging.compactMap { topic, partition, inSync in
+            guard !reported.contains(topic.name),
+                let required = TopicSettings(topic.settings, defaults: defaults)
+                    .replicasAboveMajority(of: partition), inSync < required
+            else { return nil }
+            reported.insert(topic.name)
+            let name = TenantName.localName(of: topic.name)
+            return Condition(
+                .minISR,
+                .critical,
+                "topic \(name) rejects acks=all: \(inSync) of \(required) required replicas in sync",
+                fix: "run 'martlet topic set \(name) min.insync.replicas=2' to require only a "
+                    + "majority, unless the missing nodes can be started"
+            ).about(stored: topic.name)
+        }
+    }
+
+    private var restores: [Condition] {
+        image.topics.filter { $0.importer == .restore }.map { topic in
+            Condition(
+                .backups,
+                .warning,
+                "topic \(TenantName.localName(of: topic.name)) is read-only until it is restored",
+                fix: "wait for the restore, or repeat it; see docs/operations/restore.md"
+            ).about(stored: topic.name)
+        }
+    }
+
+    private var moves: [Condition] {
+        let stalled = image.placedGroups.map { image.nodesStalling($0, down: down) }
+            .filter { !$0.isEmpty }
+        guard !stalled.isEmpty else { return [] }
+        let names = Format.list(
+            Set(stalled.joined()).map { ClusterNames(image: image)[$0] }.sorted()
+        )
+        let finding = "\(Format.count(stalled.count, "move")) cannot continue without \(names)"
+        let fix = "start or replace \(names); see 'martlet cluster moves'"
+        return [Condition(.moves, .warning, finding, fix: fix).about("moves")]
+    }
+
+    private var replicaLimit: [Condition] {
+        let count = image.replicaCount(on: node)
+        guard let capacity = image.node(node)?.replicaCapacity,
+            Double(count) > Self.replicasWarningShare * Double(capacity)
+        else { return [] }
+        let amount = count > capacity ? "more replicas than" : "most of the replicas that"
+        let finding = "it holds \(amount) its memory budget has room for: \(count) of \(capacity)"
+        let fix = "add memory or nodes, or delete topics; see docs/operations/memory.md"
+        return [Condition(.replicaLimit, .warning, finding, fix: fix)]
+    }
+
+    private var addresses: [Condition] {
+        guard let endpoints = image.node(node)?.advertisedKafkaEndpoints else { return [] }
+        if endpoints.isEmpty, image.topics.contains(where: { !SystemTopic.isReserved($0.name) }) {
+            let finding = "the cluster has topics, but this node has no Kafka listener"
+            return [Condition(.addresses, .warning, finding, fix: "restart it with --kafka")]
+        }
+        let records = image.members.compactMap { image.node($0.id) }
+        return endpoints.compactMap { endpoint in
+            let names = records.filter { $0.advertisedKafkaEndpoints.contains(endpoint) }.map(
+                \.name
+            )
+            guard names.count > 1 else { return nil }
+            return Condition(
+                .addresses,
+                .critical,
+                "\(Format.list(names.sorted())) advertise the same Kafka address \(endpoint.address)",
+                fix: "restart each with its own --kafka-advertised"
+            ).about(endpoint.address)
+        }
+    }
+
+    private var ownGroups: [Condition] {
+        guard let (tenant, survey) = own else { return [] }
+        let health = survey.health
+        let kinds: [([ClusterHealth.UnhealthyGroup], Condition.Severity, String)] = [
+            (health.leaderless, .critical, "leaderless"),
+            (health.underReplicated, .warning, "under-replicated"),
+        ]
+        return kinds.compactMap { groups, severity, state in
+            var names = Set(groups.compactMap { name(of: $0.group, for: tenant) }).sorted()
+            if groups.count == ClusterHealth.listedGroupsMax {
+                names.append("too many groups to list")
+            }
+            guard !names.isEmpty else { return nil }
+            let finding = "\(state): \(Format.list(names))"
+            return Condition(.replication, severity, finding, fix: "ask a cluster admin")
+                .about(state, of: tenant.name)
+        }
+    }
+
+    /// Nil for another tenant's group.
+    private func name(of group: GroupID, for tenant: TenantRecord) -> String? {
+        if let (topic, _) = image.partition(of: group) {
+            return tenant.localName(of: topic.name).map { "topic \($0)" }
+        }
+        guard let keyspace = image.keyspace(of: group) else { return "the cluster's own state" }
+        return tenant.localName(of: keyspace.name).map { "keyspace \($0)" }
+    }
+}
+
+extension TopicRecord {
+    enum Importer { case restore, mirror }
+
+    /// What fills the topic while it is read-only.
+    var importer: Importer? {
+        guard let source = setting(TopicSettingDefinition.importSource.name), !source.isEmpty else {
+            return nil
+        }
+        return source.hasPrefix("backup:") || source.hasPrefix("tiered:") ? .restore : .mirror
+    }
+}

@@ -1,0 +1,97 @@
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletDoctor
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletSessions
+
+/// The conditions of one shard's replicas and connections; reading them wakes no group.
+struct ShardConditions {
+    private static let quotaWarningShare = 0.8
+
+    let context: FrontContext
+    let image: MetadataImage
+
+    var all: [Condition] {
+        let shard = context.shard
+        var found = image.keyspaces.compactMap { record in
+            shard.keyspace(record.group).flatMap { condition(of: $0, named: record.name) }?
+                .about(stored: record.name)
+        }
+        found += context.quotas.rejectedConnections.recent(at: context.clock.now).map(rejection)
+        if shard.haltedGroupCount > 0 {
+            let names = Format.list(shard.groupIDs.filter(shard.isHalted).map(image.name(of:)))
+            let finding = "damaged, with no leader to repair from: \(names)"
+            let fix = "start the nodes with intact replicas, or see docs/operations/damaged-data.md"
+            found.append(Condition(.integrity, .critical, finding, fix: fix))
+        }
+        if shard.id == .home, shard.isRecordMemoryFull {
+            let finding = "the memory for records is full, and producers are rejected"
+            let fix = "check the disk's speed, or add memory; see docs/operations/memory.md"
+            found.append(Condition(.overload, .critical, finding, fix: fix))
+        }
+        return found
+    }
+
+    private func condition(of machine: KeyspaceMachine, named stored: String) -> Condition? {
+        let (alarms, size) = (machine.keyspace.alarms, Double(machine.keyspace.byteCount))
+        let quota = context.shard.quotaBytes.map { Double($0) } ?? .infinity
+        let isNearQuota = size > Self.quotaWarningShare * quota
+        guard !alarms.isEmpty || isNearQuota || machine.isImporting else { return nil }
+        let name = TenantName.localName(of: stored)
+        func condition(_ severity: Condition.Severity, _ state: String, _ fix: String) -> Condition
+        {
+            Condition(.keyspaces, severity, "keyspace \(name) \(state)", fix: fix)
+        }
+        let compact = "run 'martlet keyspace compact \(name)'"
+        let otherwise = "if that frees too little, delete keys first or raise --quota-backend-bytes"
+        if alarms.isCorrupt {
+            let fix =
+                "run 'martlet alarm clear --keyspace \(name) --corrupt' once the data is verified; "
+                + "see docs/operations/damaged-data.md"
+            return condition(.critical, "rejects writes: it has the CORRUPT alarm", fix)
+        }
+        if alarms.isShortOfSpace {
+            let fix = "\(compact), then 'martlet alarm clear --keyspace \(name)'; \(otherwise)"
+            return condition(.critical, "rejects puts: it has the NOSPACE alarm", fix)
+        }
+        if machine.isImporting {
+            let fix = "run 'martlet keyspace abort-import \(name)', unless the import still runs"
+            return condition(.warning, "rejects requests until its import has finished", fix)
+        }
+        let usage = "uses \(Format.bytes(size)) of its quota of \(Format.bytes(quota))"
+        return condition(.warning, usage, "\(compact); \(otherwise)")
+    }
+
+    private func rejection(_ cause: RejectedConnections.Cause) -> Condition {
+        let tenant = cause.tenant.flatMap { image.tenancy[$0]?.name }
+        let raiseFiles = "raise the node's open file limit (LimitNOFILE, ulimit -Hn)"
+        let (limit, remedy): (String, String) =
+            switch cause.limit {
+            case .files: ("the open file limit", raiseFiles)
+            case .port: ("a port's limit", "spread them over more nodes")
+            case .address:
+                ("max.connections or max.connections.per.ip", "raise these cluster settings")
+            case .share where tenant == nil: ("the share of clients without a login", raiseFiles)
+            case .share: ("the tenant's share of a port", raiseFiles)
+            case .quota:
+                (
+                    "the tenant's or a user's quota",
+                    "as a cluster admin run "
+                        + "'martlet quota set --tenant \(tenant ?? "NAME") connections=COUNT'"
+                )
+            }
+        let finding = "connections were rejected in the last minute by \(limit)"
+        return Condition(.connections, .warning, finding, fix: "close idle clients, or \(remedy)")
+            .about(nil, of: tenant)
+    }
+}
+
+extension Condition {
+    /// Assigns the condition to a topic or keyspace, given by its stored name, and to its tenant.
+    func about(stored name: String) -> Condition {
+        about(name, of: TenantName.split(name)?.tenant ?? TenantName.ofDefault)
+    }
+}

@@ -1,0 +1,78 @@
+internal import MartletController
+internal import MartletDiagnosticReports
+
+// The checks that consist of the conditions that the nodes report.
+extension Checks {
+    /// Whether groups that have a leader reject writes.
+    ///
+    /// Other tenants than `default` do not count, or one of them could hold up a rolling restart.
+    public static func rejectsWrites(_ facts: ClusterFacts) -> Bool {
+        var own = facts
+        own.answers = facts.answers?.map { member in
+            var member = member
+            member.report?.conditions?.removeAll { $0.otherTenant != nil }
+            return member
+        }
+        return run(Check.ofWrites, on: own).contains { $0.status == .critical }
+    }
+
+    /// The conditions of all members, with the worst report of each subject.
+    func conditions(of check: Check) -> [Verdict] {
+        var found: [String: Verdict] = [:]
+        for member in facts.answers ?? [] {
+            for condition in member.report?.conditions ?? [] where condition.check == check.rawValue
+            {
+                var prefix = condition.subject == nil ? "\(member.name): " : ""
+                var fix = condition.fix
+                if !facts.isOfTenant, let tenant = condition.otherTenant {
+                    prefix += "tenant \(tenant): "
+                    if fix.hasPrefix("run ") { fix = "as an admin of tenant \(tenant), \(fix)" }
+                }
+                let status: CheckResult.Status =
+                    condition.severity == .critical ? .critical : .warning
+                let key = prefix + (condition.subject ?? condition.finding)
+                guard status > found[key]?.status ?? .ok else { continue }
+                found[key] = Verdict(status, prefix + condition.finding, fix: fix)
+            }
+        }
+        return found.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    /// `ok`, provided that every member that is up has reported its conditions.
+    func unlessReported(_ finding: String) -> Verdict {
+        let reporting = (facts.answers ?? []).filter { $0.report != nil }
+        guard !reporting.isEmpty else { return unknown }
+        let older = reporting.filter { $0.report?.conditions == nil }.map(\.name)
+        guard !older.isEmpty else { return notingAbsentMembers(.ok(finding)) }
+        return Verdict(
+            .unknown,
+            "an older version, which cannot tell, runs on \(Format.list(older))",
+            fix: "finish the rolling upgrade; see docs/operations/upgrade.md"
+        )
+    }
+
+    /// Only a client can try the addresses: behind a port mapping, a node cannot reach its own.
+    var addresses: Verdict {
+        guard let failures = facts.addressFailures else {
+            return unlessReported("no conflict; 'martlet doctor' also tries to connect to them")
+        }
+        return Verdict.combining(failures)
+            ?? unlessReported("the advertised addresses accept connections from this machine")
+    }
+}
+
+extension Condition {
+    fileprivate var otherTenant: String? { tenant == TenantName.ofDefault ? nil : tenant }
+}
+
+/// The results of some checks, and the worst of their statuses.
+public struct HealthSummary: Encodable, Sendable {
+    public let status: CheckResult.Status
+    public let checks: [CheckResult]
+
+    /// Runs the checks of the cluster's health, or of the tenant's whose facts these are.
+    public init(_ facts: ClusterFacts) {
+        checks = Checks.run(facts.isOfTenant ? Check.ofTenants : Check.health, on: facts)
+        status = checks.map(\.status).max() ?? .unknown
+    }
+}

@@ -1,0 +1,70 @@
+internal import MartletBackupService
+internal import MartletCacheFront
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletDiagnostics
+internal import MartletMetering
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+
+/// Polls a node's backups, cache flushes and audit log for their conditions.
+struct JobWatch: Sendable {
+    private static let interval = Duration.seconds(2)
+
+    /// How long a loss is reported: long enough for an alert to fire.
+    private static let lossMinutes = 15
+
+    let node: LocalNode
+    let runtime: NodeRuntime
+    let backups: BackupMetrics
+    let cache: CacheNode
+
+    /// Returns when its task is cancelled.
+    func run(reportingTo board: ConditionBoard) async {
+        var flushes = FlushWatch()
+        var (lostWrites, droppedEvents) = (UInt64(0), UInt64(0))
+        while (try? await Task.sleep(for: Self.interval)) != nil {
+            board.set(.backups, to: [backups.condition])
+            board.set(.flushes, to: await conditions(of: flushes.poll(cache)))
+            if lostWrites < cache.lostWriteCount {
+                lostWrites = cache.lostWriteCount
+                let finding = "acknowledged cache writes were lost, \(lostWrites) since its start"
+                let fix = "use write-through for keys that must not be lost"
+                let loss = Condition(.writeBack, .critical, finding, fix: fix)
+                board.raise(.lostWrites, loss, forMinutes: Self.lossMinutes)
+            }
+            guard let (stalled, dropped) = await auditEventCounts() else { continue }
+            let fix = "give the audit topic a leader and disk space; see docs/operations/audit.md"
+            let stall = Condition(.audit, .warning, "\(stalled) events wait for the log", fix: fix)
+            board.set(.auditLog, to: stalled > 0 ? [stall] : [])
+            if droppedEvents < dropped {
+                droppedEvents = dropped
+                let finding = "audit events were dropped, \(dropped) since its start"
+                let flood = "look for a flood with 'martlet audit list --outcome denied'"
+                let loss = Condition(.audit, .warning, finding, fix: "\(flood), or \(fix)")
+                board.raise(.droppedEvents, loss, forMinutes: Self.lossMinutes)
+            }
+        }
+    }
+
+    private func conditions(of stalls: [FlushWatch.Stall]) async -> [Condition] {
+        guard !stalls.isEmpty, !Task.isCancelled else { return [] }
+        let tenancy = await node.metadata()?.tenancy
+        return stalls.map { stall in
+            Condition(
+                .writeBack,
+                .critical,
+                "acknowledged cache writes (\(stall.keyCount)) cannot reach keyspace \(stall.keyspace)",
+                fix: "do not stop the node before that keyspace accepts writes; "
+                    + "see the checks keyspaces, storage-quotas and replication"
+            ).about(nil, of: tenancy?[stall.tenant]?.name)
+        }
+    }
+
+    private func auditEventCounts() async -> (stalled: Int, dropped: UInt64)? {
+        let (answers, reply) = AsyncStream.makeStream(of: (stalled: Int, dropped: UInt64).self)
+        runtime.execute(on: .home, with: MeteringFront.self) { reply.yield($0.auditEventCounts) }
+        return await answers.first { _ in true }
+    }
+}

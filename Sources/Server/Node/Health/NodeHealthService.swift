@@ -1,0 +1,74 @@
+internal import MartletDiagnosticReports
+internal import MartletDiagnostics
+internal import MartletGroups
+internal import MartletNodeSettings
+internal import MartletTelemetry
+internal import MartletTiering
+internal import Synchronization
+
+/// Connects a node's background jobs and storage events to its health checks.
+final class NodeHealthService: Sendable {
+    let board = ConditionBoard()
+    private let tasks = Mutex<[Task<Void, Never>?]>([])
+
+    func start(
+        _ configuration: NodeConfiguration,
+        _ diagnostics: DiagnosticsService,
+        _ jobs: JobWatch,
+        metrics: ServiceMetrics,
+        log: Log
+    ) {
+        let (monitor, board) = (HealthMonitor(diagnostics, log: log), board)
+        // The shards keep the metrics' writers, and the monitor refers to the home shard.
+        metrics.add { [weak monitor] in monitor?.writeMetrics(into: &$0) }
+        let started: [Task<Void, Never>?] = [
+            Task { await monitor.run() },
+            Task { await jobs.run(reportingTo: board) },
+            Task { await KeyWatch(node: configuration).run(reportingTo: board) },
+            VaultTokenRenewal.start(for: configuration.wrappingKey, log: log, board: board),
+        ]
+        tasks.withLock { $0 = started }
+    }
+
+    /// Call it before the shards stop.
+    func stop() { for task in tasks.withLock({ exchange(&$0, with: []) }) { task?.cancel() } }
+
+    /// Tiering repeats a warning at least every minute while its cause lasts.
+    func observing(_ tiering: TieringSettings) -> TieringSettings {
+        var settings = tiering
+        let page = "see docs/operations/tiered-storage.md"
+        settings.warn = { [board] problem in
+            tiering.warn(problem)
+            let fix = "check --object-store and its credentials; \(page)"
+            board.raise(.tiering, Condition(.tiering, .warning, problem, fix: fix), forMinutes: 3)
+        }
+        settings.noteDamage = { [board] reason in
+            let finding = "an object was missing or damaged in the last hour: \(reason)"
+            let fix = "restore it from the store's versions or from a backup; \(page)"
+            let condition = Condition(.tiering, .critical, finding, fix: fix)
+            board.raise(.tieredDamage, condition, forMinutes: 60)
+        }
+        return settings
+    }
+}
+
+extension ConditionBoard {
+    func note(_ event: ShardEvent) {
+        switch event {
+        case .rotFound, .recordsUnreadable: noteDamage()
+        case .snapshotFailed(_, let reason):
+            let finding = "its latest snapshot failed: \(reason)"
+            let fix = "check the data directory's disk; the journal grows until one succeeds"
+            raise(.snapshots, Condition(.integrity, .warning, finding, fix: fix), forMinutes: 15)
+        case .snapshotTaken, .snapshotInstalled: set(.snapshots, to: [])
+        default: return
+        }
+    }
+
+    /// It outlasts the repair, because the disk is still suspect.
+    func noteDamage() {
+        let finding = "a checksum of stored data failed in the last hour"
+        let fix = "check the node's log and replace its disk; see docs/operations/damaged-data.md"
+        raise(.damage, Condition(.integrity, .critical, finding, fix: fix), forMinutes: 60)
+    }
+}
