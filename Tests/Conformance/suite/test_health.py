@@ -250,7 +250,7 @@ def test_a_stopped_mirror(make_cluster, tmp_path):
 
 @pytest.mark.long
 def test_a_damaged_replica_and_an_unfinished_restore(make_cluster):
-    cluster = make_cluster(1)
+    cluster = make_cluster(1, flags=["--record-memory-bytes", "8MiB"])
     node = cluster.nodes[0]
     create_topic(cluster, "half", config={"import.source": "backup:1"})
     expect(cluster, "backups", "warning", "topic half is read-only")
@@ -282,14 +282,15 @@ def test_idle_groups_stay_asleep(make_cluster):
 @pytest.mark.long
 def test_an_overloaded_node(tenants):
     node = tenants.cluster.nodes[0]
-    client = tenants.root.etcd()
+    client = tenants.admin.etcd()
+    read = client.channel.unary_unary("/etcdserverpb.KV/Range")
 
     def starve():
-        request = rpc.RangeRequest(key=b"key", serializable=True)
+        request = rpc.RangeRequest(key=b"key", serializable=True).SerializeToString()
         calls = []
         for _ in range(10):
             node.process.send_signal(signal.SIGSTOP)
-            calls += [client.kv.Range.future(request, 60, client.metadata) for _ in range(200)]
+            calls += [read.future(request, 60) for _ in range(200)]
             time.sleep(0.1)
             node.process.send_signal(signal.SIGCONT)
             time.sleep(0.02)
