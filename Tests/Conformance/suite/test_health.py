@@ -250,7 +250,7 @@ def test_a_stopped_mirror(make_cluster, tmp_path):
 
 @pytest.mark.long
 def test_a_damaged_replica_and_an_unfinished_restore(make_cluster):
-    cluster = make_cluster(1, flags=["--record-memory-bytes", "8MiB"])
+    cluster = make_cluster(3, flags=["--record-memory-bytes", "8MiB"])
     node = cluster.nodes[0]
     create_topic(cluster, "half", config={"import.source": "backup:1"})
     expect(cluster, "backups", "warning", "topic half is read-only")

@@ -10,8 +10,8 @@ struct RouteRequest {
     private static let allowedPrefixes = [
         "/api/v1/": """
         acls apply audit backup cache cluster connections debug-bundle diagnostics events flag-sets
-        groups keyspaces moves nodes openapi prometheus query queues restores revocations services
-        session slow-requests subjects tenants topics traffic upgrade user-groups users
+        groups health keyspaces moves nodes openapi prometheus query queues restores revocations
+        services session slow-requests subjects tenants topics traffic upgrade user-groups users
         """,
         "/v3/": """
         auth cluster/member/list cluster/member/promote cluster/member/remove election kv lease
