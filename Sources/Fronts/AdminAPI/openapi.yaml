@@ -1593,15 +1593,15 @@ paths:
         - {name: tenant, in: query, description: Only this tenant., schema: {type: string}}
       responses:
         "200":
-          description: The tenants without passwords, and the names of those that are suspended.
+          description: The tenants without passwords, and a description of each piece of configuration that apply cannot take.
           content:
             application/json:
               schema:
                 type: object
-                required: [tenants, suspended]
+                required: [tenants, omitted]
                 properties:
                   tenants: {type: array, items: {$ref: "#/components/schemas/TenantResource"}}
-                  suspended: {type: array, items: {type: string}}
+                  omitted: {type: array, items: {type: string}}
         default: {$ref: "#/components/responses/Error"}
 
   /health:

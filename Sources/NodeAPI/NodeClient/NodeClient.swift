@@ -86,6 +86,17 @@ public struct NodeClient: Sendable {
         }
     }
 
+    /// Runs `body` with the means to reach this node's fronts, for code that opens its own connections.
+    public func withAccess<Value>(
+        _ body: (Endpoint, _ etcd: ClientAccess, _ kafka: ClientAccess) async throws -> Value
+    ) async throws -> Value {
+        try await withTransport(to: .etcd, timeoutSeconds: nil) { etcd in
+            try await withTransport(to: .kafka, timeoutSeconds: nil) { kafka in
+                try await body(InternalTransport.local, etcd, kafka)
+            }
+        }
+    }
+
     private func withTransport<Value>(
         to service: InternalTransport.Service,
         timeoutSeconds: Int64?,

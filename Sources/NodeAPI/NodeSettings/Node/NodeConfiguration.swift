@@ -85,7 +85,7 @@ public struct NodeConfiguration: Sendable {
     }
 
     /// The store that `--backup-store` names.
-    var ownBackupStore: ObjectStoreSettings?
+    public var ownBackupStore: ObjectStoreSettings?
 
     public var backupStore: ObjectStoreSettings { ownBackupStore ?? objectStore }
 
