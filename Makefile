@@ -95,6 +95,11 @@ lint: setup ## check formatting, generated code, the mutants' patches, scripts a
 	Tools/lint $(VENV)
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
+docs: setup server-under-test ## rewrite the manual's generated tables
+	Tools/build $(BUILD) --product TerraformProvider
+	DOCS_REWRITE=1 MARTLET_PROVIDER='$(CURDIR)/$(PROGRAMS)/TerraformProvider' $(UNDER_TEST) $(PYTEST) \
+		-q -k 'the_tables_are_current or the_reference_is_the_providers_schema'
+
 format: ## format every Swift file in place
 	swift format --in-place --parallel --recursive $(FORMATTED)
 

@@ -114,12 +114,12 @@ let table = """
                         Resources Sessions HTTPTypes Hummingbird NIOCore |
     Administration      Bytes CPCRE2 Controller Coordinators Credentials Environment EtcdWire Groups
                         JSON KafkaWire Keyspace KeyspaceModel Model RaftCore Sessions Streams
-                        Tiering
-    Diagnostics         Bytes Compression Controller DiagnosticReports Environment Groups
-                        KeyspaceModel Model Sessions Streams Telemetry DequeModule | NodeRuntime
-                        SystemEnvironment
-    Doctor              Bytes ClientCore Compression DiagnosticReports EtcdWire KeyspaceModel Model
-                        Streams |
+                        Tiering UserInput
+    Diagnostics         Administration Bytes Compression Controller CoordinatorService Coordinators
+                        DiagnosticReports Doctor Environment Groups JSON Keyspace KeyspaceModel
+                        Model Sessions Streams Telemetry DequeModule | NodeRuntime SystemEnvironment
+    Doctor              Bytes ClientCore Compression Controller DiagnosticReports EtcdWire
+                        KeyspaceModel Model Streams |
     HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
                         Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
     Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
@@ -131,7 +131,7 @@ let table = """
                         NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
                         UserInput NIOHTTP1 NIOSSL |
-    Resources           ClientCore Controller KafkaWire KeyspaceModel |
+    Resources           ClientCore Controller KafkaWire KeyspaceModel UserInput |
     SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
                         Model NodeClient Sessions
 
@@ -139,8 +139,9 @@ let table = """
     Backup              Bytes ClientCore Controller Digests EtcdWire JSON KafkaWire KeyspaceModel
                         KeyspaceWire Model ObjectStorage Streams Crypto |
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
-                        Credentials EtcdWire Groups KafkaWire KeyspaceModel KeyspaceWire Model
-                        NodeClient NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
+                        Credentials DiagnosticReports EtcdWire Groups KafkaWire KeyspaceModel
+                        KeyspaceWire Model NodeClient NodeRuntime ObjectStorage ServiceModel
+                        Sessions Streams Telemetry
     CLua
     CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
     CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
@@ -148,8 +149,12 @@ let table = """
     Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
                         KeyspaceModel Model NodeClient ServiceModel Sessions Sockets SystemKeyspaces
                         Telemetry DequeModule HTTPTypes Hummingbird NIOCore NIOPosix |
+    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
+    Mirroring           Backup Bytes Client ClientCore Compression Controller Environment
+                        EtcdSnapshot EtcdWire JSON KafkaWire KeyspaceModel KeyspaceWire Model
+                        Records Resilience Streams SystemEnvironment | Groups
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
@@ -159,7 +164,7 @@ let table = """
     [Fronts]
     AdminAPI            APIKit Administration Backup BackupService Bytes Client ClientCore
                         Controller Credentials DiagnosticReports Digests Doctor EtcdWire HTTPFront
-                        JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
+                        JSON KafkaWire KeyspaceModel Metering Mirroring Model NodeClient Resources
                         SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
                         Hummingbird NIOCore NIOSSL |
     CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore ControlPlane
@@ -173,8 +178,8 @@ let table = """
     EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
                         Credentials Environment Groups KafkaWire Model SASLWire Segments Sessions
-                        Streams Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
-                        SystemEnvironment
+                        Streams Telemetry Tiering TraceWire UserInput DequeModule | Checkers
+                        NodeRuntime SystemEnvironment
     KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
     WebAssets
     XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
@@ -206,15 +211,11 @@ let table = """
     [Tooling]
     AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
                         NIOCore NIOHTTP1 NIOPosix NIOSSL |
-    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
     Kubernetes          JSON OutboundHTTP Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1
                         NIOSSL |
-    Mirroring           Backup Bytes Client ClientCore Compression Controller EtcdSnapshot EtcdWire
-                        JSON KafkaWire KeyspaceModel KeyspaceWire Model Records Resilience Streams |
-                        Groups
     OperatorCore        JSON Kubernetes Resources Crypto |
-    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
-                        Streams |
+    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Mirroring Model
+                        NodeSettings Streams |
 
     [CLI]
     BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
@@ -223,9 +224,10 @@ let table = """
                         KeyspaceModel Node PKI Resilience Sockets UserInput YAML ArgumentParser
                         NIOSSL
     ClusterCommands     AdminClient Bytes CLISupport Client ClientCore Controller Credentials
-                        DiagnosticReports Diagnostics Doctor EtcdWire JSON KafkaWire KeyspaceModel
-                        Metering Model Node NodeSettings PKI Resources Streams SystemEnvironment
-                        Telemetry Transport UserInput ArgumentParser NIOCore NIOSSL
+                        DiagnosticReports Diagnostics Doctor Environment EtcdWire JSON KafkaWire
+                        KeyspaceModel Metering Model Node NodeSettings PKI Resources Sockets Streams
+                        SystemEnvironment Telemetry Transport UserInput ArgumentParser NIOCore
+                        NIOPosix NIOSSL
     ServerCommands      CCrash CLISupport ClientCore Groups Node NodeSettings SystemEnvironment
                         Telemetry Workloads ArgumentParser NIOCore
     ServiceCommands     Bytes CLISupport Client ClientCore FlagModel JSON NodeSettings ServiceModel
@@ -233,7 +235,7 @@ let table = """
     StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
                         Controller Digests Encryption Environment EtcdSnapshot EtcdWire Groups
                         Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
-                        ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering
+                        ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering UserInput
                         ArgumentParser
     StreamCommands      Bytes CLISupport Client ClientCore EtcdFront EtcdWire JSON KafkaWire
                         KeyspaceModel Mirroring Model NodeSettings Query Resources SchemaDecoding
@@ -244,7 +246,7 @@ let table = """
     Martlet             BenchCommands CLISupport ClusterCommands EtcdFront JSON Node ServerCommands
                         ServiceCommands StorageCommands StreamCommands UserInput ArgumentParser |
     Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
-                        ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
+                        UserInput ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
     SDKBenchmark        Client Resilience ArgumentParser
     Simulator           Controller Model Simulation ArgumentParser
     TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire JSON
