@@ -7,6 +7,7 @@ public import MartletJournal
 public import MartletKafkaFront
 public import MartletKeyspace
 public import MartletRaftCore
+internal import MartletSegments
 public import MartletStreams
 
 /// A bug planted in one of the modules; each must be found, or the simulation proves little.
