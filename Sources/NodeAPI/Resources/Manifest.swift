@@ -77,11 +77,11 @@ public struct ManifestError: Error, Equatable {
 public struct ExportResponse: Codable, Sendable {
     public let tenants: [TenantResource]
 
-    /// The names of the suspended tenants; a manifest has no field for that.
-    public let suspended: [String]
+    /// Describes each piece of existing configuration that a manifest has no field for.
+    public let omitted: [String]
 
-    public init(tenants: [TenantResource], suspended: [String]) {
+    public init(tenants: [TenantResource], omitted: [String]) {
         self.tenants = tenants
-        self.suspended = suspended
+        self.omitted = omitted
     }
 }

@@ -67,6 +67,8 @@ def test_changes_and_denials_are_listed(tenants, acme, name):
 
 
 def test_only_authorized_clients_read_and_none_write(tenants, acme):
+    trim = tenants.root.cli("topic", "trim", AUDIT, "--before", "end", "--dry-run", check=False)
+    assert "system topic" in trim.stderr
     carol = tenants.create_user("carol")
     assert carol.cli("audit", "list", role="kafka", check=False).returncode == 77
     hidden = acme.cli("audit", "list", role="kafka", check=False)

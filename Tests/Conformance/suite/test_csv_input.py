@@ -18,6 +18,7 @@ FORMS = [
     (SHEET.encode("cp1252"), "--encoding windows-1252"),
     ("Orders,,\n,,\n" + SHEET, "--header-line 3"),
     ("# Exported today\n" + SHEET.replace(",", ";"), "--header-line 2"),
+    ("Orders\nMarch\nDraft\n" + SHEET.replace(",", ";"), "--header-line 4"),
     (SHEET + "Total,,1234.5\n", "--footer-rows 1"),
 ]
 
@@ -52,6 +53,8 @@ def test_a_doubtful_file_writes_nothing(single, name):
         ('a,n\n"x\ny",1\nz,1,5\n', 4, "3 cells"),
         ('a,n\nx,1\n"y,2\n', 3, "never closed"),
         ("a,n\nx,1\na,n\n", 3, "repeats the header"),
+        ("n\n1\n\ufeffn\n2\n", 3, "repeats the header"),
+        ("a;n\nx;1\nGesamtergebnis;1\n", 3, "may be totals"),
         ("n,n\n1,2\n", 1, "two columns"),
         ("x,1\ny,2\n", 1, "--columns"),
         (b"PK\3\4", 1, "workbook"),
@@ -69,6 +72,7 @@ def test_kv_put_stores_standard_input_unchanged(single):
     value = b"\xef\xbb\xbf" + bytes(range(256)) * 1200 + b"\r\n"
     martlet(single, value, "kv", "put", "k")
     assert "value is missing" in martlet(single, "", "kv", "put", "k", code=64)
+    assert "--max-request-bytes" in martlet(single, value * 8, "kv", "put", "k", code=1)
     assert martlet(single, "", "kv", "get", "k", "--values-only") == value + b"\n"
     martlet(single, value, "kv", "put", "k", "-")
     assert martlet(single, "", "kv", "get", "k", "--values-only") == b"-\n"

@@ -210,6 +210,8 @@ def test_invalid_input_changes_nothing(api, acme):
     failed = service(acme, "policy", "set", "strict", "-f", "-", input="dns: true\ntimeout: 5\n", check=False)
     assert "standard input:2: unknown field 'timeout'" in failed.stderr
     assert api.get("services/strict") == before
+    service(acme, "policy", "set", "strict", "-f", "-", input="timeout_ms: 1.5s\n")
+    assert api.get("services/strict")["policy"]["timeout_ms"] == 1500
 
 
 # Prometheus applies discovered targets every 5 s, so it starts two tests early.

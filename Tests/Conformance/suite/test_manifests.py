@@ -1,5 +1,8 @@
 """Directories of manifests, values that the cluster normalizes, and `martlet export`."""
 
+import re
+import struct
+
 import pytest
 import yaml
 
@@ -60,7 +63,8 @@ def test_one_run_converges_while_the_tenants_limits_change(tenants):
 
 def test_an_export_changes_nothing_here_and_recreates_the_state_elsewhere(tenants, make_cluster, tmp_path):
     converge(tenants.root, ACME)
-    own = martlet(Account(tenants.cluster, "acme/ann", "hunter2"), "export")
+    ann = Account(tenants.cluster, "acme/ann", "hunter2")
+    own = martlet(ann, "export")
     assert own == martlet(tenants.root, "export", "--tenant", "acme")
     [acme] = yaml.safe_load(own)["tenants"]
     assert acme["topics"] == [
@@ -72,11 +76,27 @@ def test_an_export_changes_nothing_here_and_recreates_the_state_elsewhere(tenant
             "settings": {"preallocate": "false", "retention.ms": "604800000"},
         },
     ]
+    tenants.root.cli("cluster", "config", "set", "log.retention.hours=720")
+    assert martlet(ann, "export") == own
+    martlet(ann, "user", "set-group", "a", "no")
+    ann.cli("queue", "settings", "q\ntopics: []", "share.record.lock.duration.ms=45s", role="kafka")
+    ann.cli("topic", "set", "auto", "import.source=elsewhere")
+    with ann.raw_kafka() as connection:
+        entity = b"\0\0\0\1" * 2 + b"\0\x09client-id\0\3etl"
+        connection.call_bytes(49, 0, entity + b"\0\0\0\1\0\x12consumer_byte_rate" + struct.pack(">dxx", 5000))
     AdminAPI.of(tenants.root).patch("tenants/acme", {"suspended": True})
-    assert AdminAPI.of(tenants.root).get("export")["suspended"] == ["acme"]
     file = tmp_path / "cluster.yaml"
     file.write_text(text := martlet(tenants.root, "export"))
     assert "hunter2" not in text
+    omitted = re.compile('# Omitted: "(.*)"\n')
+    assert omitted.findall(text) == [
+        "cluster setting log.retention.hours",
+        "tenant acme: its suspension",
+        "tenant acme: the members of user group a",
+        "tenant acme: the quota of client ID etl",
+        "tenant acme: the settings of group or queue q\\ntopics: []",
+        "tenant acme: the mirror or restore into topic auto",
+    ]
     assert martlet(tenants.root, "apply", "--prune", "-f", file) == "no changes\n"
 
     other = start(make_cluster)
@@ -86,7 +106,7 @@ def test_an_export_changes_nothing_here_and_recreates_the_state_elsewhere(tenant
             (path := tmp_path / user["initial-password-file"]).parent.mkdir(parents=True, exist_ok=True)
             path.write_text("new\n")
     martlet(other.root, "apply", "-f", tmp_path)
-    assert martlet(other.root, "export") == text
+    assert martlet(other.root, "export") == omitted.sub("", text)
     assert martlet(Account(other.cluster, "acme/ann", "new"), "export") == own
     assert (
         martlet(other.root, "diff", "-f", "-", input=ACME.replace(", password-env: SECRET", ""))

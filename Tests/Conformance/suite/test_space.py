@@ -4,12 +4,13 @@ import json
 import os
 import pty
 import signal
+import socket
 import subprocess
 import time
 
 import pytest
 
-from harness import consume, create_topic, produce, rpc, wait_until
+from harness import consume, create_topic, produce, rpc, run, wait_until
 from harness.admin import AdminAPI
 
 QUOTA = 1 << 20
@@ -83,6 +84,19 @@ def test_a_full_keyspace_is_compacted_and_accepts_writes_again(single):
     client.put(b"k", value.encode())
 
 
+def test_the_alarm_stays_while_the_keyspace_exceeds_a_lowered_quota(make_cluster):
+    cluster = make_cluster(1)
+    cluster.etcd().put(b"big", bytes(QUOTA))
+    cluster.nodes[0].stop()
+    cluster.nodes[0].flags += ["--quota-backend-bytes", "1MiB"]
+    cluster.start()
+    assert "space exceeded" in failure(cluster, "kv put k v")
+    assert "is still full" in failure(cluster, "alarm clear")
+    assert [row["alarm"] for row in show(cluster, "alarm list", code=2)] == ["NOSPACE"]
+    for line in ("kv del big", "keyspace compact default", "alarm clear", "kv put k v"):
+        show(cluster, line)
+
+
 def test_a_corruption_alarm_is_cleared_only_on_request(single):
     for member in (1, 2):
         single.etcd().maintenance.Alarm(rpc.AlarmRequest(action="ACTIVATE", memberID=member, alarm="CORRUPT"))
@@ -125,6 +139,7 @@ def test_a_topic_is_trimmed_and_shrinks(single):
 
     assert "needs --partition" in failure(single, "topic trim log --before 1", code=64)
     assert "past the end" in failure(single, "topic trim log --before 5 -p 0", code=64)
+    assert "in the future" in failure(single, "topic trim log --before 2206-01-01", code=64)
     decline(single, "topic trim log --before end")
     for flags, count in (("7d --dry-run", 4), ("7d", 4), ("7d", 0), ("3 -p 0", 1)):
         assert show(single, f"topic trim log --before {flags}")["records"] == count
@@ -152,7 +167,10 @@ def test_settings_take_units_and_store_numbers(single):
     show(single, "cluster config set log.retention.hours=30d")
     assert named(show(single, "cluster config list"), "log.retention.hours")["value"] == "720"
     assert "whole hours" in failure(single, "cluster config set log.retention.hours=90m")
-    assert "whole seconds" in failure(single, "topic list --timeout 1500ms", code=64)
+    assert "such as 30s" in failure(single, "topic list --timeout 5x", code=64)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        flags = ["--endpoints", f"127.0.0.1:{silent.getsockname()[1]}", "--timeout", "500ms"]
+        assert "within 1 s" in run(single.binary, "kv", "get", "k", *flags, check=False).stderr
 
     settings = {"share.record.lock.duration.ms": "45s", "share.auto.offset.reset": "by_duration:1d"}
     single.cli("queue", "settings", "jobs", *map("=".join, settings.items()))

@@ -104,6 +104,10 @@ package struct EtcdTarget {
                 "run the command again, which shows the reason if it is now denied"
             } else if message.hasSuffix("requested lease not found") {
                 "list the leases: martlet lease list"
+            } else if message.contains("received message larger than max")
+                || message.hasSuffix("request is too large")
+            {
+                "send less, or raise --max-request-bytes on every node"
             } else if Self.permanentCodes.contains(code) {
                 "correct the request; retrying it will not help"
             } else {

@@ -3,8 +3,10 @@ import MartletUserInput
 
 /// Transforms for options that take a duration or size, or a bare number in the unit that each names.
 package enum UnitArgument {
+    /// A time to wait; clients count whole seconds, so a fraction is rounded up, as in the SDK.
     package static func seconds(_ text: String) throws -> Int {
-        try require(Interval.count(of: .seconds, in: text), "whole seconds, such as 30, 30s or 5m")
+        let duration = Interval.nanoseconds(in: text).map { Int((Double($0) / 1e9).rounded(.up)) }
+        return try require(Int(text) ?? duration, "whole seconds, or a duration such as 30s or 5m")
     }
 
     package static func fractionalSeconds(_ text: String) throws -> Double {

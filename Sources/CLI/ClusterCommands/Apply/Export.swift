@@ -7,12 +7,14 @@ import MartletResources
 struct Export: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Print tenants, keyspaces, topics, users, ACLs and quotas as YAML for 'apply'.",
-        discussion: "The output has no passwords and no data."
+        discussion:
+            "The output has no passwords and no data. Its comments name what else is omitted."
     )
 
     private static let preface = """
         # To create a missing user, first write its password to its initial-password-file.
-        # Not included: data, cluster settings, user groups, client ID quotas and mirrors.
+        # Never included: data, schemas, flags, services, cache prefixes, cluster settings, mirrors,
+        # and a keyspace's own users and roles.
 
         """
 
@@ -25,10 +27,10 @@ struct Export: AsyncParsableCommand {
         try await http.withClient { client in
             let export = try await client.export(tenant: tenant)
             let document: OutputValue = ["tenants": .list(export.tenants.map(\.document))]
-            try Output.send(line: Self.preface + document.yaml)
-            for name in export.suspended {
-                Output.warn("tenant \(name) is suspended, which the export does not record")
-            }
+            // Quoted, so that no name can end its comment or make the file invalid.
+            let comments = export.omitted.map { "# Omitted: \(OutputValue.text($0).json)\n" }
+            try Output.send(line: Self.preface + comments.joined() + document.yaml)
+            for item in export.omitted { Output.warn("not exported: \(item)") }
         }
     }
 }

@@ -22,7 +22,7 @@ enum PolicyFile {
         policy.protocol = protocols.first { $0.rawValue == name } ?? policy.protocol
         policy.split = try root["split"]?.items().map(destination) ?? []
         policy.routes = try root["routes"]?.items().map(route) ?? []
-        policy.timeoutMs = try root["timeout_ms"].map(number)
+        policy.timeoutMs = try root["timeout_ms"].map(milliseconds)
         policy.retries = try root["retries"].map(retries)
         policy.outlierEjection = try root["outlier_ejection"].map(ejection)
         if let mtls = root["mtls"] {
@@ -54,7 +54,7 @@ enum PolicyFile {
             pathPrefix: field["path_prefix"].map(word),
             headers: field["headers"].map(pairs),
             split: field["split"]?.items().map(destination),
-            timeoutMs: field["timeout_ms"].map(number),
+            timeoutMs: field["timeout_ms"].map(milliseconds),
             retries: field["retries"].map(retries)
         )
     }
@@ -64,8 +64,8 @@ enum PolicyFile {
         return try .init(
             attempts: number(field.required("attempts", example: "2")),
             on: field.required("on", example: "[connect-failure]").items().map(word),
-            perTryTimeoutMs: field["per_try_timeout_ms"].map(number),
-            backoffMs: field["backoff_ms"].map(number)
+            perTryTimeoutMs: field["per_try_timeout_ms"].map(milliseconds),
+            backoffMs: field["backoff_ms"].map(milliseconds)
         )
     }
 
@@ -80,8 +80,8 @@ enum PolicyFile {
             consecutiveErrors: field["consecutive_errors"].map(number),
             failurePercent: field["failure_percent"].map(number),
             minimumRequests: field["minimum_requests"].map(number),
-            intervalMs: field["interval_ms"].map(number),
-            ejectionMs: field["ejection_ms"].map(number),
+            intervalMs: field["interval_ms"].map(milliseconds),
+            ejectionMs: field["ejection_ms"].map(milliseconds),
             maxEjectedPercent: field["max_ejected_percent"].map(number)
         )
     }
@@ -93,6 +93,18 @@ enum PolicyFile {
     }
 
     private static func word(_ field: YAMLField) throws(CLIError) -> String { try field.text() }
+
+    /// A number of milliseconds, or a duration such as `5s`.
+    private static func milliseconds(_ field: YAMLField) throws(CLIError) -> Int {
+        let count = try Interval.count(of: .milliseconds, in: field.text()) ?? (try? number(field))
+        guard let count, (0...Int(Int32.max)).contains(count) else {
+            throw field.invalid(
+                "expected 0 to \(Int32.max) whole milliseconds",
+                fix: "write a number or a duration, such as 1500 or 5s"
+            )
+        }
+        return count
+    }
 
     private static func number(_ field: YAMLField) throws(CLIError) -> Int {
         try field.integer(in: 0...Int(Int32.max))

@@ -18,7 +18,7 @@ struct Snapshot: AsyncParsableCommand {
 
     private static let omitted =
         "other keyspaces, topics and their records, consumer groups and their offsets, "
-        + "Kafka transactions or Kafka users"
+        + "Kafka transactions or the cluster's users"
 
     struct Save: AsyncParsableCommand {
         static let configuration = CommandConfiguration(

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FoundationEssentials
 import MartletCLISupport
 import MartletClientCore
 import MartletKafkaWire
@@ -37,16 +38,24 @@ extension Topics {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
+        func validate() throws {
+            // A mistyped year must not empty the topic.
+            guard case .time(let time) = before, time > Date().milliseconds else { return }
+            throw ValidationError(
+                "--before is in the future; a time without a zone is UTC. To delete all records, use --before end."
+            )
+        }
+
         func run() async throws {
             try await kafka.withClient { client in
-                let id = try await client.topic(name).topicID
-                try await checkPolicy(client)
+                let topic = try await client.topic(name)
+                try await checkPolicy(of: topic, client)
                 let cuts = try await plan(client)
                 let count = cuts.map(\.records).saturatingSum
                 let records = "\(Count.of(Int(count), "record")) of topic \(name)"
                 if !confirmation.dryRun, count > 0 {
                     try confirmation.ask("Permanently delete \(records)?")
-                    try await apply(cuts.filter { $0.records > 0 }, to: id, client)
+                    try await apply(cuts.filter { $0.records > 0 }, to: topic.topicID, client)
                 }
                 let value: OutputValue = [
                     "name": .text(name), "trimmed": .flag(!confirmation.dryRun),
@@ -60,7 +69,17 @@ extension Topics {
         }
 
         /// Fails before a prompt or a dry run, as the server would afterwards.
-        private func checkPolicy(_ client: KafkaClient) async throws {
+        private func checkPolicy(
+            of topic: MetadataResponse.Topic,
+            _ client: KafkaClient
+        ) async throws {
+            guard !topic.isInternal else {
+                throw CommandFailure(
+                    failure: "cannot trim topic '\(name)'",
+                    cause: "it is a system topic",
+                    fix: "wait for its retention: martlet topic describe \(name)"
+                )
+            }
             // Reading the settings needs a permission that trimming does not.
             let settings = (try? await client.settings(ofTopic: name)) ?? []
             guard settings.contains(where: { $0.name == "cleanup.policy" && $0.value == "compact" })

@@ -2,11 +2,13 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
+internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletResources
+internal import MartletSessions
 
 /// The current state as a manifest, read in the same way as `apply` reads it.
 enum ExportRoutes {
@@ -20,9 +22,33 @@ enum ExportRoutes {
             }
             var tenants: [TenantResource] = []
             for summary in summaries { tenants.append(try await export(summary.name, for: caller)) }
-            let suspended = summaries.filter(\.isSuspended).map(\.name)
-            return try .json(ExportResponse(tenants: tenants, suspended: suspended))
+            let image = await caller.node.metadata() ?? caller.metadata
+            var omitted: [String] = []
+            if caller.permissions.isClusterAdmin {
+                omitted = image.clusterSettings.replaceableNames.map { "cluster setting \($0)" }
+            }
+            for tenant in summaries.compactMap({ image.tenancy[name: $0.name] }) {
+                omitted += omissions(of: tenant, in: image).map { "tenant \(tenant.name): \($0)" }
+            }
+            return try .json(ExportResponse(tenants: tenants, omitted: omitted))
         }
+    }
+
+    /// What the tenant has in the cluster's metadata, and a manifest cannot express.
+    private static func omissions(of tenant: TenantRecord, in image: MetadataImage) -> [String] {
+        var all = tenant.isSuspended ? ["its suspension"] : []
+        all += tenant.access.groups.map { "the members of user group \($0.name.text)" }
+        if tenant.access.revocations.contains(where: { $0.user == nil }) {
+            all.append("its revoked credentials")
+        }
+        all += tenant.clientQuotas.map { "the quota of \($0.entity)" }
+        all += image.groupConfigs.compactMap { tenant.id.localID(of: $0.group) }
+            .map { "the settings of group or queue \($0.text)" }
+        for topic in image.topics(of: tenant)
+        where topic.setting(KafkaClient.importSourceSetting)?.isEmpty == false {
+            all.append("the mirror or restore into topic \(TenantName.localName(of: topic.name))")
+        }
+        return all
     }
 
     private static func export(_ name: String, for caller: Caller) async throws -> TenantResource {

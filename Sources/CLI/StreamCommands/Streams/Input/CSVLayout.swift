@@ -84,7 +84,8 @@ struct CSVLayout {
             guard let first = widths.first else { continue }
             let split = widths.count { $0 > 1 }
             // If the first row is not split, it is a title, or the header of a single column.
-            var score = split * 2 > widths.count ? split : 0
+            let endsInTable = widths.suffix(2).allSatisfy { $0 > 1 && $0 == widths.last }
+            var score = endsInTable || split * 2 > widths.count ? split : 0
             if first > 1 { score = sampleRows + widths.count { $0 == first } }
             if score > best.score { best = (score, []) }
             if score == best.score { best.delimiters.append(delimiter) }

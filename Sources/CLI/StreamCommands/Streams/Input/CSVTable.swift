@@ -10,6 +10,7 @@ struct CSVTable {
     /// How spreadsheets label a row of totals.
     private static let totalLabels: Set = [
         "total", "totals", "grand total", "sum", "summe", "gesamt", "ergebnis", "totale", "totaal",
+        "gesamtergebnis", "total général", "total general", "totale complessivo", "eindtotaal",
     ]
 
     private let names: [String]
@@ -87,8 +88,8 @@ struct CSVTable {
             )
         }
         // Joined files repeat their header, which may follow a byte order mark.
-        if names.count > 1, row.cells.dropFirst() == names.dropFirst(),
-            row.cells[0].hasSuffix(names[0])
+        if names.count > 1 || row.cells[0].unicodeScalars.first == "\u{feff}",
+            row.cells.dropFirst() == names.dropFirst(), row.cells[0].hasSuffix(names[0])
         {
             throw .csv(line: row.line, "it repeats the header", fix: "remove it")
         }
