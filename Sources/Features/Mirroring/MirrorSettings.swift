@@ -39,7 +39,9 @@ public struct MirrorSettings: Sendable {
 /// The ports of one cluster; a port that is not needed may be nil.
 public struct ClusterAddress: Sendable {
     public struct Port: Sendable {
-        let endpoints: [Endpoint]
+        /// Called for each reconnection, so that it can add nodes that were found later.
+        public var currentEndpoints: @Sendable () -> [Endpoint]
+        var endpoints: [Endpoint] { currentEndpoints() }
         let access: @Sendable () throws -> ClientAccess
 
         /// How a Kafka port's password is proved.
@@ -48,7 +50,7 @@ public struct ClusterAddress: Sendable {
         /// `access` is called for each reconnection, so that it can read a renewed token.
         public init(_ endpoints: [Endpoint], access: @escaping @Sendable () throws -> ClientAccess)
         {
-            self.endpoints = endpoints
+            currentEndpoints = { endpoints }
             self.access = access
         }
 

@@ -57,7 +57,24 @@ struct HintCompleter: Sendable {
             !own.contains(name) && declared.contains { $0.matches(name[...]) }
                 && (name != "--keyspace" || Self.inKeyspace.contains(all[0]))
         }
-        return (own.joined(separator: " ").count, lacking.map(Hints.option).joined())
+        let needsTarget =
+            all[0] == "mirror" && words.first != "mirror"
+            && !own.contains { $0.hasPrefix("--target") }
+        let options = needsTarget ? asMirrorTarget : lacking.map(Hints.option).joined()
+        return (own.joined(separator: " ").count, options)
+    }
+
+    /// The caller's connection as options of `mirror`, which has no default cluster.
+    private var asMirrorTarget: String {
+        let given = carried.filter { Self.connection.contains($0.name) }
+        let arguments = given.flatMap { [$0.name, $0.value] }
+        guard let options = try? KafkaOptions.parse(arguments),
+            let settings = try? options.shared.settings(for: .kafka, endpoints: options.endpoints)
+        else { return "" }
+        if case .context(let name) = settings.origin, given.allSatisfy({ $0.name == "--context" }) {
+            return Hints.option("--target", name)
+        }
+        return settings.options(prefix: "--target-")
     }
 
     private var carried: [(name: String, value: String)] {

@@ -29,7 +29,7 @@ public struct NodeDirectory: Codable, Sendable {
     /// Random for each start of the node.
     public var instance = ""
 
-    /// The cluster ID in hexadecimal; clusters with the same founders' names and addresses share it.
+    /// The cluster's random identity; empty until the node knows one.
     public var cluster = ""
 
     /// The listener that was asked.

@@ -59,7 +59,6 @@ extension NodeConfiguration {
         var directory = NodeDirectory()
         (directory.name, directory.version) = (name, Version.number)
         directory.instance = UUID().uuidString
-        directory.cluster = String(cluster.number, radix: 16)
         directory.listeners = listeners.filter { $0.service != .dns && $0.service != .xds }.map {
             var entry = NodeDirectory.Listener()
             (entry.service, entry.name, entry.port) = (

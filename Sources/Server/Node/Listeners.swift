@@ -180,6 +180,7 @@ struct Listeners: Sendable {
         let handler = DirectoryHandler { [directory] in
             var answer = directory
             answer.current = current
+            answer.cluster = shard.shard.metadata?.identity ?? ""
             for node in shard.shard.metadata?.nodes ?? [] where node.broker != .none {
                 answer.brokers[Int(node.broker.number)] = node.name
             }

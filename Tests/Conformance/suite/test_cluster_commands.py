@@ -299,6 +299,7 @@ def test_an_upgrade_is_held_and_finalized(make_cluster):
     status = as_json(cluster, "cluster upgrade status")
     newest = status["newest_level"]
     assert status["level"] == 5 < newest
+    assert "upgrade finalize --endpoints" in cli(cluster, "cluster upgrade status").stdout
     for line in (
         "cluster drain n1",
         "cluster rebalance --pause",
@@ -306,6 +307,9 @@ def test_an_upgrade_is_held_and_finalized(make_cluster):
         "keyspace create a --replicas 3",
     ):
         assert "feature level is 5" in cli(cluster, line, code=1).stderr
+    # The stored keyspaces have the NOSPACE alarm.
+    for keyspace in "journal", "snapshot":
+        cli(cluster, f"alarm clear --keyspace {keyspace}")
     wait_for_health(cluster, lambda report: report["healthy"], "a healthy cluster")
     assert as_json(cluster, "cluster upgrade finalize --dry-run")["changed"] is False
 

@@ -97,10 +97,63 @@ def test_one_context_serves_an_admin(locked, login, tmp_path, name):
     if login == "password":
         martlet("backup", "create", env=env)
         assert "manual" in martlet("backup", "list", env=env).stdout
+        other_store = env | {"MARTLET_OBJECT_STORE": str(tmp_path)}
+        assert "manual" in martlet("backup", "list", "--context", "prod", env=other_store).stdout
     # The variable takes the context's credentials nowhere else, and yields to --context.
     env["MARTLET_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
     assert "ignoring its cacert" in martlet("kv", "get", "a", env=env, check=False).stderr
     martlet("--context", "prod", "kv", "-o", "json", "get", "a", env=env)
+
+
+def test_the_variable_never_overrides_a_context_silently(plain, tmp_path):
+    env = {"MARTLET_CONTEXTS": str(tmp_path / "contexts"), "MARTLET_ENDPOINTS": plain.etcd}
+    run(MARTLET, "context", "create", "test", "--endpoints", f"127.0.0.1:{free_port()}", env=env)
+    assert "overrides context 'test'" in martlet("kv", "get", "a", env=env).stderr
+    env["MARTLET_CONTEXT"] = "test"
+    assert martlet("kv", "get", "a", env=env, check=False).returncode == 64
+    assert martlet("kv", "get", "a", "--context", "", env=env).stderr == ""
+
+
+def test_clusters_with_equal_node_names_are_told_apart(plain, locked):
+    one, other = (
+        wait_until(lambda node=node: directory(node)["cluster"], "an identity")
+        for node in (plain, locked.cluster.nodes[0])
+    )
+    assert one != other
+
+
+def test_a_service_fails_over_to_a_node_that_was_down_at_its_start(plain, tmp_path, name):
+    def is_listed():
+        return name in martlet("service", "list", "--endpoints", plain.http).stdout
+
+    answer = directory(plain)
+    answer["current"]["service"] = "resp"
+    with Link(0) as first, Link(0) as late, MockServer(lambda _: (200, answer)) as server:
+        port = first.forward(plain.ports["http"])
+        for listener in answer["listeners"]:
+            listener.update(port=port, advertised=[])
+        late.drop()
+        endpoints = f"{server.url},127.0.0.1:{late.forward(plain.ports['kafka'])}"
+        command = ["service", "run", name, "--address", "127.0.0.1:1", "--ttl", "2", "--endpoints", endpoints]
+        with Process([MARTLET, *command], tmp_path / "log"):
+            wait_until(is_listed, "the registration")
+            first.drop()
+            wait_until(lambda: not is_listed(), "the instance to expire")
+            late.restore()
+            wait_until(is_listed, "the failover")
+
+
+def test_topics_are_mirrored_and_promoted_by_one_address(plain, locked, tmp_path, name):
+    martlet("topic", "create", name, "--endpoints", plain.http)
+    martlet("produce", name, "v", "--endpoints", plain.http)
+    flags = locked.admin.connection_flags("etcd")[:-2]
+    target = [re.sub("^--", "--target-", str(word)) for word in flags]
+    command = ["mirror", "run", "--source-endpoints", plain.http, *target, "--topics", name]
+    with Process([MARTLET, *command], tmp_path / "log"):
+        wait_until(lambda: martlet("consume", name, *flags).stdout, "the copy", ignore=AssertionError)
+    message = martlet("produce", name, "w", *flags, check=False).stderr
+    run("sh", "-c", '"$0" ' + re.search("'martlet (mirror promote.*?)'", message)[1], MARTLET)
+    martlet("produce", name, "w", *flags)
 
 
 def test_tls_never_leads_to_plaintext(locked, plain):

@@ -9,7 +9,9 @@ extension Connection {
         let last = Mutex(PortSearch.unknown)
     }
 
-    /// The ports that have been found, or else the given addresses.
+    private static let searchPauseMax = Duration.seconds(8)
+
+    /// The ports that have been found, or else the given addresses; nodes that answer late are appended.
     package var addresses: [Endpoint] {
         let found = ports.last.withLock { $0.endpoints }
         return found.isEmpty ? given : found
@@ -27,9 +29,26 @@ extension Connection {
         let known = ports.last.withLock { $0 }
         guard known.endpoints.isEmpty else { return known }
         let finder = PortFinder(self, timeoutSeconds: settings.timeoutSeconds)
-        let result = await finder.search(from: given)
+        let (result, late) = await finder.search(from: given)
         ports.last.withLock { $0 = result }
+        if !late.isEmpty { Task { try? await keepSearching(from: late, with: finder) } }
         return result
+    }
+
+    /// Lets a command that runs for long fail over to nodes that were down or slow when it started.
+    private func keepSearching(from addresses: [Endpoint], with finder: PortFinder) async throws {
+        var (waiting, pause) = (addresses, Duration.seconds(1))
+        while !waiting.isEmpty {
+            try await Task.sleep(for: pause)
+            pause = min(pause * 2, Self.searchPauseMax)
+            let (result, late) = await finder.search(from: waiting)
+            guard case .found(let found) = result else { continue }
+            waiting = late
+            ports.last.withLock { last in
+                let known = last.endpoints
+                last = .found(known + found.filter { !known.contains($0) })
+            }
+        }
     }
 
     /// Returns the addresses to connect to, for a command that outlasts failed connections.
@@ -87,10 +106,18 @@ extension Connection {
 
     /// The nodes' names by broker ID; empty for older nodes and Apache Kafka.
     package func brokerNames(_ client: KafkaClient) async -> [Int32: String] {
-        // Apache Kafka's cluster IDs are not numbers, and it would log the question as an error.
-        guard let id = try? await client.metadata(of: []).clusterID, UInt64(id, radix: 16) != nil,
-            let node = await directory()
-        else { return [:] }
+        // Apache Kafka would log the question as an error.
+        guard (try? await client.isMartlet()) == true, let node = await directory() else {
+            return [:]
+        }
         return Dictionary(node.brokers.map { (Int32(clamping: $0.key), $0.value) }) { $1 }
+    }
+}
+
+extension KafkaClient {
+    /// Apache Kafka's cluster IDs are not numbers.
+    package func isMartlet() async throws -> Bool {
+        let id: String? = try await metadata(of: []).clusterID
+        return id.flatMap { UInt64($0, radix: 16) } != nil
     }
 }

@@ -15,7 +15,10 @@ package struct ConnectionOptions: ParsableArguments {
     package var context: String?
 
     @Option(
-        help: ArgumentHelp("How long to wait for a response. (default: 5s)", valueName: "duration"),
+        help: ArgumentHelp(
+            "How long to wait for a response, rounded up to whole seconds. (default: 5s)",
+            valueName: "duration"
+        ),
         transform: UnitArgument.seconds
     )
     package var timeout = 5
@@ -42,13 +45,19 @@ package struct ConnectionOptions: ParsableArguments {
         }
         var settings = ConnectionSettings(service: service, timeoutSeconds: timeout)
         var saved = try store.select(context)
-        let variable = context == nil ? store.environment["MARTLET_ENDPOINTS"] ?? "" : ""
+        let variable = context?.isEmpty == false ? "" : store.environment["MARTLET_ENDPOINTS"] ?? ""
         if !flags.isEmpty || !variable.isEmpty {
             settings.endpoints = flags.isEmpty ? variable : flags.joined(separator: ",")
             settings.origin = flags.isEmpty ? .environment : .flag
             settings.takesAnyPort = true
             if let context = saved, !Self.contains(context, settings) {
+                guard !flags.isEmpty || store.environment["MARTLET_CONTEXT"] == nil else {
+                    throw Self.conflictingVariables(context)
+                }
                 (saved, settings.note) = restricted(context, by: settings.endpointsOption)
+                if flags.isEmpty, settings.note == nil {
+                    settings.note = "MARTLET_ENDPOINTS overrides context '\(context.name)'"
+                }
             }
         } else if let saved {
             settings.endpoints = try Self.endpoints(of: saved, service)
@@ -75,6 +84,15 @@ package struct ConnectionOptions: ParsableArguments {
             settings.password = .file(file)
         }
         return settings
+    }
+
+    /// Either variable may be the one that was left over, and the command may delete data.
+    private static func conflictingVariables(_ context: Context) -> CLIError {
+        CLIError(
+            failure: "MARTLET_CONTEXT and MARTLET_ENDPOINTS may name different clusters",
+            cause: "the endpoints are not those of context '\(context.name)'",
+            fix: "unset one of them, or add --context or --endpoints"
+        )
     }
 
     private static func endpoints(

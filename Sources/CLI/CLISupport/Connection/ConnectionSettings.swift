@@ -50,6 +50,17 @@ package struct ConnectionSettings {
         endpoints = "127.0.0.1:\(service.defaultPort)"
     }
 
+    /// The options that make the same connection, with names that start with `prefix`.
+    package func options(prefix: String) -> String {
+        var passwordFile: String?
+        if case .file(let path) = password { passwordFile = path }
+        let values: [(Context.Field, String?)] = [
+            (.endpoints, endpoints), (.cacert, tls.cacert), (.cert, tls.cert), (.key, tls.key),
+            (.user, user), (.passwordFile, passwordFile), (.tokenFile, tokenFile),
+        ]
+        return values.map { Hints.option(prefix + $0.0.rawValue, $0.1) }.joined()
+    }
+
     /// How to apply `options`: to the context if the endpoints came from one, or else to the command.
     func advice(adding options: String) -> String {
         guard case .context(let name) = origin else { return "add \(options)" }

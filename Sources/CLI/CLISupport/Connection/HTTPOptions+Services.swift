@@ -13,7 +13,7 @@ extension HTTPOptions {
     ) async throws -> Value {
         let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
         try await connection.locate()
-        let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+        let client = try connection.services()
         defer { client.shutdown() }
         do {
             return try await body(client)
@@ -32,8 +32,14 @@ extension HTTPOptions {
         let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
         do {
             return try await body {
-                if let failure = await connection.search().failure { throw failure }
-                return try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+                switch await connection.search() {
+                case .found, .unknown: return try connection.services()
+                case .missing(let failure): throw failure
+                case .unreachable(let failure):
+                    // A node that is starting or stopping has only some of its ports open.
+                    let reason = "\(failure.error.failure): \(failure.error.cause)"
+                    throw MartletError(.unavailable, reason, isRetryable: true)
+                }
             }
         } catch {
             guard let failure = error as? MartletError else { throw error }
@@ -45,8 +51,8 @@ extension HTTPOptions {
 extension Connection {
     private static let servicesRequestTimeoutMin = Duration.seconds(30)
 
-    /// The SDK's configuration for these HTTP endpoints.
-    package func services() throws -> ClientConfiguration {
+    /// The SDK's client for these HTTP endpoints, which the caller must shut down.
+    package func services() throws -> ServicesClient {
         var configuration = ClientConfiguration(endpoints: addresses.map(\.description))
         if let tls { configuration.tls = .configuration(tls) }
         if let user = access.user {
@@ -65,7 +71,7 @@ extension Connection {
         // A command reports a failure after one attempt per node.
         let attempts = addresses.count
         configuration.resilience = Resilience { Retry(maxAttempts: attempts) }
-        return configuration
+        return try ServicesClient(configuration: configuration, firstEndpoint: 0) { addresses }
     }
 
     package func explain(services error: MartletError) async -> any Error {

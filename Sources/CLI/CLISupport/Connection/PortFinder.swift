@@ -45,16 +45,20 @@ struct PortFinder: Sendable {
     private var hasLogin: Bool { connection.access.user != nil || connection.access.token != nil }
 
     /// Keeps the order of `given`, except that addresses which do not answer come last.
-    func search(from given: [Endpoint]) async -> PortSearch {
+    ///
+    /// `late` are the addresses that may still add to the ports that were found.
+    func search(from given: [Endpoint]) async -> (result: PortSearch, late: [Endpoint]) {
         let results = await ask(given)
         let found = results.flatMap(\.endpoints)
-        guard !found.isEmpty else { return results.first { $0.failure != nil } ?? .unknown }
+        guard !found.isEmpty else { return (results.first { $0.failure != nil } ?? .unknown, []) }
         // An address that did not answer is presumed to have the same protocol as the others.
         let areSuitable = zip(given, results).allSatisfy {
             $1.failure == nil && ($1.endpoints.isEmpty || $1.endpoints == [$0])
         }
         var seen: Set<Endpoint> = []
-        return .found((found + (areSuitable ? given : [])).filter { seen.insert($0).inserted })
+        let all = (found + (areSuitable ? given : [])).filter { seen.insert($0).inserted }
+        let late = zip(given, results).filter { $0.1.endpoints.isEmpty }.map { $0.0 }
+        return (.found(all), areSuitable ? [] : late)
     }
 
     /// Asks all addresses at once, so that a node that is down does not delay the command.
@@ -140,8 +144,8 @@ struct PortFinder: Sendable {
     ) async -> Bool {
         guard let other = try? await probe.directory(at: endpoint) else { return false }
         // A load balancer picks any member.
-        let isPeer =
-            other.cluster == node.cluster && other.name != node.name && !endpoint.isLoopback
+        let isSameCluster = !node.cluster.isEmpty && other.cluster == node.cluster
+        let isPeer = isSameCluster && other.name != node.name && !endpoint.isLoopback
         return other.current.service == listener.service
             && (other.instance == node.instance || isPeer)
     }

@@ -27,7 +27,7 @@ struct ClusterUpgrade: AsyncParsableCommand {
             try await etcd.withClient(.cluster) { client, _ in
                 let report = try await UpgradeReport(client)
                 report.value.show(as: output.format) {
-                    Output.message(report.headline)
+                    Output.message(Hints.completed(report.headline))
                     Table.showSection(["NODE", "STATE", "LEVEL", "SUPPORTS"], report.rows)
                 }
             }

@@ -167,6 +167,9 @@ struct Contexts: ParsableCommand {
             if let other = store.environment["MARTLET_CONTEXT"], other != name {
                 Output.warn("MARTLET_CONTEXT=\(other) takes precedence in this shell")
             }
+            if store.environment["MARTLET_ENDPOINTS"] != nil {
+                Output.warn("MARTLET_ENDPOINTS takes precedence in this shell")
+            }
         }
     }
 

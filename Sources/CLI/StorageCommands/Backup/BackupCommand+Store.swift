@@ -20,8 +20,20 @@ extension BackupCommand {
         @OptionGroup(title: "Object store") var store: ObjectStoreOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
+        private var namesCluster: Bool {
+            !http.endpoints.isEmpty || http.shared.context?.isEmpty == false
+        }
+
+        func validate() throws {
+            if namesCluster, store.objectStore != nil {
+                throw ValidationError(
+                    "--object-store cannot be combined with --endpoints or --context."
+                )
+            }
+        }
+
         func run() async throws {
-            if try store.settings() == nil,
+            if try namesCluster || store.settings() == nil,
                 try http.shared.settings(for: .http, endpoints: http.endpoints).origin != .builtIn
             {
                 return try await http.withClient { show(try await $0.backups()) }

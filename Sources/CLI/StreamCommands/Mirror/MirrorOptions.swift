@@ -74,6 +74,7 @@ struct MirrorOptions: ParsableArguments {
         var needed: [Service] = keyspaces.isEmpty ? [] : [.etcd]
         if needsKafka || !topics.isEmpty { needed.append(.kafka) }
         try await from.findPorts(needed, waits: waits)
+        if waits { try await from.findPortForRegions() }
         try await to.findPorts(needed, waits: waits)
         if !keyspaces.isEmpty { try to.require(.etcd, for: "for keyspaces") }
         if !topics.isEmpty || !to.has(.etcd) { try to.require(.kafka, for: "for topics") }

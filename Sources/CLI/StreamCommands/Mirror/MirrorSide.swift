@@ -10,6 +10,7 @@ struct MirrorSide {
     /// `source` or `target`, as in the flags.
     let role: String
     private var context: Context
+    private var searches: [Service: Connection] = [:]
     private let timeoutSeconds: Int
     private let password: String?
     private let mechanism: BrokerSettings.PasswordMechanism
@@ -77,6 +78,7 @@ struct MirrorSide {
             let connection = try connection(service, at: given, takesAnyPort: true)
             switch waits ? try await awaitAnswer(to: connection) : await connection.search() {
             case .found(let found):
+                searches[service] = connection
                 context[service.contextField] = found.map(\.description).joined(separator: ",")
             case .missing where needed.isEmpty: continue
             case .missing(let failure), .unreachable(let failure): throw failure
@@ -88,6 +90,21 @@ struct MirrorSide {
             // etcd and Apache Kafka have one protocol. Otherwise the port counts as down, not as absent.
             if needed.isEmpty, isUp, await connection.servesOnlyAnotherProtocol() { continue }
             context[service.contextField] = given
+        }
+    }
+
+    /// Waits for the etcd port of a Martlet source, on which a mirror of topics reads the tenant's regions.
+    mutating func findPortForRegions() async throws {
+        guard !has(.etcd), context[.endpoints] != nil, let kafka = try port(.kafka) else { return }
+        var hasWarned = false
+        while true {
+            if let isMartlet = try? await kafka.withKafka({ try await $0.isMartlet() }) {
+                if isMartlet { try await findPorts([.etcd], waits: true) }
+                return
+            }
+            if !hasWarned { try await checkLogins() }
+            hasWarned = true
+            try await Task.sleep(for: .seconds(1))
         }
     }
 
@@ -125,10 +142,6 @@ struct MirrorSide {
         settings.endpoints = endpoints
         settings.origin = .flag
         settings.takesAnyPort = takesAnyPort
-        let fields: [Context.Field] = [.cacert, .cert, .key, .user, .passwordFile, .tokenFile]
-        settings.flags =
-            Hints.option("--endpoints", endpoints)
-            + fields.map { Hints.option("--\($0.rawValue)", context[$0]) }.joined()
         settings.tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])
         settings.user = context[.user]
         settings.tokenFile = settings.user == nil ? context[.tokenFile] : nil
@@ -144,6 +157,7 @@ struct MirrorSide {
                     "add --\(role)-password-file FILE, or set MARTLET_\(role.uppercased())_PASSWORD"
             )
         }
+        settings.flags = settings.options(prefix: "--")
         return try Connection(settings)
     }
 
@@ -164,6 +178,7 @@ struct MirrorSide {
             return try settings.access()
         }
         port.mechanism = mechanism
+        if let search = searches[service] { port.currentEndpoints = { search.addresses } }
         return port
     }
 

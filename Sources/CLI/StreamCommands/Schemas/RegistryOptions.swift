@@ -24,7 +24,7 @@ struct RegistryOptions: ParsableArguments {
         _ body: (RecordDecoder) async throws -> Value
     ) async throws -> Value {
         let connection = try await connection(shared, beside: other)
-        let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+        let client = try connection.services()
         defer { client.shutdown() }
         do {
             return try await body(RecordDecoder(client.schemas))

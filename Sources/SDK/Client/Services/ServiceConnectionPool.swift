@@ -45,10 +45,12 @@ final class ServiceConnectionPool: Sendable {
     }
 
     private let provider: AccessProvider
+    private let currentEndpoints: @Sendable () -> [Endpoint]
     private let state: Mutex<State>
 
-    init(_ provider: AccessProvider, first: Int) {
+    init(_ provider: AccessProvider, first: Int, endpoints: @escaping @Sendable () -> [Endpoint]) {
         self.provider = provider
+        currentEndpoints = endpoints
         state = Mutex(State(current: first))
     }
 
@@ -143,7 +145,7 @@ final class ServiceConnectionPool: Sendable {
     /// Tries each endpoint once, starting with the current one.
     private func connect() async throws -> Link {
         let access = try await provider.access()
-        let endpoints = provider.endpoints
+        let endpoints = currentEndpoints()
         let first = state.withLock { $0.current }
         let probe = HTTP1Connection.Request(method: "GET", target: "/api/v1/session")
         var failures: [ConnectionFailure] = []
@@ -232,7 +234,7 @@ final class ServiceConnectionPool: Sendable {
 
     /// Moves on to the next endpoint, unless another request has done so already.
     private func leave(_ node: Int) {
-        let count = provider.endpoints.count
+        let count = currentEndpoints().count
         state.withLock { state in
             guard state.current == node else { return }
             state.current = (node + 1) % count

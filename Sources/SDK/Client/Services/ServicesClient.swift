@@ -1,4 +1,5 @@
 internal import Logging
+package import MartletClientCore
 internal import MartletResilience
 public import ServiceLifecycle
 
@@ -27,13 +28,20 @@ public final class ServicesClient: Service, Sendable {
     }
 
     /// Creates a client that starts at the endpoint with the given index, or at a random one.
-    package init(configuration: ClientConfiguration, firstEndpoint: Int?) throws {
+    ///
+    /// `endpoints` replaces the configured ones with a list that may grow, and is never empty.
+    package init(
+        configuration: ClientConfiguration,
+        firstEndpoint: Int?,
+        endpoints: (@Sendable () -> [Endpoint])? = nil
+    ) throws {
         let provider = try AccessProvider(configuration, protocols: [])
         telemetry = ClientTelemetry(api: "services", configuration)
         logger = configuration.logger
         pool = ServiceConnectionPool(
             provider,
-            first: firstEndpoint ?? Int.random(in: provider.endpoints.indices)
+            first: firstEndpoint ?? Int.random(in: provider.endpoints.indices),
+            endpoints: { endpoints?() ?? provider.endpoints }
         )
         resilience = configuration.makeResilience(api: "services")
         timeouts = configuration.timeouts
