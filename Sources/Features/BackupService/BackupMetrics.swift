@@ -13,7 +13,7 @@ public final class BackupMetrics: Sendable {
         var completed: UInt64 = 0
         var failed: UInt64 = 0
         var uploadedBytes: UInt64 = 0
-        var failure: (error: BackupError, at: ContinuousClock.Instant)?
+        var failure: (error: BackupError, at: ContinuousClock.Instant, isOfPoll: Bool)?
 
         /// When the scheduled backup that is due will be late.
         var overdueAt: ContinuousClock.Instant?
@@ -45,18 +45,21 @@ public final class BackupMetrics: Sendable {
         }
     }
 
-    /// `error` is nil for a job that was cancelled.
-    func noteFailure(_ error: BackupError?) {
+    /// `error` is nil for a job that was cancelled; the failure of a poll ends once no backup is due.
+    func noteFailure(_ error: BackupError?, isOfPoll: Bool = false) {
         values.withLock {
             $0.failed += 1
-            if let error { $0.failure = (error, .now) }
+            if let error { $0.failure = (error, .now, isOfPoll) }
         }
     }
 
     /// Notes that a scheduled backup should finish within `limit`, or for nil that none is due.
     func noteDue(within limit: Duration?) {
         let deadline = limit.map { ContinuousClock.now + $0 }
-        values.withLock { $0.overdueAt = deadline == nil ? nil : $0.overdueAt ?? deadline }
+        values.withLock {
+            $0.overdueAt = deadline == nil ? nil : $0.overdueAt ?? deadline
+            if deadline == nil, $0.failure?.isOfPoll == true { $0.failure = nil }
+        }
     }
 
     /// Leaves the schedule's problems to the new leader, which tries at once.
@@ -64,7 +67,7 @@ public final class BackupMetrics: Sendable {
 
     public var condition: Condition? {
         let values = values.withLock { $0 }
-        if let (error, time) = values.failure, time.duration(to: .now) < Self.failureLifetime {
+        if let (error, time, _) = values.failure, time.duration(to: .now) < Self.failureLifetime {
             let finding = "the latest backup failed: \(error.failure): \(error.cause)"
             let fix = "\(error.fix); then run 'martlet backup create'"
             return Condition(.backups, .warning, finding, fix: fix)

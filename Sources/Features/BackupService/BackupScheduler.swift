@@ -12,6 +12,7 @@ internal import MartletTelemetry
 /// node that loses the leadership finishes its backup; an overlap costs only a second copy.
 struct BackupScheduler {
     private static let pollMax = Duration.seconds(10)
+    private static let pollRetryMax = Duration.seconds(60)
     private static let retryMax = Duration.seconds(300)
 
     /// How long objects without a manifest are kept, which is the time to copy a backup into the store.
@@ -40,6 +41,7 @@ struct BackupScheduler {
             leads = await leadsCluster()
             if hasLed, !leads { jobs.metrics.noteHandover() }
             guard leads else { continue }
+            var isPolling = true
             do {
                 try await jobs.checkReady()
                 let owner = try await jobs.owner()
@@ -48,6 +50,7 @@ struct BackupScheduler {
                 jobs.metrics.noteDue(within: isNeeded ? max(interval, Self.retryMax) : nil)
                 guard isNeeded else { continue }
                 let (progress, task) = try await jobs.startBackup(isScheduled: true)
+                isPolling = false
                 await task.value
                 guard progress.job.state == .succeeded else {
                     // The job has logged and counted its failure.
@@ -57,10 +60,10 @@ struct BackupScheduler {
                 try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }
-                jobs.metrics.noteFailure(BackupError(error))
+                jobs.metrics.noteFailure(BackupError(error), isOfPoll: isPolling)
                 let reason = LogRecord.Field.text("reason", "\(BackupError(error))")
                 jobs.log.tell(LogRecord(.error, "the backup schedule failed", [reason]))
-                pause = min(interval, Self.retryMax)
+                pause = min(interval, Self.pollRetryMax)
             }
         }
     }

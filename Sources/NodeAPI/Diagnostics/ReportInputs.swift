@@ -77,6 +77,7 @@ struct ReportInputs: Sendable {
 
     private func conditions(adding posted: [Condition]) -> [Condition] {
         var all = posted + (cluster?.all ?? [])
+        all += KeyShares.conditions(of: shards.compactMap(\.keyShares), keyMemory, image.tenancy)
         for shard in shards {
             all += shard.conditions + (shard.mirrors?.conditions(atMs: timeMilliseconds) ?? [])
         }
@@ -84,6 +85,8 @@ struct ReportInputs: Sendable {
             guard let tenant = image.tenancy[id]?.name else { return [] }
             all = all.filter { $0.tenant == tenant } + shortages(of: tenant)
         }
+        // Other tenants must not crowd out what decides the exit code of `cluster health`.
+        all.sort { $0.tenant == TenantName.ofDefault && $1.tenant != TenantName.ofDefault }
         return Dictionary(grouping: all, by: \.check).values.flatMap { same in
             (same.filter { $0.severity == .critical } + same.filter { $0.severity != .critical })
                 .prefix(Limits.conditionsPerCheckMax)

@@ -25,6 +25,7 @@ struct ShardInspection: Sendable {
     private(set) var transactions: [Transaction] = []
     private(set) var conditions: [Condition] = []
     private(set) var mirrors: MirrorInspection?
+    private(set) var keyShares: KeyShares?
     private(set) var isStorageFull = false
     private(set) var damagedGroupCount = 0
 
@@ -38,6 +39,7 @@ struct ShardInspection: Sendable {
         if query.includes(.conditions), let image = shard.metadata {
             conditions = ShardConditions(context: context, image: image).all
             mirrors = MirrorInspection(shard, image)
+            keyShares = KeyShares(shard, image)
         }
         isStorageFull = shard.isStorageFull
         if query.includes(.host) {

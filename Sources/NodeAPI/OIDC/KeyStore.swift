@@ -33,6 +33,10 @@ actor KeyStore {
         self.read = read
     }
 
+    var problem: String? {
+        failure?.reason ?? (text != nil && keys.keys.isEmpty ? "the set has no usable key" : nil)
+    }
+
     /// Loads the key set, and returns the reason if that fails.
     @discardableResult
     func load(logsFailure: Bool = true) async -> KeySetError? {

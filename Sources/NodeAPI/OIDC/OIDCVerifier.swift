@@ -52,6 +52,9 @@ public final class OIDCVerifier: TokenVerifier {
 
     deinit { refresher.cancel() }
 
+    /// Why the latest load of the issuer's keys gave none; nil if it did.
+    public func keyProblem() async -> String? { await store.problem }
+
     public func verify(
         _ token: String,
         completion: @escaping @Sendable (Result<VerifiedToken, TokenError>) -> Void

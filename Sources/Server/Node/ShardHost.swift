@@ -105,7 +105,7 @@ final class ShardHost: Sendable {
         services.report(to: serviceMetrics, meter)
         xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
         schemaIDs.attach(services.schemas)
-        let jobs = JobWatch(node: node, runtime: runtime, backups: backupMetrics, cache: cache)
+        let jobs = JobWatch(node, runtime, backupMetrics, cache, certificates, tokens)
         health.start(configuration, diagnostics, jobs, metrics: serviceMetrics, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),

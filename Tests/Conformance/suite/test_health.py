@@ -10,6 +10,7 @@ import signal
 import socket
 import time
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import grpc
 import pytest
@@ -92,6 +93,59 @@ def test_a_tenant_sees_only_its_own(tenants):
     assert "keyspaces" not in problems(acme)
 
 
+def test_tenants_that_fill_their_shares_of_the_memory(make_cluster):
+    tenants = with_admin_api(make_cluster(1, secured=True, start=False, flags=["--memory", "128MiB"]))
+    admin, acme = tenants.admin, tenants.create_tenant("acme")
+    for account in (admin, acme):
+        etcd = account.etcd()
+        with suppress(grpc.RpcError):
+            for _ in range(100):
+                etcd.put(b"big", bytes(400_000))
+        assert problems(account)["memory"]["status"] == "critical"
+    assert admin.cli("cluster", "health", check=False).returncode == 2
+    for account in (acme, admin):
+        follow(account, problems(account)["memory"], NAME="default")
+    wait_until(lambda: "share" not in problems(admin).get("memory", {}).get("finding", ""), "room")
+
+
+@pytest.mark.long
+def test_files_that_cannot_be_reloaded(make_cluster, tmp_path):
+    (keys := tmp_path / "keys").write_text('{"keys": []}')
+    flags = ["--oidc-issuer", "https://localhost", "--oidc-audience", "martlet", "--oidc-jwks", keys]
+    cluster = make_cluster(1, secured=True, flags=flags)
+    key = Path(cluster.nodes[0].identity.key)
+    away = key.rename(tmp_path / "away")
+    expect(cluster, "certificates", "warning", key.name)
+    expect(cluster, "key-service", "warning", "no usable key")
+    away.rename(key)
+    expect(cluster, "certificates", "ok")
+
+
+@pytest.mark.long
+def test_a_store_that_is_away_between_two_backups(make_cluster, tmp_path):
+    (store := tmp_path / "store").mkdir()
+    cluster = make_cluster(1, flags=["--backup-store", store, "--backup-interval", "1h"])
+    wait_until(lambda: "a backup job finished" in cluster.nodes[0].log, "the first backup")
+    # The expiry that follows a backup must not be what fails.
+    cluster.nodes[0].restart()
+    away = store.rename(tmp_path / "away")
+    store.touch()
+    expect(cluster, "backups", "warning", "failed")
+    store.unlink()
+    away.rename(store)
+    expect(cluster, "backups", "ok")
+
+
+@pytest.mark.long
+def test_kafka_addresses_do_not_matter_without_topics(make_cluster):
+    cluster = make_cluster(2)
+    first, second = cluster.nodes
+    second.flags += ["--kafka-advertised", first.kafka]
+    second.restart()
+    wait_until(lambda: list(cluster.brokers(second).values()) == [first, first], "the new address")
+    expect(cluster, "addresses", "ok")
+
+
 @pytest.mark.long
 def test_a_wrong_advertised_address(make_cluster):
     cluster = make_cluster(1)
@@ -166,11 +220,12 @@ def test_missing_nodes(make_cluster):
     tenants = with_admin_api(make_cluster(3, secured=True, start=False))
     admin, acme, nodes = tenants.admin, tenants.create_tenant("acme"), tenants.cluster.nodes
     create_topic(acme, "strict", 1, 3, {"min.insync.replicas": "3"})
-    create_topic(tenants.root, "private", 1, 3)
+    create_topic(tenants.root, "private", 330, 1)
     tenants.degrade()
     check = expect(admin, "min-isr", "critical", "topic strict rejects")
     finding = wait_until(lambda: problems(acme).get("replication"), "the tenant's view")["finding"]
     assert "topic strict" in finding and "private" not in finding
+    wait_until(lambda: problems(acme)["replication"]["status"] == "warning", "only its own groups to count")
     follow(acme, check)
     produce(acme, "strict", [b"accepted"])
     expect(admin, "min-isr", "ok")

@@ -27,6 +27,8 @@ enum AddressProbe {
     private static func failure(of member: MemberAnswer, _ service: String) async -> Verdict? {
         var problems: [String] = []
         for listener in member.report?.host?.listeners ?? [] where listener.service == service {
+            // This one is meant only for the node's own machine.
+            if listener.loopback, listener.advertised == listener.address { continue }
             guard let address = listener.advertised.flatMap({ Address($0) }) else { continue }
             let loop = MultiThreadedEventLoopGroup.singleton.any()
             do {

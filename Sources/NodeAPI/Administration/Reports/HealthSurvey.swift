@@ -1,4 +1,4 @@
-public import MartletController
+internal import MartletController
 public import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
@@ -54,10 +54,8 @@ public struct HealthSurvey: Sendable {
         }
     }
 
-    public var health: ClusterHealth { ClusterHealth(image, observed) }
-
     public var response: DescribeHealthResponse {
-        let health = health
+        let health = ClusterHealth(image, observed)
         let shortages = blocked.prefix(Self.blockedListedMax).map { group, node in
             let name = image.node(node)?.name ?? node.hex
             return ViolationSummary(

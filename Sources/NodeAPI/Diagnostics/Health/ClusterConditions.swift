@@ -20,13 +20,13 @@ struct ClusterConditions: Sendable {
     /// The partitions that lack a replica, of the topics that may need more than a majority.
     private var lagging: [(topic: TopicRecord, partition: ReplicatedGroup, inSync: Int)] = []
 
-    /// For a tenant, which may not call `DescribeHealth`: its name, and the input of that call.
-    private var own: (tenant: TenantRecord, survey: HealthSurvey)?
+    private let own: TenantReplication?
 
     init(_ context: FrontContext, _ image: MetadataImage, for tenant: TenantID?) {
         let shard = context.shard
         (node, self.image, down) = (shard.node, image, shard.downMembers)
         defaults = ClusterSettings(image.clusterSettings).topicDefaults
+        own = tenant.flatMap { image.tenancy[$0] }.map { TenantReplication(of: $0, shard, image) }
         for tenant in image.tenancy.tenants {
             guard let quota = tenant.quotas[.storageBytes] else { continue }
             let bytes = context.quotas.storageBytes(of: tenant.id)
@@ -40,14 +40,11 @@ struct ClusterConditions: Sendable {
                 if count < partition.replicas.count { lagging.append((topic, partition, count)) }
             }
         }
-        if let record = tenant.flatMap({ image.tenancy[$0] }), let survey = HealthSurvey(shard) {
-            own = (record, survey)
-        }
     }
 
     var all: [Condition] {
-        let lists = [storageQuotas, minISR, restores, moves, replicaLimit, addresses, ownGroups]
-        return lists.flatMap(\.self)
+        let lists = [storageQuotas, minISR, restores, moves, replicaLimit, addresses]
+        return lists.flatMap(\.self) + (own?.conditions ?? [])
     }
 
     private var storageQuotas: [Condition] {
@@ -119,9 +116,12 @@ struct ClusterConditions: Sendable {
         return [Condition(.replicaLimit, .warning, finding, fix: fix)]
     }
 
+    /// Without topics, every machine may keep the default listener on its loopback address.
     private var addresses: [Condition] {
-        guard let endpoints = image.node(node)?.advertisedKafkaEndpoints else { return [] }
-        if endpoints.isEmpty, image.topics.contains(where: { !SystemTopic.isReserved($0.name) }) {
+        guard image.topics.contains(where: { !SystemTopic.isReserved($0.name) }),
+            let endpoints = image.node(node)?.advertisedKafkaEndpoints
+        else { return [] }
+        if endpoints.isEmpty {
             let finding = "the cluster has topics, but this node has no Kafka listener"
             return [Condition(.addresses, .warning, finding, fix: "restart it with --kafka")]
         }
@@ -138,34 +138,6 @@ struct ClusterConditions: Sendable {
                 fix: "restart each with its own --kafka-advertised"
             ).about(endpoint.address)
         }
-    }
-
-    private var ownGroups: [Condition] {
-        guard let (tenant, survey) = own else { return [] }
-        let health = survey.health
-        let kinds: [([ClusterHealth.UnhealthyGroup], Condition.Severity, String)] = [
-            (health.leaderless, .critical, "leaderless"),
-            (health.underReplicated, .warning, "under-replicated"),
-        ]
-        return kinds.compactMap { groups, severity, state in
-            var names = Set(groups.compactMap { name(of: $0.group, for: tenant) }).sorted()
-            if groups.count == ClusterHealth.listedGroupsMax {
-                names.append("too many groups to list")
-            }
-            guard !names.isEmpty else { return nil }
-            let finding = "\(state): \(Format.list(names))"
-            return Condition(.replication, severity, finding, fix: "ask a cluster admin")
-                .about(state, of: tenant.name)
-        }
-    }
-
-    /// Nil for another tenant's group.
-    private func name(of group: GroupID, for tenant: TenantRecord) -> String? {
-        if let (topic, _) = image.partition(of: group) {
-            return tenant.localName(of: topic.name).map { "topic \($0)" }
-        }
-        guard let keyspace = image.keyspace(of: group) else { return "the cluster's own state" }
-        return tenant.localName(of: keyspace.name).map { "keyspace \($0)" }
     }
 }
 

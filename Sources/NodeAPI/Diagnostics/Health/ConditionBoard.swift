@@ -6,7 +6,8 @@ public final class ConditionBoard: Sendable {
     /// Each source replaces its own conditions, which bounds the board.
     public enum Source: Sendable {
         case backups, tiering, tieredDamage, damage, snapshots, shedding
-        case flushes, lostWrites, auditLog, droppedEvents, wrappingKey, vaultToken
+        case flushes, lostWrites, auditLog, droppedEvents, wrappingKey, vaultToken, tlsFiles,
+            oidcKeys
     }
 
     private typealias Entry = (conditions: [Condition], until: ContinuousClock.Instant?)

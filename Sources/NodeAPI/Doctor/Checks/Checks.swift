@@ -44,7 +44,7 @@ public struct Checks: Sendable {
         case .integrity: unlessReported("no damage was found in the last hour")
         case .overload: unlessReported("no request was shed in the last minute")
         case .connections: unlessReported("no limit rejected a connection in the last minute")
-        case .keyService: unlessReported("no encryption key is unavailable")
+        case .keyService: unlessReported("no encryption or OIDC key is unavailable")
         case .backups: unlessReported("no backup has failed or is overdue")
         case .tiering: unlessReported("no request to the object store has failed recently")
         case .mirrors: unlessReported("no mirrored topic is stalled (keyspaces are not checked)")

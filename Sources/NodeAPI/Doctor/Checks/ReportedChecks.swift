@@ -42,11 +42,13 @@ extension Checks {
     func unlessReported(_ finding: String) -> Verdict {
         let reporting = (facts.answers ?? []).filter { $0.report != nil }
         guard !reporting.isEmpty else { return unknown }
-        let older = reporting.filter { $0.report?.conditions == nil }.map(\.name)
+        let older = reporting.filter { $0.report?.conditions == nil }
         guard !older.isEmpty else { return notingAbsentMembers(.ok(finding)) }
+        // An older node does not ask the others for their conditions.
+        let names = older.first { $0.id == facts.source }?.name ?? Format.list(older.map(\.name))
         return Verdict(
             .unknown,
-            "an older version, which cannot tell, runs on \(Format.list(older))",
+            "an older version, which cannot tell, runs on \(names)",
             fix: "finish the rolling upgrade; see docs/operations/upgrade.md"
         )
     }

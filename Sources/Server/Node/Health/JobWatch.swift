@@ -7,8 +7,10 @@ internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
+internal import MartletNodeSettings
+internal import MartletOIDC
 
-/// Polls a node's backups, cache flushes and audit log for their conditions.
+/// Polls a node's backups, cache flushes, reloads and audit log for their conditions.
 struct JobWatch: Sendable {
     private static let interval = Duration.seconds(2)
 
@@ -19,6 +21,20 @@ struct JobWatch: Sendable {
     let runtime: NodeRuntime
     let backups: BackupMetrics
     let cache: CacheNode
+    let certificates: CertificateStore
+    let tokens: OIDCVerifier?
+
+    init(
+        _ node: LocalNode,
+        _ runtime: NodeRuntime,
+        _ backups: BackupMetrics,
+        _ cache: CacheNode,
+        _ certificates: CertificateStore,
+        _ tokens: OIDCVerifier?
+    ) {
+        (self.node, self.runtime, self.backups) = (node, runtime, backups)
+        (self.cache, self.certificates, self.tokens) = (cache, certificates, tokens)
+    }
 
     /// Returns when its task is cancelled.
     func run(reportingTo board: ConditionBoard) async {
@@ -26,6 +42,7 @@ struct JobWatch: Sendable {
         var (lostWrites, droppedEvents) = (UInt64(0), UInt64(0))
         while (try? await Task.sleep(for: Self.interval)) != nil {
             board.set(.backups, to: [backups.condition])
+            await reportReloads(to: board)
             board.set(.flushes, to: await conditions(of: flushes.poll(cache)))
             if lostWrites < cache.lostWriteCount {
                 lostWrites = cache.lostWriteCount
@@ -46,6 +63,20 @@ struct JobWatch: Sendable {
                 board.raise(.droppedEvents, loss, forMinutes: Self.lossMinutes)
             }
         }
+    }
+
+    private func reportReloads(to board: ConditionBoard) async {
+        let files = certificates.rejections.map { error -> Condition? in
+            let finding =
+                "it keeps its previous TLS files until it stops: \(error.failure): \(error.cause)"
+            return Condition(.certificates, .warning, finding, fix: error.fix)
+        }
+        board.set(.tlsFiles, to: files)
+        let fix = "check the issuer's key set; see docs/operations/oidc.md"
+        let keys = await tokens?.keyProblem().map {
+            Condition(.keyService, .warning, "cannot load the OIDC keys: \($0)", fix: fix)
+        }
+        board.set(.oidcKeys, to: [keys])
     }
 
     private func conditions(of stalls: [FlushWatch.Stall]) async -> [Condition] {

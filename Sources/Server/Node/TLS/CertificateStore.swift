@@ -28,6 +28,7 @@ final class CertificateStore: Sendable {
 
     /// A copy that can be read while `files` is locked for a slow disk.
     private let expiries: Mutex<[(use: String, time: time_t)]>
+    private let rejected = Mutex<[CLIError]>([])
     private let log: Log
     private let queue = DispatchQueue(label: "certificates")
 
@@ -71,6 +72,9 @@ final class CertificateStore: Sendable {
     /// The validity of each file in use; it waits while the files are being read.
     var reports: [CertificateReport] { files.withLock { $0.reports } }
 
+    /// Why changed files are not in use.
+    var rejections: [CLIError] { rejected.withLock { $0 } }
+
     /// Reads every file again, whether or not it seems to have changed.
     func reload() { queue.async { self.poll(isForced: true) } }
 
@@ -97,9 +101,14 @@ final class CertificateStore: Sendable {
     private func poll(isForced: Bool) {
         files.withLock { files in
             let records = files.poll(isForced: isForced, now: time(nil))
+            defer {
+                let current = files.rejections
+                rejected.withLock { $0 = current }
+            }
             do {
                 if records.contains(where: { $0.level == .info }) { try update(from: &files) }
             } catch {
+                files.updateFailure = Self.explained(error)
                 return log.tell(TLSFiles.rejection(Self.explained(error)))
             }
             for record in records { log.tell(record) }
@@ -108,6 +117,7 @@ final class CertificateStore: Sendable {
     }
 
     private func update(from files: inout TLSFiles) throws {
+        files.updateFailure = nil
         // Revocations come first, so that a rejected certificate does not hold them back.
         try files.updateFilters()
         for (listener, tls) in listeners {
@@ -145,6 +155,9 @@ private struct TLSFiles: Sendable {
     private let restrictions: TLSRestrictions
     private let usesEtcdFlags: Bool
 
+    /// Why the TLS library did not accept files that could be read.
+    var updateFailure: CLIError?
+
     init(_ configuration: NodeConfiguration) {
         restrictions = configuration.tlsRestrictions
         clientRules = configuration.clientCertificateRules
@@ -154,6 +167,14 @@ private struct TLSFiles: Sendable {
     var isEmpty: Bool { identities.isEmpty }
 
     var reports: [CertificateReport] { identities.map(\.report) + bundles.map(\.report) }
+
+    var rejections: [CLIError] {
+        let lists = [
+            identities.map(\.rejection), bundles.map(\.rejection), revocations.map(\.rejection),
+            [updateFailure],
+        ]
+        return lists.joined().compactMap(\.self)
+    }
 
     mutating func listeners(
         _ configurations: [ListenerConfiguration]

@@ -16,6 +16,9 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
 
     let paths: [String]
     private(set) var contents: Contents
+
+    /// Why the files that were read last are not in use.
+    private(set) var rejection: CLIError?
     private let load: @Sendable () throws(CLIError) -> Contents
 
     /// The state of the files at the last poll, and when they were last read.
@@ -59,6 +62,12 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
         guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.isStream == true })
         else { return nil }
         read = stamps
+        let outcome = reload(now: now)
+        rejection = if case .rejected(let error) = outcome { error } else { nil }
+        return outcome
+    }
+
+    private mutating func reload(now: time_t) -> Outcome? {
         retryTime = nil
         let fresh: Contents
         do {
