@@ -1,6 +1,7 @@
 # Alerts for Martlet. Each has a runbook in docs/operations/alerts.md, and a test in tests/alerts.yml.
 groups:
   # The nodes judge their own state. The other groups add what only Prometheus sees: silence, rates and trends.
+  # A rule with `or` names what is affected, for routing, and falls back to the check where no metric does.
   - name: martlet-health
     rules:
       - alert: MartletNoLeader
@@ -15,24 +16,32 @@ groups:
       - alert: MartletGroupsOffline
         # A node that is cut off sees every group as offline, so only nodes with a quorum count.
         expr: |
-          max by (job, check) (
+          sum by (job, kind) (
+            martlet_groups_offline
+            and on (job, instance) martlet_members{state="up"} > ignoring (state) martlet_members{state="down"}
+          ) > 0
+          or on (job) max by (job) (
             martlet_health_status{check="replication"}
             unless on (job, instance) martlet_health_status{check="quorum"} == 3
           ) == 3
         for: 1m
         labels:
+          check: replication
           severity: critical
         annotations:
-          summary: "Groups have no leader."
+          summary: "Groups have no leader{{ with $labels.kind }} (kind {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martletgroupsoffline
 
       - alert: MartletGroupsUnderReplicated
-        expr: max by (job, check) (martlet_health_status{check="replication"}) >= 2
+        expr: |
+          sum by (job, kind) (martlet_groups_under_replicated) > 0
+          or on (job) max by (job) (martlet_health_status{check="replication"}) >= 2
         for: 15m
         labels:
+          check: replication
           severity: warning
         annotations:
-          summary: "Groups have too few in-sync replicas, or break a placement rule."
+          summary: "Groups have too few in-sync replicas, or break a placement rule{{ with $labels.kind }} (kind {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martletgroupsunderreplicated
 
       - alert: MartletDataDamaged
@@ -89,39 +98,55 @@ groups:
           runbook_url: docs/operations/alerts.md#martletfiledescriptorslow
 
       - alert: MartletKeyspaceNearQuota
-        expr: max by (job, check) (martlet_health_status{check="keyspaces"}) >= 2
+        expr: |
+          martlet_keyspace_size_bytes{keyspace!="(other)"}
+          / on (job, instance) group_left etcd_server_quota_backend_bytes > 0.8
+          or on (job) max by (job) (martlet_health_status{check="keyspaces"}) >= 2
         for: 10m
         labels:
+          check: keyspaces
           severity: warning
         annotations:
-          summary: "A keyspace is near its size quota, or rejects writes."
+          summary: "A keyspace is near its size quota, or rejects writes{{ with $labels.keyspace }} (keyspace {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martletkeyspacenearquota
 
       - alert: MartletCertificateExpiring
-        expr: martlet_health_status{check="certificates"} >= 2
+        expr: |
+          martlet_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          unless on (job, instance) martlet_health_status{check="certificates"} < 2
+          or on (job, instance) martlet_health_status{check="certificates"} >= 2
         for: 5m
         labels:
+          check: certificates
           severity: warning
         annotations:
-          summary: "A certificate of {{ $labels.instance }} is due for renewal."
+          summary: "A certificate of {{ $labels.instance }} is due for renewal{{ with $labels.use }} (use {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martletcertificateexpiring
 
       - alert: MartletCertificateAboutToExpire
-        expr: martlet_health_status{check="certificates"} == 3
+        expr: |
+          martlet_certificate_expiry_timestamp_seconds - time() < 7.5 * 86400
+          unless on (job, instance) martlet_health_status{check="certificates"} < 3
+          or on (job, instance) martlet_health_status{check="certificates"} >= 3
         for: 5m
         labels:
+          check: certificates
           severity: critical
         annotations:
-          summary: "A certificate of {{ $labels.instance }} is about to expire, or has expired."
+          summary: "A certificate of {{ $labels.instance }} is about to expire, or has expired{{ with $labels.use }} (use {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martletcertificateabouttoexpire
 
       - alert: MartletTenantStorageNearQuota
-        expr: max by (job, check) (martlet_health_status{check="storage-quotas"}) >= 2
+        expr: |
+          max by (job, tenant) (martlet_tenant_stored_bytes)
+          / max by (job, tenant) (martlet_tenant_quota{quota="storage"}) > 0.9
+          or on (job) max by (job) (martlet_health_status{check="storage-quotas"}) >= 2
         for: 10m
         labels:
+          check: storage-quotas
           severity: warning
         annotations:
-          summary: "A tenant is near its storage quota, or has reached it."
+          summary: "A tenant is near its storage quota, or has reached it{{ with $labels.tenant }} (tenant {{ . }}){{ end }}."
           runbook_url: docs/operations/alerts.md#martlettenantstoragenearquota
 
       - alert: MartletAuditEventsDropped

@@ -35,6 +35,31 @@ tests:
         exp_samples:
           - {labels: '{job="martlet",check="replication",severity="critical"}', value: 1}
 
+  - name: MartletGroupsOffline has the label kind
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="replication"}'
+        values: 0+0x29 3+0x90
+      - series: 'martlet_groups_offline{job="martlet",instance="n1",kind="partition"}'
+        values: 0+0x29 2+0x90
+      - series: 'martlet_members{job="martlet",instance="n1",state="up"}'
+        values: 2+0x29 2+0x90
+      - series: 'martlet_members{job="martlet",instance="n1",state="down"}'
+        values: 1+0x29 1+0x90
+      - series: 'martlet_groups_offline{job="martlet",instance="n3",kind="partition"}'
+        values: 9+0x29 9+0x90
+      - series: 'martlet_members{job="martlet",instance="n3",state="up"}'
+        values: 1+0x29 1+0x90
+      - series: 'martlet_members{job="martlet",instance="n3",state="down"}'
+        values: 2+0x29 2+0x90
+    alert_rule_test:
+      - {alertname: MartletGroupsOffline, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletGroupsOffline",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",kind="partition",check="replication",severity="critical"}', value: 1}
+
   - name: MartletGroupsUnderReplicated
     interval: 1m
     input_series:
@@ -47,6 +72,21 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{job="martlet",check="replication",severity="warning"}', value: 1}
+
+  - name: MartletGroupsUnderReplicated has the label kind
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="replication"}'
+        values: 0+0x29 2+0x90
+      - series: 'martlet_groups_under_replicated{job="martlet",instance="n1",kind="partition"}'
+        values: 0+0x19 3+0x100
+    alert_rule_test:
+      - {alertname: MartletGroupsUnderReplicated, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletGroupsUnderReplicated",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",kind="partition",check="replication",severity="warning"}', value: 1}
 
   - name: MartletDataDamaged
     interval: 1m
@@ -139,6 +179,25 @@ tests:
         exp_samples:
           - {labels: '{job="martlet",check="keyspaces",severity="warning"}', value: 1}
 
+  - name: MartletKeyspaceNearQuota has the label keyspace
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="keyspaces"}'
+        values: 0+0x29 2+0x90
+      - series: 'martlet_keyspace_size_bytes{job="martlet",instance="n1",tenant="default",keyspace="default"}'
+        values: 79+0x29 81+0x90
+      - series: 'martlet_keyspace_size_bytes{job="martlet",instance="n1",tenant="(other)",keyspace="(other)"}'
+        values: 500+0x29 500+0x90
+      - series: 'etcd_server_quota_backend_bytes{job="martlet",instance="n1"}'
+        values: 100+0x29 100+0x90
+    alert_rule_test:
+      - {alertname: MartletKeyspaceNearQuota, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletKeyspaceNearQuota",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",instance="n1",tenant="default",keyspace="default",check="keyspaces",severity="warning"}', value: 1}
+
   - name: MartletCertificateExpiring
     interval: 1m
     input_series:
@@ -151,6 +210,21 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{job="martlet",instance="n1",check="certificates",severity="warning"}', value: 1}
+
+  - name: MartletCertificateExpiring has the label use
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="certificates"}'
+        values: 0+0x29 2+0x90
+      - series: 'martlet_certificate_expiry_timestamp_seconds{job="martlet",instance="n1",use="peer"}'
+        values: 1211400+0x29 1211400+0x90
+    alert_rule_test:
+      - {alertname: MartletCertificateExpiring, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletCertificateExpiring",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",instance="n1",use="peer",check="certificates",severity="warning"}', value: 1}
 
   - name: MartletCertificateAboutToExpire
     interval: 1m
@@ -165,6 +239,21 @@ tests:
         exp_samples:
           - {labels: '{job="martlet",instance="n1",check="certificates",severity="critical"}', value: 1}
 
+  - name: MartletCertificateAboutToExpire has the label use
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="certificates"}'
+        values: 2+0x29 3+0x90
+      - series: 'martlet_certificate_expiry_timestamp_seconds{job="martlet",instance="n1",use="peer"}'
+        values: 88200+0x29 88200+0x90
+    alert_rule_test:
+      - {alertname: MartletCertificateAboutToExpire, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletCertificateAboutToExpire",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",instance="n1",use="peer",check="certificates",severity="critical"}', value: 1}
+
   - name: MartletTenantStorageNearQuota
     interval: 1m
     input_series:
@@ -177,6 +266,25 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{job="martlet",check="storage-quotas",severity="warning"}', value: 1}
+
+  - name: MartletTenantStorageNearQuota has the label tenant
+    interval: 1m
+    input_series:
+      - series: 'martlet_health_status{job="martlet",instance="n1",check="storage-quotas"}'
+        values: 0+0x29 2+0x90
+      - series: 'martlet_tenant_stored_bytes{job="martlet",instance="n1",tenant="acme"}'
+        values: 89+0x29 91+0x90
+      - series: 'martlet_tenant_quota{job="martlet",instance="n1",tenant="acme",quota="storage"}'
+        values: 100+0x29 100+0x90
+      - series: 'martlet_tenant_quota{job="martlet",instance="n1",tenant="acme",quota="watches"}'
+        values: 5+0x29 5+0x90
+    alert_rule_test:
+      - {alertname: MartletTenantStorageNearQuota, eval_time: 29m, exp_alerts: []}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="MartletTenantStorageNearQuota",alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="martlet",tenant="acme",check="storage-quotas",severity="warning"}', value: 1}
 
   - name: MartletAuditEventsDropped
     interval: 1m

@@ -69,6 +69,7 @@ def test_every_view_shows_a_full_keyspace(tenants, tmp_path):
     report = json.loads(done.stdout)
     assert (done.returncode, report["healthy"], report["status"]) == (2, False, "critical")
     assert check in report["problems"]
+    admin.cli("cluster", "health", "--replicas-only")
     assert problems(admin)["keyspaces"] == check
     admin.cli("debug", "bundle", tmp_path / "bundle")
     assert check in json.loads(read_bundle(tmp_path / "bundle")["doctor.json"])["checks"]
@@ -301,6 +302,25 @@ def test_a_stopped_mirror(make_cluster, tmp_path):
     expect(target, "mirrors", "warning", "no mirror has reached its source")
     with Process(command, tmp_path / "log"):
         expect(target, "mirrors", "ok")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("flags", [[], ["--keep-revisions"]])
+def test_a_stopped_and_an_idle_keyspace_mirror(make_cluster, tmp_path, flags):
+    cluster = make_cluster(1)
+    cluster.cli("kv", "put", "key", "value")
+    sides = [f"--{side}-etcd-endpoints={cluster.endpoints}" for side in ("source", "target")]
+    command = [MARTLET, "mirror", "run", "--keyspaces", "default=copy", *sides, *flags]
+    with Process(command, tmp_path / "log"):
+        read = ("kv", "get", "key", "--keyspace", "copy")
+        wait_until(lambda: "value" in cluster.cli(*read, check=False).stdout, "the copy")
+        cluster.cli("kv", "put", "key", "followed")
+        wait_until(lambda: "followed" in cluster.cli(*read).stdout, "the change")
+    expect_metric(cluster.nodes[0], "mirrors", "warning")
+    expect(cluster, "mirrors", "warning", "keyspace copy is stalled")
+    with Process(command, tmp_path / "log"):
+        expect_metric(cluster.nodes[0], "mirrors", "ok")
 
 
 @pytest.mark.long

@@ -9,9 +9,10 @@ struct RouteRequest {
     /// `POST /api/v1/nodes` is one of them, and is excluded by its method.
     private static let allowedPrefixes = [
         "/api/v1/": """
-        acls apply audit backup cache cluster connections debug-bundle diagnostics events flag-sets
-        groups health keyspaces moves nodes openapi prometheus query queues restores revocations
-        services session slow-requests subjects tenants topics traffic upgrade user-groups users
+        acls apply audit backup cache cluster connections debug-bundle diagnostics events export
+        flag-sets groups health keyspaces mirrors moves nodes openapi prometheus query queues
+        restores revocations services session slow-requests subjects tenants topics traffic upgrade
+        user-groups users
         """,
         "/v3/": """
         auth cluster/member/list cluster/member/promote cluster/member/remove election kv lease

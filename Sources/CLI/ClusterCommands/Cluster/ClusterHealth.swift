@@ -27,6 +27,9 @@ extension Cluster {
         )
         var node: String?
 
+        @Flag(help: "Exit with 2 only for missing leaders or replicas, not for rejected writes.")
+        var replicasOnly = false
+
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
@@ -46,7 +49,8 @@ extension Cluster {
             }
             guard let node else {
                 report.value.show(as: output.format) { report.showText() }
-                if !report.isHealthy { throw ExitCode.degraded }
+                let hasPassed = replicasOnly ? report.isReplicated : report.isHealthy
+                if !hasPassed { throw ExitCode.degraded }
                 return
             }
             let member = try report.members.named(node)

@@ -52,7 +52,9 @@ struct HealthReport {
     }
 
     /// Scripts wait for this between restarts, so it ignores what they are about to fix, such as versions.
-    var isHealthy: Bool { health.leaderless == 0 && health.underReplicated == 0 && !rejectsWrites }
+    var isHealthy: Bool { isReplicated && !rejectsWrites }
+
+    var isReplicated: Bool { health.leaderless == 0 && health.underReplicated == 0 }
 
     private var problems: [CheckResult] { summary?.checks.filter { $0.status != .ok } ?? [] }
 

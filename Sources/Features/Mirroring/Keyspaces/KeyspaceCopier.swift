@@ -311,6 +311,7 @@ struct KeyspaceCopier: Sendable {
 
     private static func drain(_ feed: RevisionFeed, into writer: inout KeyspaceWriter) async throws
     {
+        var writtenAt = ContinuousClock.now
         for await _ in feed.arrivals {
             while case let revisions = feed.take(), !revisions.isEmpty {
                 try await writer.apply(revisions, sourceRevision: feed.latest)
@@ -318,6 +319,13 @@ struct KeyspaceCopier: Sendable {
                     copied: writer.target.checkpoint.revision,
                     of: writer.subject
                 )
+                writtenAt = .now
+            }
+            if writtenAt.duration(to: .now) >= Limits.confirmationInterval,
+                feed.latest == writer.target.checkpoint.revision
+            {
+                try await writer.target.confirm()
+                writtenAt = .now
             }
         }
     }
@@ -357,6 +365,7 @@ struct KeyspaceCopier: Sendable {
             }
             try await Task.sleep(for: .seconds(1))
             monitor.resolve(subject)
+            feed.wake()
         }
     }
 }

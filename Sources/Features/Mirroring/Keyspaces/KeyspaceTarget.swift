@@ -16,6 +16,9 @@ struct KeyspaceTarget {
         case unrelated
     }
 
+    /// "martlet!" in ASCII.
+    private static let confirmationLease: Int64 = 0x6d61_7274_6c65_7421
+
     let client: EtcdClient
     private(set) var checkpoint: KeyspaceCheckpoint
 
@@ -155,6 +158,26 @@ struct KeyspaceTarget {
         var update = update
         (update.expectedCheckpoint, update.checkpoint) = (storedCheckpoint, try next.encoded)
         try adopt(await client.updateMirror(update))
+    }
+
+    /// Tells the target's health check that the copy is idle, and not stalled.
+    ///
+    /// Rewriting a checkpoint key would grow the history without end, so a lease stands in for that.
+    mutating func confirm() async throws {
+        guard !keepsRevisions else {
+            var next = checkpoint
+            next.time = wallTime()
+            return try await write([], next)
+        }
+        // A target that grants no lease can still be copied to.
+        let id = Self.confirmationLease
+        let renewed: LeaseKeepAliveResponse? = try? await client.call(
+            .leaseKeepAlive,
+            LeaseKeepAliveRequest(id: id)
+        )
+        if let renewed, renewed.ttl > 0 { return }
+        let grant = LeaseGrantRequest(ttl: Limits.statusMillisecondsMax / 1_000, id: id)
+        let _: LeaseGrantResponse? = try? await client.call(.leaseGrant, grant)
     }
 
     /// Takes the state that a change of a copy that keeps revisions has left.

@@ -16,7 +16,7 @@ final class RevisionFeed: Sendable {
         var latest: Int64
     }
 
-    /// Yields when revisions have arrived.
+    /// Yields when revisions have arrived, and on `wake()`.
     let arrivals: AsyncStream<Void>
 
     private let continuation: AsyncStream<Void>.Continuation
@@ -38,6 +38,8 @@ final class RevisionFeed: Sendable {
     var latest: Int64 { state.withLock { $0.latest } }
 
     func observe(latest: Int64) { state.withLock { $0.latest = max($0.latest, latest) } }
+
+    func wake() { continuation.yield() }
 
     /// Buffers revisions until something fails.
     ///

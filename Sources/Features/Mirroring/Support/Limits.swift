@@ -60,6 +60,9 @@ enum Limits {
     /// The age in milliseconds at which a report mentions that a mirror's status is old.
     static let statusMillisecondsMax: Int64 = 60_000
 
+    /// How often an idle keyspace's copy is confirmed: three times in `statusMillisecondsMax`.
+    static let confirmationInterval = Duration.seconds(20)
+
     /// The shortest time without news of a source partition that counts as a pause in copying.
     static let lapseMillisecondsMin: Int64 = 5_000
 

@@ -6,24 +6,31 @@ internal import MartletDiagnosticReports
 internal import MartletDoctor
 internal import MartletGroups
 internal import MartletJSON
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// What the mirrors that copy topics into this cluster last said about them.
+/// What the mirrors that copy topics and keyspaces into this cluster last said about them.
 ///
 /// A mirror is another process. It keeps committing each partition's status as offset metadata, so the
-/// shard that leads that consumer group's coordinator reports on it.
+/// shard that leads that consumer group's coordinator reports on it. A keyspace's leader reports on
+/// its checkpoint, unless the mirror holds a lease to say that there is nothing to copy.
 struct MirrorInspection: Sendable {
-    /// The fields of a mirror's `PartitionStatus` that tell its health.
+    /// The fields of a mirror's `PartitionStatus` or `KeyspaceCheckpoint` that tell its health.
     private struct Status: Decodable {
         /// When the mirror last reached the source, in milliseconds since 1970.
         var time: Int64
         var problem: String?
+        var phase: String?
     }
 
     private static let statusGroup: ByteSlice = "martlet-mirror-status"
+    private static let checkpointKey: ByteSlice = "__martlet_mirror/checkpoint"
+    private static let confirmationLease = LeaseID(0x6d61_7274_6c65_7421)
     private static let silenceMillisecondsMax = 60_000.0
 
     private var copies: [(topic: TopicRecord, statuses: OffsetTable?)] = []
+    private var checkpoints: [(keyspace: String, stored: ByteSlice?)] = []
 
     init(_ shard: Shard, _ image: MetadataImage) {
         let coordinators = image.coordinators
@@ -39,19 +46,55 @@ struct MirrorInspection: Sendable {
             guard shard.servingTerm(group) != nil else { continue }
             copies.append((topic, shard.coordinator(group)?.group(id)?.offsets))
         }
+        for record in image.keyspaces where shard.servingTerm(record.group) != nil {
+            guard let machine = shard.keyspace(record.group), machine.keyspace.isMirror else {
+                continue
+            }
+            if let mirror = machine.keyspace.revisionMirror, !mirror.isPromoted {
+                checkpoints.append((record.name, mirror.checkpoint))
+            } else if !machine.keyspace.leases.contains(Self.confirmationLease) {
+                let found = try? machine.keyspace.range(RangeRequest(key: Self.checkpointKey))
+                checkpoints.append((record.name, found?.kvs.first?.value))
+            }
+        }
     }
 
     func conditions(atMs now: Int64) -> [Condition] {
-        copies.compactMap { topic, statuses in
-            guard let problem = Self.problem(of: topic, statuses, now) else { return nil }
-            return Condition(
-                .mirrors,
-                .warning,
-                "the copy of topic \(TenantName.localName(of: topic.name)) is stalled: \(problem)",
-                fix: "start its mirror or read its log, or promote or delete the copy; "
-                    + "see docs/operations/mirroring.md"
-            ).about(stored: topic.name)
+        let topics = copies.compactMap { topic, statuses in
+            Self.problem(of: topic, statuses, now).map {
+                Self.condition("topic", topic.name, "is stalled: \($0)")
+            }
         }
+        let keyspaces = checkpoints.compactMap { name, stored in
+            Self.state(ofCheckpoint: stored, now).map { Self.condition("keyspace", name, $0) }
+        }
+        return topics + keyspaces
+    }
+
+    private static func condition(_ kind: String, _ name: String, _ state: String) -> Condition {
+        let condition = Condition(
+            .mirrors,
+            .warning,
+            "the copy of \(kind) \(TenantName.localName(of: name)) \(state)",
+            fix: "start its mirror or read its log, or promote or delete the copy; "
+                + "see docs/operations/mirroring.md"
+        ).about(stored: name)
+        // A topic and a keyspace can have the same name.
+        return condition.about("\(kind) \(name)", of: condition.tenant)
+    }
+
+    private static func silence(of status: Status, _ now: Int64) -> String? {
+        let elapsed = Double(now) - Double(status.time)
+        return elapsed > silenceMillisecondsMax ? Format.duration(milliseconds: elapsed) : nil
+    }
+
+    private static func state(ofCheckpoint stored: ByteSlice?, _ now: Int64) -> String? {
+        guard let stored, let status = try? BoundedDecoder().decode(Status.self, from: stored.array)
+        else { return "has an unreadable checkpoint" }
+        guard let age = silence(of: status, now) else { return nil }
+        return status.phase == "copying"
+            ? "has not received all keys yet"
+            : "is stalled: no mirror confirms it, and it was last written \(age) ago"
     }
 
     private static func problem(
@@ -65,9 +108,8 @@ struct MirrorInspection: Sendable {
                 let status = try? BoundedDecoder().decode(Status.self, from: stored.metadata.array)
             else { return "no mirror has reported on it" }
             if let problem = status.problem { return problem }
-            let silence = Double(now) - Double(status.time)
-            guard silence > silenceMillisecondsMax else { continue }
-            return "no mirror has reached its source for \(Format.duration(milliseconds: silence))"
+            guard let silence = silence(of: status, now) else { continue }
+            return "no mirror has reached its source for \(silence)"
         }
         return nil
     }
