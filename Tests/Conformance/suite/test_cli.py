@@ -204,6 +204,12 @@ def test_client_certificate_errors(make_cluster, tmp_path):
     assert martlet(*get, "--cacert", folder, "--cert", cert, "--key", key).returncode == 0
 
 
+def test_an_unsecured_cluster_names_the_guide_to_its_admin_api(single):
+    done = single.cli("backup", "create", check=False)
+    assert_error(done, 77, "docs/operations/secure.md")
+    assert "acl list" not in done.stderr
+
+
 def test_repeated_flags(single):
     unused = f"127.0.0.1:{free_port()}"
     done = martlet("kv", "get", "a", "--endpoints", single.endpoints, "--endpoints", unused)

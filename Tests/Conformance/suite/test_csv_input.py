@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from harness import consume, create_topic
+from harness import consume, create_topic, run
 from harness.system import environment
 
 SHEET = 'id,name,price\n007,Zoë €,1234.5\n2,"a ""b""\nc",\n'
@@ -66,6 +66,19 @@ def test_a_doubtful_file_writes_nothing(single, name):
     martlet(single, "a;n\nx;1.234\nx;-0.5\nx;12345678901234567890\n", *command)
     numbers = [json.loads(record.value())["n"] for record in consume(single, name)]
     assert numbers == [1234, 1.234, -0.5, 12345678901234567890]
+
+
+def test_one_column_with_decimal_commas_is_not_split(single, name):
+    create_topic(single, name, 1)
+    command = ["produce", name, "--input", "csv"]
+    for rows in "1,50\n", "2\n-1.234,50 €\n":
+        assert "--delimiter ';' for one" in martlet(single, "Price, EUR\n" + rows, *command, code=64)
+    martlet(single, "Price, EUR\n1,50\n", *command, "--delimiter", ";")
+    for data in "\nid,n\n1,50\n", "\nid, n\n1, 50\n":
+        note = run(*single.cli_command(*command), input=data).stderr
+        assert "line 2 as the header, with 2 columns: 'id', 'n'" in note
+    records = [json.loads(record.value()) for record in consume(single, name)]
+    assert records == [{"Price, EUR": "1,50"}] + [{"id": "1", "n": "50"}] * 2
 
 
 def test_kv_put_stores_standard_input_unchanged(single):

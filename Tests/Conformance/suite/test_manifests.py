@@ -114,6 +114,22 @@ def test_an_export_changes_nothing_here_and_recreates_the_state_elsewhere(tenant
     )
 
 
+def test_an_impossible_placement_is_found_before_the_first_change(tenants):
+    converge(tenants.root, "tenants: [{name: placed, keyspaces: [{name: old}]}]")
+    before = martlet(tenants.root, "export")
+    for text, message in [
+        ("{name: placed, keyspaces: [{name: a}, {name: b, replicas: 5}]}", "5 replicas need"),
+        ("{name: placed, keyspaces: [{name: old, replicas: 3}]}", "3 replicas need"),
+        ("{name: fresh, keyspaces: [{name: a, leader-region: mars}]}", "mars"),
+        ("{name: fresh, regions: [eu], keyspaces: [{name: a, regions: [mars]}]}", "mars"),
+        ("{name: placed, regions: [mars]}", "mars"),
+    ]:
+        manifest = f"tenants: [{text}]"
+        for command in "diff", "apply":
+            assert message in martlet(tenants.root, command, "-f", "-", input=manifest, code=1)
+    assert martlet(tenants.root, "export") == before
+
+
 def test_a_directory_is_applied_whole_or_not_at_all(tenants, tmp_path):
     admin = tenants.create_tenant("split")
     assert "no manifest" in martlet(admin, "apply", "-f", tmp_path, code=64)

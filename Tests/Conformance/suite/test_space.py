@@ -141,7 +141,7 @@ def test_a_topic_is_trimmed_and_shrinks(single):
     assert "past the end" in failure(single, "topic trim log --before 5 -p 0", code=64)
     assert "in the future" in failure(single, "topic trim log --before 2206-01-01", code=64)
     decline(single, "topic trim log --before end")
-    for flags, count in (("7d --dry-run", 4), ("7d", 4), ("7d", 0), ("3 -p 0", 1)):
+    for flags, count in (("999999d", 0), ("7d --dry-run", 4), ("7d", 4), ("7d", 0), ("3 -p 0", 1)):
         assert show(single, f"topic trim log --before {flags}")["records"] == count
     assert [message.value() for message in consume(single, "log")] == [b"b"]
     wait_until(lambda: size() < 300_000, "the space to be freed")
@@ -186,6 +186,7 @@ def test_the_sizes_of_a_stopped_node_are_unknown(make_cluster):
     wait_until(
         lambda: (named(show(cluster, "topic list"), "copied")["disk_bytes"] or 0) > 300_000, "3 copies"
     )
+    assert "on 3 nodes each" in cluster.cli("topic", "create", "pair", "-r", "2").stdout
     cluster.nodes[2].stop()
     for rows in (show(cluster, "topic list"), api(cluster).get("topics")["items"]):
         assert named(rows, "scattered").get("bytes") is named(rows, "copied").get("disk_bytes") is None

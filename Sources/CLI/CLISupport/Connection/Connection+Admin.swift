@@ -50,7 +50,7 @@ extension Connection {
         case .throttled: return throttled(message)
         case .forbidden, .unknownHost:
             (exit, cause) = (.denied, "the node denied the request")
-            fix = "check the user and its rights: \(aclListCommand)"
+            fix = advice(onDenial: code, message)
         case .unavailable, .timeout:
             (exit, cause) = (
                 code == .timeout ? .timedOut : .unavailable, "a node or its quorum did not answer"
@@ -62,5 +62,17 @@ extension Connection {
             )
         }
         return CommandFailure(exit, failure: message, cause: cause, fix: fix)
+    }
+
+    /// The API has one code for missing rights and for denials that no ACL can lift.
+    private func advice(onDenial code: AdminError.Code, _ message: String) -> String {
+        if code == .unknownHost {
+            return "set \(settings.endpointsOption) to the node's IP address"
+        }
+        if message.contains("cluster secure") {
+            return "set up TLS and an admin as docs/operations/secure.md describes"
+        }
+        if message.hasSuffix("is suspended") { return "ask a cluster admin to resume the tenant" }
+        return "use another --user, or ask an admin to check: \(aclListCommand)"
     }
 }

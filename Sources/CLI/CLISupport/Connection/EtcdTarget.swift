@@ -90,36 +90,36 @@ package struct EtcdTarget {
         // Martlet's own messages may end with advice.
         let parts =
             isOwn ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
-        let fix =
-            if parts.count == 2 {
-                parts[1]
-            } else if error.isDenial {
-                "use another --user, or ask a cluster admin"
-            } else if isOwn, message.contains("keyspace") {
-                "martlet keyspace list\(connection.settings.flags)"
-            } else if message.hasSuffix("database space exceeded") {
-                "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "
-                    + "'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
-            } else if message.hasSuffix("create the watch again") {
-                "run the command again, which shows the reason if it is now denied"
-            } else if message.hasSuffix("requested lease not found") {
-                "list the leases: martlet lease list"
-            } else if message.contains("received message larger than max")
-                || message.hasSuffix("request is too large")
-            {
-                "send less, or raise --max-request-bytes on every node"
-            } else if Self.permanentCodes.contains(code) {
-                "correct the request; retrying it will not help"
-            } else {
-                connection.statusCommand
-            }
         let isTimeout = message.hasPrefix("etcdserver: request timed out")
         return CommandFailure(
             error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
             failure: parts[0],
             cause: "the server rejected the request (gRPC status \(code))",
-            fix: fix
+            fix: parts.count == 2 ? parts[1] : advice(code, message)
         )
+    }
+
+    private func advice(_ code: Int, _ message: String) -> String {
+        if ClientError.refused(code: code, message).isDenial {
+            "use another --user, or ask a cluster admin"
+        } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
+            "martlet keyspace list\(connection.settings.flags)"
+        } else if message.hasSuffix("database space exceeded") {
+            "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "
+                + "'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
+        } else if message.hasSuffix("create the watch again") {
+            "run the command again, which shows the reason if it is now denied"
+        } else if message.hasSuffix("requested lease not found") {
+            "list the leases: martlet lease list"
+        } else if message.contains("received message larger than max")
+            || message.hasSuffix("request is too large")
+        {
+            "send less, or raise --max-request-bytes on every node"
+        } else if Self.permanentCodes.contains(code) {
+            "correct the request; retrying it will not help"
+        } else {
+            connection.statusCommand
+        }
     }
 
     /// InvalidArgument, NotFound, AlreadyExists, FailedPrecondition and OutOfRange.

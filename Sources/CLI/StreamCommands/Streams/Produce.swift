@@ -125,7 +125,9 @@ struct Produce: AsyncParsableCommand {
         let file = InputFile()
         if file.isTerminal { Output.writeError("Enter a header and rows; finish with Ctrl-D.\n") }
         let bytes = try file.readAll(bytesMax: CSVTable.bytesMax, fix: "split the file")
-        return try CSVTable(bytes, csv, keepsSpaces: raw)
+        let table = try CSVTable(bytes, csv, keepsSpaces: raw)
+        if let note = table.headerNote { Output.note(note) }
+        return table
     }
 
     private func write(_ table: CSVTable?, to producer: TopicWriter) async throws {

@@ -65,13 +65,24 @@ struct Topics: AsyncParsableCommand {
                         "some partitions are still electing a leader, and accept no records until then"
                     )
                 }
+                let placement = await placement(of: Int(created.replicationFactor), client)
                 value.show(as: output.format) {
                     guard !dryRun else { return Output.message("topic \(name) could be created") }
                     let partitions = Count.of(Int(created.numPartitions), "partition")
-                    let nodes = Count.of(Int(created.replicationFactor), "node")
-                    Output.message("created topic \(name): \(partitions) on \(nodes) each")
+                    Output.message("created topic \(name): \(partitions) \(placement)")
                 }
             }
+        }
+
+        /// The response repeats the requested factor, but the cluster may back two replicas with a third.
+        private func placement(of factor: Int, _ client: KafkaClient) async -> String {
+            let asRequested = "on \(Count.of(factor, "node")) each"
+            guard factor == 2, !dryRun, output.format == .table else { return asRequested }
+            guard let count = try? await client.topic(name).partitions.first?.replicaNodes.count
+            else { return "with replication factor 2" }
+            return count > factor
+                ? "on \(count) nodes each, because 2 replicas have no majority if one fails"
+                : asRequested
         }
     }
 

@@ -51,9 +51,11 @@ struct ManagedTenant {
         return state
     }
 
-    /// Checks new ACLs and the caller's admin role, and validates the changes of topics.
+    /// Checks new ACLs, placements and the caller's admin role, and validates the changes of topics.
     func check(_ changes: [PlannedChange]) async throws {
-        var role = AdminRoleCheck(for: caller, in: await caller.node.metadata() ?? caller.metadata)
+        let image = await caller.node.metadata() ?? caller.metadata
+        var role = AdminRoleCheck(for: caller, in: image)
+        var placement = PlacementCheck(for: caller, in: image)
         for planned in changes {
             if case .addACL(let rule) = planned.operation, let problem = ACLBinding(rule)?.problem {
                 throw APIError(
@@ -62,6 +64,7 @@ struct ManagedTenant {
                 )
             }
             try role.check(planned)
+            try placement.check(planned)
         }
         let topics = changes.filter { $0.change.kind == .topic && $0.change.action != .delete }
         guard !topics.isEmpty else { return }

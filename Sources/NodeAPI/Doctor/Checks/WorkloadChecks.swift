@@ -76,7 +76,7 @@ extension Checks {
             member.report?.host.map { (name: member.name, report: $0) }
         }
         guard !hosts.isEmpty else { return unknown }
-        let secure = "martlet cluster secure --admin NAME; see docs/operations/tenants.md"
+        let secure = "martlet cluster secure --admin NAME; see docs/operations/secure.md"
         let isRequired = hosts.allSatisfy(\.report.requiresAuthentication)
         var problems = hosts.flatMap { name, host in
             host.listeners.filter { !$0.loopback }.compactMap { listener -> Verdict? in
@@ -107,7 +107,7 @@ extension Checks {
         _ host: HostReport,
         fix: String
     ) -> Verdict? {
-        let useTLS = "enable TLS; see docs/operations/certificates.md"
+        let useTLS = "enable TLS; see docs/operations/secure.md"
         switch listener.service {
         case "peer":
             guard !listener.tls else { return nil }

@@ -40,7 +40,7 @@ struct ExposureWarning {
         var open = node.listeners.compactMap(Self.exposure)
         if let openPeerPort { open.append("peer \(openPeerPort): anyone can act as a node") }
         if open.isEmpty { open = ["authenticated clients may do whatever no ACL covers"] }
-        let fix = "martlet cluster secure --admin NAME; see docs/operations/certificates.md"
+        let fix = "martlet cluster secure --admin NAME; see docs/operations/secure.md"
         return LogRecord(
             .warn,
             "the cluster does not require authentication",

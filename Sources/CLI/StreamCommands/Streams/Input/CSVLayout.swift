@@ -7,6 +7,9 @@ struct CSVLayout {
     /// A column without a name must be empty.
     let names: [String]
 
+    /// Nil if an option names the header or the columns.
+    let assumedHeaderLine: Int?
+
     /// Positioned after the header.
     let body: CSVScanner
 
@@ -42,6 +45,7 @@ struct CSVLayout {
         }
         names = header.cells.map(\.trimmed)
         body = scanner
+        assumedHeaderLine = options.headerLine == nil && options.columns == nil ? header.line : nil
         var seen: Set<String> = []
         if let name = names.first(where: { !$0.isEmpty && !seen.insert($0).inserted }) {
             throw .csv(
@@ -90,12 +94,36 @@ struct CSVLayout {
             if score > best.score { best = (score, []) }
             if score == best.score { best.delimiters.append(delimiter) }
         }
+        if best.delimiters == [UInt8(ascii: ",")] { try rejectCommasOfNumbers(in: start) }
         guard best.delimiters.count > 1 else { return best.delimiters.first ?? start.delimiter }
         let shown = best.delimiters.map { $0 == 0x09 ? "'\\t'" : "'\(Unicode.Scalar($0))'" }
         throw .csv(
             line: start.line,
             "the delimiter may be \(shown.joined(separator: " or "))",
             fix: "add --delimiter \(shown.joined(separator: " or --delimiter "))"
+        )
+    }
+
+    /// A spreadsheet that separates with semicolons saves one column, `Price, EUR` above `1,50`, unquoted.
+    private static func rejectCommasOfNumbers(in start: CSVScanner) throws(CLIError) {
+        var scanner = start
+        scanner.delimiter = UInt8(ascii: ";")
+        let rows = sample(scanner)
+        guard rows.count > 1, rows.allSatisfy({ $0.cells.count == 1 }),
+            rows[0].cells[0].contains(", ")
+        else { return }
+        let areAmounts = rows.dropFirst().allSatisfy { row in
+            let parts = row.cells[0].split(separator: ",", omittingEmptySubsequences: false)
+            return parts.count == 1
+                || parts.count == 2 && parts[0].last?.isNumber == true
+                    && parts[1].first?.isNumber == true
+        }
+        guard areAmounts, let row = rows.dropFirst().first(where: { $0.cells[0].contains(",") })
+        else { return }
+        throw .csv(
+            line: row.line,
+            "'\(row.cells[0].prefix(60))' may be one number or two cells",
+            fix: "add --delimiter ';' for one column, or --delimiter ',' for two"
         )
     }
 

@@ -13,6 +13,9 @@ struct CSVTable {
         "gesamtergebnis", "total général", "total general", "totale complessivo", "eindtotaal",
     ]
 
+    /// Says which row became the header, since a first row of text may also be data or a title.
+    let headerNote: String?
+
     private let names: [String]
     private let keyColumn: Int?
     private var marks: [Int: DecimalMark] = [:]
@@ -25,6 +28,11 @@ struct CSVTable {
             options
         )
         (names, scanner) = (layout.names, layout.body)
+        headerNote = layout.assumedHeaderLine.map { line in
+            let shown = layout.names.filter { !$0.isEmpty }.map { "'\($0)'" }
+            return "took line \(line) as the header, with \(Count.of(shown.count, "column")): "
+                + shown.joined(separator: ", ").prefix(500)
+        }
         keyColumn = try options.keyColumn.map(layout.column)
         let indexes = try options.numberColumn.map(layout.column)
         var numbers = indexes.map { NumberColumn(layout.names[$0], mark: options.decimalMark) }

@@ -1,0 +1,69 @@
+internal import MartletAPIKit
+internal import MartletAdministration
+internal import MartletController
+internal import MartletModel
+internal import MartletResources
+
+/// Finds the planned keyspaces and tenant regions that the cluster's nodes cannot hold.
+///
+/// Neither has a dry run, so they are tried on a copy of the metadata.
+struct PlacementCheck {
+    private let caller: Caller
+    private var controller: Controller
+
+    init(for caller: Caller, in image: MetadataImage) {
+        self.caller = caller
+        controller = Controller(image: image)
+    }
+
+    mutating func check(_ planned: PlannedChange) throws(APIError) {
+        guard let record = record(of: planned),
+            case .refused(let refusal) = controller.apply(record)
+        else { return }
+        switch refusal {
+        // The first passes by itself, and the change reports the second as invalid input.
+        case .placement(.notEnabled), .placement(.invalidRegions): return
+        case .placement, .tenancy(.regionNotAllowed):
+            throw APIError(APIError(.conflict, OperationError(refusal).message), in: planned.change)
+        // Other limits may depend on changes that are not replayed.
+        default: return
+        }
+    }
+
+    /// Nil also if the caller may not make the change, so that the check tells it nothing about the nodes.
+    private func record(of planned: PlannedChange) -> ClusterRecord? {
+        let (tenant, name) = (planned.change.tenant, planned.change.name)
+        let stored = controller.image.tenancy[name: tenant]?.qualify(name)
+        let rights = caller.permissions
+        switch planned.operation {
+        case .createTenant(let admins, let regions, _):
+            return .tenancyChanged(
+                .tenantCreated(tenant, admins: admins, regions: regions, quotas: Quotas())
+            )
+        case .updateTenant(_, let regions?):
+            return .tenancyChanged(.tenantUpdated(tenant, admins: nil, regions: regions))
+        case .createKeyspace(let keyspace):
+            let policy = PlacementPolicy().amended(by: keyspace)
+            guard let stored, policy != PlacementPolicy(),
+                rights.allows(.create, .keyspace(name)) || rights.allows(.create, .cluster)
+            else { return nil }
+            return .placedKeyspaceCreated(stored, policy)
+        case .updateKeyspace(let keyspace):
+            guard let stored, let old = controller.image.keyspace(named: stored),
+                rights.allows(.alter, .keyspace(name))
+            else { return nil }
+            return .keyspacePolicySet(stored, old.policy.amended(by: keyspace))
+        default: return nil
+        }
+    }
+}
+
+extension PlacementPolicy {
+    fileprivate func amended(by keyspace: KeyspaceResource) -> PlacementPolicy {
+        PlacementPolicy(
+            replicas: keyspace.replicas.map { Int($0) } ?? replicas,
+            regions: keyspace.regions ?? regions,
+            leaderRegion: keyspace.leaderRegion == "" ? nil : keyspace.leaderRegion ?? leaderRegion
+        )
+    }
+}
