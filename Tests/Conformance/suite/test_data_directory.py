@@ -57,6 +57,6 @@ def test_snapshots_say_what_they_omit(single, tmp_path):
     assert saved.stdout.strip() == f"saved {file}: {file.stat().st_size} bytes"
     assert "only the keyspace 'tenant'" in saved.stderr
     assert restored.stdout.startswith("restored 1 keys")
-    for omitted in ("other keyspaces", "topics", "offsets", "Kafka users"):
+    for omitted in ("other keyspaces", "topics", "offsets", "the cluster's users"):
         assert omitted in saved.stderr
         assert omitted in restored.stderr

@@ -212,6 +212,8 @@ def test_prometheus_has_data_for_every_dashboard_query_and_rule(site):
         unanswered |= set(
             re.findall(r"\b(?:martlet|kafka|etcd|grpc_server|process)[_:][\w:]+", rule["query"])
         )
+    # A mirror serves this itself, which test_mirror_faults.py checks.
+    unanswered.remove("martlet_mirror_problems")
 
     def is_answered():
         etcd.kv.Put(rpc.PutRequest(key=b"load", value=b"1"))
