@@ -43,6 +43,8 @@ class Topic:
         if not wait_until(self.is_balanced, 120):
             self.__exit__()
             raise RuntimeError(f"{self.address} did not spread the leaders evenly")
+        # Only one broker has answered, and the others may not know the topic yet.
+        self.producer()
         return self
 
     def __exit__(self, *_):
