@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from confluent_kafka import KafkaException, Producer
 
-from harness import consume, create_topic, produce, run, wait_until
+from harness import consume, create_topic, find_paths, produce, run, wait_until
 from harness.admin import with_admin_api
 from harness.cluster import MARTLET
 from harness.regions import records
@@ -142,7 +142,9 @@ def test_a_backup_wrapped_by_vault_survives_a_rotation(make_cluster, tmp_path):
         source, target = (make_cluster(1, flags=flags) for _ in range(2))
         produce(source, create_topic(source, "orders"), [b"a secret order"])
         created = run(MARTLET, "backup", "create", "-o", "json", "--endpoints", source.nodes[0].http)
-        assert not any(b"secret order" in path.read_bytes() for path in store.rglob("*") if path.is_file())
+        assert not any(
+            b"secret order" in path.read_bytes() for path in find_paths(store, "*") if path.is_file()
+        )
         vault.cli("write", "-f", "transit/keys/martlet/rotate")
         run(
             MARTLET,

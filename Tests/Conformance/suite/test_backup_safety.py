@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import Producer
 
-from harness import consume, create_topic, produce, run, wait_until
+from harness import consume, create_topic, find_paths, produce, run, wait_until
 from harness.admin import AdminAPI
 from harness.cluster import MARTLET
 
@@ -133,7 +133,7 @@ def test_backups_survive_a_rollback_and_key_rotations(make_cluster, tmp_path):
         rewrap("encryption", "rewrap", "--data-dir", node.data, old=old, new=old + 1)
     restart(cluster, *flags, keys[2])
     assert restored(cluster, backup, "remembered") == [b"kept"]
-    assert not any(b"remembered" in path.read_bytes() for path in store.rglob("*") if path.is_file())
+    assert not any(b"remembered" in path.read_bytes() for path in find_paths(store, "*") if path.is_file())
 
     restart(cluster, *flags, keys[2], "--backup-old-key-file", keys[1], data=tmp_path / "empty")
     assert "wrong key" in ask(node, "restore", backup["id"], check=False).stderr

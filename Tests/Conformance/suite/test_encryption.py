@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import MARTLET, consume, produce, run, wait_until
+from harness import MARTLET, consume, find_paths, produce, run, wait_until
 from harness.runbook import Runbook
 from harness.vault import ROOT_TOKEN, VAULT, Vault
 from released import unpack
@@ -20,7 +20,7 @@ TOPIC = CANARY.decode()
 
 
 def files(node):
-    return {path: path.read_bytes() for path in node.data.rglob("*") if path.is_file()}
+    return {path: path.read_bytes() for path in find_paths(node.data, "*") if path.is_file()}
 
 
 def leaks(node, *secrets):

@@ -10,7 +10,7 @@ from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from fixtures import references
-from harness import consume, create_topic, produce, wait_until
+from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.kafka import wait_for_leaders
 from released import unpack
 
@@ -24,7 +24,7 @@ def values(cluster, topic):
 
 def allocated(node, pattern):
     total = 0
-    for path in node.data.rglob(pattern):
+    for path in find_paths(node.data, pattern):
         with contextlib.suppress(FileNotFoundError):
             total += path.stat().st_blocks * 512
     return total
@@ -61,13 +61,13 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
 
     node.kill()
     node.start()
-    files = [path.name for path in node.data.rglob("records-*")]
+    files = [path.name for path in find_paths(node.data, "records-*")]
     before = sum(allocated(node, name) for name in files)
     cluster.cli("topic", "delete", "deleted", "--yes")
     wait_until(lambda: sum(allocated(node, name) for name in files) < before * 0.7, "holes")
     assert values(cluster, "kept") == RECORDS
     cluster.cli("topic", "delete", "kept", "--yes")
-    wait_until(lambda: not list(node.data.rglob("records-*")), "the files to be deleted")
+    wait_until(lambda: not find_paths(node.data, "records-*"), "the files to be deleted")
     assert "corrupt" not in node.log
 
 
@@ -78,8 +78,8 @@ def test_a_corrupt_batch_is_found_and_repaired(make_cluster):
     create_topic(cluster, "events")
     for record in RECORDS:
         produce(cluster, "events", [record])
-    wait_until(lambda: list(node.data.rglob("records-*")), "released files to be kept")
-    damaged = min(node.data.rglob("records-*"))
+    wait_until(lambda: find_paths(node.data, "records-*"), "released files to be kept")
+    damaged = min(find_paths(node.data, "records-*"))
     with damaged.open("r+b") as file:
         file.seek(200_000)
         file.write(b"rot")
@@ -93,10 +93,10 @@ def test_a_corrupt_reference_does_not_pin_other_files(make_cluster):
     cluster, node = make_node(make_cluster, "plain")
     cluster.start()
     produce(cluster, create_topic(cluster, "deleted"), RECORDS[:30])
-    oldest = wait_until(lambda: min(node.data.rglob("records-*"), default=None), "a kept file")
-    known = set(node.data.rglob("*.refs"))
+    oldest = wait_until(lambda: min(find_paths(node.data, "records-*"), default=None), "a kept file")
+    known = set(find_paths(node.data, "*.refs"))
     produce(cluster, create_topic(cluster, "damaged"), RECORDS, {"batch.num.messages": 1})
-    (table,) = wait_until(lambda: set(node.data.rglob("*.refs")) - known, "references")
+    (table,) = wait_until(lambda: set(find_paths(node.data, "*.refs")) - known, "references")
     node.stop()
     with table.open("r+b") as file:
         file.seek(70)
@@ -114,7 +114,7 @@ def test_a_single_node_keeps_the_batches_after_a_corrupt_reference(make_cluster,
     cluster, node = make_node(make_cluster, kind)
     cluster.start()
     produce(cluster, create_topic(cluster, "events"), RECORDS, {"batch.num.messages": 1})
-    (table,) = wait_until(lambda: list(node.data.rglob("*.refs")), "references")
+    (table,) = wait_until(lambda: find_paths(node.data, "*.refs"), "references")
     node.stop()
     contents = bytearray(table.read_bytes())
     contents[position] ^= 1
@@ -135,7 +135,7 @@ def test_a_single_node_can_accept_the_loss_of_a_journal(make_cluster):
     node.env["MARTLET_SHARDS"] = "3"
     cluster.start()
     produce(cluster, create_topic(cluster, "events"), RECORDS[:30])
-    kept = wait_until(lambda: min(node.data.rglob("records-*"), default=None), "a kept file")
+    kept = wait_until(lambda: min(find_paths(node.data, "records-*"), default=None), "a kept file")
     node.stop()
     shutil.rmtree(kept.parent)
     (node.data / "watermarks").unlink()
@@ -160,15 +160,15 @@ def test_references_wait_for_the_feature_level_and_a_new_segment(make_cluster):
     create_topic(cluster, "old")
     produce(cluster, "old", RECORDS[:20])
     wait_until(lambda: allocated(node, "*.log") > 1 << 20, "a flush that copies")
-    assert not list(node.data.rglob("*.refs"))
+    assert not find_paths(node.data, "*.refs")
 
     wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
     produce(cluster, "old", RECORDS[20:])
     wait_until(lambda: allocated(node, "*.log") > TOPIC_BYTES / 2, "copies to the old segment")
-    assert not list(node.data.rglob("*.refs"))
+    assert not find_paths(node.data, "*.refs")
     create_topic(cluster, "new")
     produce(cluster, "new", RECORDS[:30])
-    wait_until(lambda: list(node.data.rglob("*.refs")), "references")
+    wait_until(lambda: find_paths(node.data, "*.refs"), "references")
     assert values(cluster, "old") == RECORDS
 
 

@@ -12,7 +12,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, OffsetSpec
 from kafka.protocol.consumer import FetchRequest
 
-from harness import consume, create_topic, produce, wait_until
+from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.tenants import Tenants
 from harness.tiering import TIERED, connect, local_start
 
@@ -67,7 +67,7 @@ def disk_bytes(node):
         except FileNotFoundError:
             return 0
 
-    return sum(size(file) for name in ("segments/*.log", "records-*") for file in node.data.rglob(name))
+    return sum(size(file) for name in ("segments/*.log", "records-*") for file in find_paths(node.data, name))
 
 
 def objects(s3):

@@ -3,7 +3,7 @@
 import pytest
 from confluent_kafka import KafkaException
 
-from harness import create_topic, produce, wait_until
+from harness import create_topic, find_paths, produce, wait_until
 from harness.tiering import TIERED, local_start
 from test_tiered_storage import KAFKA_STORAGE_ERROR, VALUES, fetch, values
 
@@ -23,7 +23,7 @@ def test_a_damaged_object_is_an_error_and_orphans_go_after_a_restart(make_cluste
     wait_until(lambda: local_start(cluster, "events") == 1, "the upload")
     cluster.cli("cluster", "config", "set", "remote.storage.delete.delay.ms=1000")
     assert node.stop() == 0
-    (part,) = (node.data / "objects").rglob("*.0")
+    (part,) = find_paths(node.data / "objects", "*.0")
     sound = part.read_bytes()
     part.write_bytes(sound.replace(b"precious", b"precioux"))
     generation = part.name[:16]
@@ -56,7 +56,7 @@ def test_nodes_with_different_stores_upload_nothing(make_cluster):
     wait_until(lambda: all("tiering is paused" in node.log for node in cluster.nodes), "the warnings")
     assert all(node.metric("martlet_tiered_paused") == 1 for node in cluster.nodes)
     assert local_start(cluster, "events") == 0
-    assert not [folder for store in stores for folder in store.rglob("partitions")]
+    assert not [folder for store in stores for folder in find_paths(store, "partitions")]
     odd = cluster.nodes[2]
     odd.flags[-1] = stores[0]
     odd.restart()

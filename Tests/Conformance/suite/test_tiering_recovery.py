@@ -8,7 +8,7 @@ import shutil
 import pytest
 from confluent_kafka import KafkaException
 
-from harness import MARTLET, consume, create_topic, produce, run, wait_until
+from harness import MARTLET, consume, create_topic, find_paths, produce, run, wait_until
 from harness.regions import setting
 from harness.tiering import TIERED, local_start
 from harness.vault import VAULT, Vault
@@ -57,8 +57,8 @@ def test_a_deleted_topic_is_recovered_by_another_cluster(make_cluster, store):
     write_transactions(old)
     wait_until(lambda: local_start(old, "transactions") == 6, "the upload")
     old.cli("topic", "delete", "transactions", "--yes")
-    wait_until(lambda: list(store.rglob("deleted")), "the grace period to begin")
-    part = min(store.rglob("*.0"))
+    wait_until(lambda: find_paths(store, "deleted"), "the grace period to begin")
+    part = min(find_paths(store, "*.0"))
     sound = part.read_bytes()
     part.write_bytes(sound.replace(b"first", b"worst"))
     for flags in ([], ["--as", "gaps", "--skip-damaged"]):
@@ -93,7 +93,7 @@ def test_nothing_is_written_to_another_store(make_cluster, store):
     command(store, *hint[1].split())
     wait_until(lambda: node.metric("martlet_tiered_damaged_reads_total") > 0, "the upload to be refused")
     assert local_start(cluster, "events") == 1
-    assert not list(store.rglob("*.index"))
+    assert not find_paths(store, "*.index")
     node.stop()
     shutil.rmtree(store)
     volume.rename(store)
@@ -105,9 +105,9 @@ def test_a_lagging_survivor_reads_its_records_and_keeps_the_others(make_cluster,
     cluster = start(make_cluster, store, "state", 3, COMPACTED)
     survivor = cluster.nodes[2]
     tier(cluster, "state", [(b"a", b"1")], 1)
-    wait_until(lambda: list(store.rglob("*.garbage")), "the first compaction")
+    wait_until(lambda: find_paths(store, "*.garbage"), "the first compaction")
     survivor.stop()
-    known = set(store.rglob("*.index"))
+    known = set(find_paths(store, "*.index"))
     tier(cluster, "state", [(b"b", b"2")], 2)
     wait_until(lambda: all(file.with_suffix(".garbage").exists() for file in known), "the next compaction")
     for node in cluster.running:
@@ -115,13 +115,13 @@ def test_a_lagging_survivor_reads_its_records_and_keeps_the_others(make_cluster,
     (former,) = (topic["source"] for topic in status(store)["topics"])
     history = former.rpartition("/")[0]
     assert command(store, "release", history, check=False).returncode == 1
-    before = set(store.rglob("*.index"))
+    before = set(find_paths(store, "*.index"))
     survivor.flags += ["--force-new-cluster"]
     survivor.start()
     set_grace(cluster, 0)
     assert values(cluster, "state") == [b"1"]
     tier(cluster, "state", [(b"c", b"3")], 2)
-    assert before < set(store.rglob("*.index"))
+    assert before < set(find_paths(store, "*.index"))
     cluster.cli("cluster", "deletion", "resume")
     wait_until(lambda: status(store)["unreferenced_segments"] == 0, "the garbage to go")
     assert "--from" in recover(cluster, store, "state", "--as", "lost", check=False).stderr
@@ -163,7 +163,7 @@ def test_encryption_covers_existing_objects_and_follows_the_key(make_cluster, st
     node = cluster.new_node()
     node.flags += flags
     cluster.replace(cluster.nodes[0], new=node)
-    wait_until(lambda: list(store.rglob("*.garbage")), "the rewrite")
+    wait_until(lambda: find_paths(store, "*.garbage"), "the rewrite")
     assert node.metric("martlet_tiered_unencrypted_bytes") == 0
     assert status(store, *flags)["unencrypted_segments"] == 1
     set_grace(cluster, 0)
@@ -172,7 +172,7 @@ def test_encryption_covers_existing_objects_and_follows_the_key(make_cluster, st
     next_key.replace(key)
     wait_until(lambda: not status(store, *flags)["problems"], "a manifest under the new key")
     node.stop()
-    assert not [file for file in store.rglob("*") if file.is_file() and b"card" in file.read_bytes()]
+    assert not [file for file in find_paths(store, "*") if file.is_file() and b"card" in file.read_bytes()]
     other = make_cluster(1)
     assert "fingerprint" in recover(other, store, "cards", check=False).stderr
     recover(other, store, "cards", *flags)
@@ -213,9 +213,9 @@ def test_a_rewrap_covers_deleted_topics_and_former_histories(make_cluster, store
 def test_a_pause_keeps_the_objects_of_its_topic(make_cluster, store):
     cluster = start(make_cluster, store, "paused", config=COMPACTED)
     tier(cluster, "paused", [(b"a", b"1")], 1)
-    kept = set(wait_until(lambda: list(store.rglob("*.garbage")), "the first compaction"))
+    kept = set(wait_until(lambda: find_paths(store, "*.garbage"), "the first compaction"))
     tier(cluster, create_topic(cluster, "control", config=TIERED | COMPACTED), [(b"a", b"1")], 1)
-    swept = wait_until(lambda: set(store.rglob("*.garbage")) - kept, "the second compaction")
+    swept = wait_until(lambda: set(find_paths(store, "*.garbage")) - kept, "the second compaction")
     cluster.cli("cluster", "deletion", "pause", "--topic", "paused")
     set_grace(cluster, 0)
     wait_until(lambda: not any(file.exists() for file in swept), "the other topic's sweep")

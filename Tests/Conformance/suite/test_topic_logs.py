@@ -8,7 +8,7 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from harness import consume, create_topic, produce, wait_until
+from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.batches import CODECS, Partition, batch, now
 
 TEXT = b" ".join(b"%d" % (number * number % 1009) for number in range(5000))
@@ -145,7 +145,7 @@ def test_records_without_timestamps_keep_their_age_over_a_restart(make_cluster, 
     wait_until(lambda: b"FIRST" not in partition.fetch(), "compaction")
     assert partition.log_start == 0
     node.stop()
-    files = list(node.data.glob("**/segments/*.log"))
+    files = find_paths(node.data, "segments/*.log")
     for file in files:
         os.utime(file, (0, now() / 1000 - 8 * 86_400))
     node.start()

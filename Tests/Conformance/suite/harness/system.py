@@ -1,5 +1,6 @@
 """Paths, child processes and polling."""
 
+import glob
 import os
 import signal
 import subprocess
@@ -24,6 +25,12 @@ def wait_until(condition, what="the condition", timeout=60, ignore=(), interval=
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out after {timeout} s waiting for {what}; last result: {last!r}")
         time.sleep(interval)
+
+
+def find_paths(folder, pattern):
+    """Like `Path.rglob`, which before Python 3.12 fails if a running node deletes a directory meanwhile."""
+    names = glob.glob(f"**/{pattern}", root_dir=folder, recursive=True, include_hidden=True)
+    return [folder / name for name in names]
 
 
 def environment(extra=None):

@@ -74,13 +74,13 @@ class Link:
                 return
             self._sockets |= {client, server}
         for source, target in ((client, server), (server, client)):
-            source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             in_flight = queue.Queue(4096)
             _spawn(self._receive, source, in_flight)
             _spawn(self._deliver, in_flight, target)
 
     def _receive(self, source, in_flight):
         with suppress(OSError):
+            source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 18):
                 if self._state == "up":
                     in_flight.put((time.monotonic() + self.delay, data))
