@@ -73,7 +73,7 @@ public final class BackupMetrics: Sendable {
             return Condition(.backups, .warning, finding, fix: fix)
         }
         guard let deadline = values.overdueAt, deadline < .now else { return nil }
-        let fix = "see its progress with 'martlet backup jobs'"
+        let fix = "see its progress with 'martlet backup jobs', and check that the store responds"
         return Condition(.backups, .warning, "a scheduled backup is overdue", fix: fix)
     }
 

@@ -42,12 +42,15 @@ struct BackupScheduler {
             if hasLed, !leads { jobs.metrics.noteHandover() }
             guard leads else { continue }
             var isPolling = true
+            // A store that hangs never tells whether a backup is due.
+            let limit = max(interval, Self.retryMax)
+            jobs.metrics.noteDue(within: limit)
             do {
                 try await jobs.checkReady()
                 let owner = try await jobs.owner()
                 let existing = try await summaries(of: owner)
                 let isNeeded = isDue(after: existing)
-                jobs.metrics.noteDue(within: isNeeded ? max(interval, Self.retryMax) : nil)
+                jobs.metrics.noteDue(within: isNeeded ? limit : nil)
                 guard isNeeded else { continue }
                 let (progress, task) = try await jobs.startBackup(isScheduled: true)
                 isPolling = false
@@ -57,6 +60,7 @@ struct BackupScheduler {
                     pause = progress.isCancelled ? interval : min(interval, Self.retryMax)
                     continue
                 }
+                jobs.metrics.noteDue(within: limit)
                 try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }

@@ -115,6 +115,7 @@ public struct Promotion {
                 }
             }
             try await applyDeferredSettings(of: topic, keepsAll: keepsAll, on: client)
+            try await PartitionStatus.notePromotion(of: copy.name, on: client)
         } else {
             // The status tells a mirror that the topic is promoted, and not somebody else's.
             let first = TopicPartition(copy.name, 0)

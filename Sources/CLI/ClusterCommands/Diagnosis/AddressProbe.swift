@@ -1,5 +1,6 @@
 import MartletDiagnosticReports
 import MartletDoctor
+import MartletKeyspaceModel
 import MartletSockets
 import MartletUserInput
 import NIOCore
@@ -10,11 +11,14 @@ enum AddressProbe {
     private static let timeout = TimeAmount.seconds(3)
 
     /// Returns a verdict for each member and protocol that this machine cannot connect to.
-    static func failures(of members: [MemberAnswer]) async -> [Verdict] {
+    static func failures(of facts: ClusterFacts) async -> [Verdict] {
         await withTaskGroup(of: (String, Verdict?).self) { probes in
-            for member in members {
+            for member in facts.answers ?? [] {
+                let urls = facts.members.first { $0.id == member.id }?.clientURLs ?? []
                 for service in ["etcd", "kafka"] {
-                    probes.addTask { (member.name + service, await failure(of: member, service)) }
+                    probes.addTask {
+                        (member.name + service, await failure(of: member, service, etcdURLs: urls))
+                    }
                 }
             }
             var results: [(key: String, failure: Verdict?)] = []
@@ -23,13 +27,24 @@ enum AddressProbe {
         }
     }
 
-    /// One listener is enough, because the others may be meant for other networks.
-    private static func failure(of member: MemberAnswer, _ service: String) async -> Verdict? {
+    /// One address is enough, because the others may be meant for other networks.
+    private static func failure(
+        of member: MemberAnswer,
+        _ service: String,
+        etcdURLs: [String]
+    ) async -> Verdict? {
         var problems: [String] = []
-        for listener in member.report?.host?.listeners ?? [] where listener.service == service {
+        let listeners = member.report?.host?.listeners.filter { $0.service == service } ?? []
+        guard !listeners.isEmpty else { return nil }
+        let bound = listeners.map(\.address).joined(separator: ", ")
+        // --etcd-advertised belongs to the member, and not to one of its listeners.
+        let advertised =
+            service == "etcd"
+            ? etcdURLs.map { Address.authority($0[...]) } : listeners.compactMap(\.advertised)
+        for text in advertised {
             // This one is meant only for the node's own machine.
-            if listener.loopback, listener.advertised == listener.address { continue }
-            guard let address = listener.advertised.flatMap({ Address($0) }) else { continue }
+            if listeners.contains(where: { $0.loopback && $0.address == text }) { continue }
+            guard let address = Address(text) else { continue }
             let loop = MultiThreadedEventLoopGroup.singleton.any()
             do {
                 try await ClientBootstrap(group: loop)
@@ -39,7 +54,7 @@ enum AddressProbe {
                 return nil
             } catch {
                 let reason = NetworkErrorText.sentence(of: error)
-                problems.append("\(address) for \(service) on \(listener.address): \(reason)")
+                problems.append("\(address) for \(service) on \(bound): \(reason)")
             }
         }
         guard !problems.isEmpty else { return nil }

@@ -38,7 +38,7 @@ struct ClusterExaminer {
             let connected = try await EtcdClient.connect(to: [endpoint], access)
             client = connected
             facts = try await ClusterFacts.read(from: connected)
-            facts.addressFailures = await AddressProbe.failures(of: facts.answers ?? [])
+            facts.addressFailures = await AddressProbe.failures(of: facts)
         } catch {
             await client?.close()
             client = nil

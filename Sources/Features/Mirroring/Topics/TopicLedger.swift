@@ -33,7 +33,24 @@ struct PartitionStatus: StoredJSON, Equatable {
     /// Only in a topic's first partition.
     var notes: TopicNotes?
 
+    /// In the first partition of a translated copy: its topic ID, until it is promoted.
+    ///
+    /// It is for the target's health check, which may run on a node that lacks the checkpoints.
+    var unpromotedID: String?
+
     var isValid: Bool { sourceEnd.isPosition && time.isPosition }
+
+    /// Ends the target's health check of a translated copy.
+    static func notePromotion(of topic: String, on target: KafkaClient) async throws {
+        let first = TopicPartition(topic, 0)
+        guard let stored = try await target.groupOffsets(group, in: first)[first],
+            var status = PartitionStatus(decoding: stored.metadata ?? .empty),
+            status.unpromotedID != nil
+        else { return }
+        status.unpromotedID = nil
+        let offset = GroupOffset(offset: stored.offset, metadata: try status.encoded)
+        try await target.commitOffsets([first: offset], group)
+    }
 }
 
 /// The state of a partition that is copied with transactions; it is committed with the records.

@@ -190,6 +190,11 @@ struct TopicMirror: Sendable {
             }
         }
         session.promoted.formIntersection(names)
+        // This mirror's last status may have overwritten the promotion's.
+        for name in session.promoted
+        where ledger.statuses[TopicPartition(name, 0)]?.unpromotedID != nil {
+            try await PartitionStatus.notePromotion(of: name, on: session.target)
+        }
         session.reconciler.retain(names)
         monitor.retain(names.subtracting(session.promoted), of: .topic)
         return !names.isEmpty && names == session.promoted ? .finished : progress
@@ -246,10 +251,15 @@ struct TopicMirror: Sendable {
     /// Stores the source's ends on the target, where `mirror promote` finds them after the source is lost.
     private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws {
         var offsets: [TopicPartition: GroupOffset] = [:]
+        let checkpoints =
+            settings.translatesOffsets
+            ? try await target.groupOffsets(PartitionCheckpoint.group) : [:]
         for tracker in trackers.all {
             let state = tracker.state
             guard let source = state.source else { continue }
             let problem = monitor.problem(of: tracker.subject, partition: tracker.partition.index)
+            let stored = tracker.partition.index == 0 ? checkpoints[tracker.partition] : nil
+            let checkpoint = stored?.metadata.flatMap { PartitionCheckpoint(decoding: $0) }
             let status = PartitionStatus(
                 sourceEnd: source.end,
                 time: state.observedAt,
@@ -259,7 +269,8 @@ struct TopicMirror: Sendable {
                 },
                 hasDiverged: state.hasDiverged,
                 mayLackTombstones: state.mayLackTombstones ? true : nil,
-                notes: tracker.partition.index == 0 ? state.notes : nil
+                notes: tracker.partition.index == 0 ? state.notes : nil,
+                unpromotedID: checkpoint?.isPromoted == false ? tracker.targetID.description : nil
             )
             let offset = state.position?.translate(source.end) ?? 0
             offsets[tracker.partition] = GroupOffset(offset: offset, metadata: try status.encoded)

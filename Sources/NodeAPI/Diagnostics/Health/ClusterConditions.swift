@@ -5,6 +5,7 @@ internal import MartletDoctor
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
+internal import MartletUserInput
 
 /// The conditions that follow from the metadata: copied on the home shard, and evaluated on a worker.
 struct ClusterConditions: Sendable {
@@ -126,7 +127,7 @@ struct ClusterConditions: Sendable {
             return [Condition(.addresses, .warning, finding, fix: "restart it with --kafka")]
         }
         let records = image.members.compactMap { image.node($0.id) }
-        return endpoints.compactMap { endpoint in
+        let shared = endpoints.compactMap { endpoint -> Condition? in
             let names = records.filter { $0.advertisedKafkaEndpoints.contains(endpoint) }.map(
                 \.name
             )
@@ -138,7 +139,22 @@ struct ClusterConditions: Sendable {
                 fix: "restart each with its own --kafka-advertised"
             ).about(endpoint.address)
         }
+        // If all nodes have one, loopback addresses may be ports that one machine publishes.
+        let remote = records.filter {
+            !$0.advertisedKafkaEndpoints.isEmpty
+                && !$0.advertisedKafkaEndpoints.contains(where: \.isLoopback)
+        }
+        guard endpoints.allSatisfy(\.isLoopback), !remote.isEmpty else { return shared }
+        let finding =
+            "unlike \(Format.list(remote.map(\.name).sorted())), it advertises Kafka only on "
+            + "\(Format.list(endpoints.map(\.address))), which other machines cannot reach"
+        let fix = "restart it with a --kafka and --kafka-advertised that clients can reach"
+        return shared + [Condition(.addresses, .warning, finding, fix: fix)]
     }
+}
+
+extension KafkaEndpoint {
+    fileprivate var isLoopback: Bool { Address(address)?.isLoopback == true }
 }
 
 extension TopicRecord {

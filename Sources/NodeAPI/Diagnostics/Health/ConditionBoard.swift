@@ -1,13 +1,15 @@
 public import MartletDiagnosticReports
+public import MartletModel
 internal import Synchronization
 
 /// The conditions that a node's background jobs and events have raised; any thread may use it.
 public final class ConditionBoard: Sendable {
     /// Each source replaces its own conditions, which bounds the board.
-    public enum Source: Sendable {
-        case backups, tiering, tieredDamage, damage, snapshots, shedding
+    public enum Source: Hashable, Sendable {
+        case backups, tiering, tieredDamage, damage, shedding, addresses
         case flushes, lostWrites, auditLog, droppedEvents, wrappingKey, vaultToken, tlsFiles,
             oidcKeys
+        case snapshot(GroupID)
     }
 
     private typealias Entry = (conditions: [Condition], until: ContinuousClock.Instant?)
@@ -18,7 +20,9 @@ public final class ConditionBoard: Sendable {
 
     /// Sets the conditions that hold until `source` says otherwise.
     public func set(_ source: Source, to conditions: [Condition?]) {
-        entries.withLock { $0[source] = (conditions.compactMap(\.self), nil) }
+        entries.withLock {
+            $0[source] = conditions.isEmpty ? nil : (conditions.compactMap(\.self), nil)
+        }
     }
 
     /// Reports an event, which has no end of its own, for some minutes.
@@ -28,8 +32,19 @@ public final class ConditionBoard: Sendable {
 
     var conditions: [Condition] {
         let now = ContinuousClock.now
-        return entries.withLock { $0.values.filter { now <= $0.until ?? now } }.flatMap(
-            \.conditions
-        )
+        let current = entries.withLock { entries in
+            entries = entries.filter { now <= $0.value.until ?? now }
+            return entries
+        }
+        // A bad disk fails the snapshots of all groups, and one example is enough.
+        var (others, snapshot): ([Condition], [Condition]) = ([], [])
+        for (source, entry) in current {
+            if case .snapshot = source {
+                snapshot = entry.conditions
+            } else {
+                others += entry.conditions
+            }
+        }
+        return others + snapshot
     }
 }

@@ -6,6 +6,7 @@ internal import MartletDiagnosticReports
 internal import MartletDoctor
 internal import MartletGroups
 internal import MartletJSON
+internal import MartletKafkaWire
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -22,6 +23,9 @@ struct MirrorInspection: Sendable {
         var time: Int64
         var problem: String?
         var phase: String?
+
+        /// The topic's ID while it is a copy with translated offsets, which no setting marks.
+        var unpromotedID: String?
     }
 
     private static let statusGroup: ByteSlice = "martlet-mirror-status"
@@ -29,22 +33,26 @@ struct MirrorInspection: Sendable {
     private static let confirmationLease = LeaseID(0x6d61_7274_6c65_7421)
     private static let silenceMillisecondsMax = 60_000.0
 
-    private var copies: [(topic: TopicRecord, statuses: OffsetTable?)] = []
+    private var candidates: [(topic: TopicRecord, statuses: OffsetTable?)] = []
     private var checkpoints: [(keyspace: String, stored: ByteSlice?)] = []
 
     init(_ shard: Shard, _ image: MetadataImage) {
         let coordinators = image.coordinators
-        for topic in image.topics where topic.importer == .mirror {
-            guard !coordinators.isEmpty else {
-                if shard.id == .home { copies.append((topic, nil)) }
-                continue
+        for tenant in image.tenancy.tenants {
+            var statuses: OffsetTable?
+            if coordinators.isEmpty {
+                guard shard.id == .home else { break }
+            } else {
+                let id = tenant.id.qualify(id: Self.statusGroup)
+                let position = CoordinatorService.position(of: id, among: coordinators.count)
+                let group = coordinators[position].group
+                guard shard.servingTerm(group) != nil else { continue }
+                statuses = shard.coordinator(group)?.group(id)?.offsets
             }
-            guard let id = image.tenancy.owner(of: topic.name)?.id.qualify(id: Self.statusGroup)
-            else { continue }
-            let position = CoordinatorService.position(of: id, among: coordinators.count)
-            let group = coordinators[position].group
-            guard shard.servingTerm(group) != nil else { continue }
-            copies.append((topic, shard.coordinator(group)?.group(id)?.offsets))
+            for topic in image.topics(of: tenant) where statuses != nil || topic.importer == .mirror
+            {
+                candidates.append((topic, statuses))
+            }
         }
         for record in image.keyspaces where shard.servingTerm(record.group) != nil {
             guard let machine = shard.keyspace(record.group), machine.keyspace.isMirror else {
@@ -60,7 +68,9 @@ struct MirrorInspection: Sendable {
     }
 
     func conditions(atMs now: Int64) -> [Condition] {
-        let topics = copies.compactMap { topic, statuses in
+        let topics = candidates.filter { Self.isCopy($0.topic, $0.statuses) }.compactMap {
+            topic,
+            statuses in
             Self.problem(of: topic, statuses, now).map {
                 Self.condition("topic", topic.name, "is stalled: \($0)")
             }
@@ -97,15 +107,30 @@ struct MirrorInspection: Sendable {
             : "is stalled: no mirror confirms it, and it was last written \(age) ago"
     }
 
+    private static func status(
+        of topic: TopicRecord,
+        partition: Int,
+        in table: OffsetTable?
+    ) -> Status? {
+        table?.offset(of: .init(topic: ByteSlice(topic.name), partition: Int32(partition)))
+            .flatMap { try? BoundedDecoder().decode(Status.self, from: $0.metadata.array) }
+    }
+
+    private static func isCopy(_ topic: TopicRecord, _ table: OffsetTable?) -> Bool {
+        guard topic.importer == nil else { return topic.importer == .mirror }
+        guard let id = status(of: topic, partition: 0, in: table)?.unpromotedID else {
+            return false
+        }
+        return id == KafkaUUID(high: topic.id.high, low: topic.id.low).description
+    }
+
     private static func problem(
         of topic: TopicRecord,
         _ table: OffsetTable?,
         _ now: Int64
     ) -> String? {
-        let name = ByteSlice(topic.name)
         for index in topic.partitions.indices {
-            guard let stored = table?.offset(of: .init(topic: name, partition: Int32(index))),
-                let status = try? BoundedDecoder().decode(Status.self, from: stored.metadata.array)
+            guard let status = status(of: topic, partition: index, in: table)
             else { return "no mirror has reported on it" }
             if let problem = status.problem { return problem }
             guard let silence = silence(of: status, now) else { continue }

@@ -30,6 +30,9 @@ struct VaultTokenRenewal {
     private static let advice =
         "use a periodic orphan token in a regular file, or --encryption-vault-auth"
 
+    /// For the problems that end the renewals.
+    private static let finalAdvice = advice + ", and restart the node"
+
     private let settings: VaultSettings
     private let log: Log
     private let board: ConditionBoard
@@ -50,7 +53,11 @@ struct VaultTokenRenewal {
         return Task {
             var renewal = Self(settings, log: log, board: board)
             if let file, TextFile.isSpecial(file) {
-                return renewal.warn("cannot renew the Vault token", "\(file) can be read only once")
+                return renewal.warn(
+                    "cannot renew the Vault token",
+                    "\(file) can be read only once",
+                    fix: finalAdvice
+                )
             }
             while await renewal.renew() {
                 guard (try? await Task.sleep(for: .seconds(renewal.pauseSeconds))) != nil else {
@@ -73,7 +80,11 @@ struct VaultTokenRenewal {
             let client = try VaultClient(settings)
             let lease = try Self.lease("data", in: await client.call("auth/token/lookup-self", nil))
             guard lease.usesLeft ?? 0 == 0 else {
-                warn("cannot renew the Vault token", "renewals would spend its limited uses")
+                warn(
+                    "cannot renew the Vault token",
+                    "renewals would spend its limited uses",
+                    fix: Self.finalAdvice
+                )
                 return false
             }
             var seconds = lease.ttl ?? 0
@@ -92,7 +103,9 @@ struct VaultTokenRenewal {
             } else {
                 board.set(.vaultToken, to: [])
             }
-            pauseSeconds = min(seconds > 0 ? max(1, seconds / 3) : .max, Self.pauseSecondsMax)
+            // The warning must end soon after the token is replaced.
+            let limit = willExpire ? Self.retrySecondsMax : Self.pauseSecondsMax
+            pauseSeconds = min(seconds > 0 ? max(1, seconds / 3) : .max, limit)
         } catch {
             guard !Task.isCancelled else { return false }
             warn("cannot renew the Vault token", "\(error.failure): \(error.cause)", fix: error.fix)

@@ -25,6 +25,7 @@ final class NodeHealthService: Sendable {
             Task { await monitor.run() },
             Task { await jobs.run(reportingTo: board) },
             Task { await KeyWatch(node: configuration).run(reportingTo: board) },
+            Task { await AddressWatch(node: configuration).run(reportingTo: board) },
             VaultTokenRenewal.start(for: configuration.wrappingKey, log: log, board: board),
         ]
         tasks.withLock { $0 = started }
@@ -56,11 +57,13 @@ extension ConditionBoard {
     func note(_ event: ShardEvent) {
         switch event {
         case .rotFound, .recordsUnreadable: noteDamage()
-        case .snapshotFailed(_, let reason):
-            let finding = "its latest snapshot failed: \(reason)"
+        case .snapshotFailed(let group, let reason):
+            let finding = "a replica's latest snapshot failed: \(reason)"
             let fix = "check the data directory's disk; the journal grows until one succeeds"
-            raise(.snapshots, Condition(.integrity, .warning, finding, fix: fix), forMinutes: 15)
-        case .snapshotTaken, .snapshotInstalled: set(.snapshots, to: [])
+            let condition = Condition(.integrity, .warning, finding, fix: fix)
+            raise(.snapshot(group), condition, forMinutes: 15)
+        case .snapshotTaken(let group, _), .snapshotInstalled(let group, _):
+            set(.snapshot(group), to: [])
         default: return
         }
     }
@@ -68,7 +71,9 @@ extension ConditionBoard {
     /// It outlasts the repair, because the disk is still suspect.
     func noteDamage() {
         let finding = "a checksum of stored data failed in the last hour"
-        let fix = "check the node's log and replace its disk; see docs/operations/damaged-data.md"
+        let fix =
+            "start any nodes that are down, then check this one's log and replace its disk; "
+            + "see docs/operations/damaged-data.md"
         raise(.damage, Condition(.integrity, .critical, finding, fix: fix), forMinutes: 60)
     }
 }
