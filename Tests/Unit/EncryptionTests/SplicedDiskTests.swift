@@ -47,6 +47,18 @@ import Testing
         }
     }
 
+    @Test func damageSparesTheEarlierEntriesOfAnEncryptedBatch() throws {
+        let story = try SplicedStory(seed: 1)
+        try story.append(0, lengths: [50_000, 50_000, 50_000])
+        #expect(try story.wrongSegments() == [])
+        for file in story.rig.raw.files where story.rig.stored(file.path).count > 150_000 {
+            story.rig.raw.file(at: file.path)?.rot(at: 145_000, bit: 0)
+        }
+        let read = try story.disk.read(story.disk.open(story.path(0), .read), at: 0, count: 200_000)
+        let isIntact = story.contents[0].starts(with: read)
+        #expect(read.count == 100_015 && isIntact)
+    }
+
     @Test func aCorruptJournalFileGetsNoMoreReferences() throws {
         let story = try SplicedStory(seed: 0)
         try story.append(0, lengths: [1_000])

@@ -34,13 +34,16 @@ public final class ExtentFiles<Storage: Disk> {
         var rest = extents[...]
         while let number = rest.first?.file, let file = try open(number) {
             defer { disk.close(file) }
-            let run = rest.prefix { $0.file == number }
+            var run = rest.prefix { $0.file == number }
             rest = rest.dropFirst(run.count)
             // Other groups' entries lie in between, which defeats the kernel's readahead.
             for extent in run { disk.prefetch(file, in: extent.storedRange(under: cipher)) }
-            for extent in run {
-                guard let bytes = try read(extent, from: file) else { return contents }
-                contents.append(bytes)
+            while !run.isEmpty {
+                let (span, count) = JournalExtent.span(startOf: run, under: cipher)
+                let parts = try read(run.prefix(count), within: span, from: file)
+                contents += parts
+                guard parts.count == count else { return contents }
+                run = run.dropFirst(count)
             }
         }
         return contents
@@ -92,6 +95,24 @@ public final class ExtentFiles<Storage: Disk> {
         for range in ranges where range.overlaps(whole) {
             _ = try disk.punchHole(file, in: range.clamped(to: whole))
         }
+    }
+
+    /// Reads extents together, or if their span is damaged, those before the damage.
+    private func read(
+        _ extents: ArraySlice<JournalExtent>,
+        within span: JournalExtent,
+        from file: FileID
+    ) throws(DiskError) -> [ByteSlice] {
+        if let bytes = try read(span, from: file) {
+            let start = span.range.lowerBound
+            return extents.map { bytes[$0.range.lowerBound - start..<$0.range.upperBound - start] }
+        }
+        var intact: [ByteSlice] = []
+        for extent in extents.dropLast() {
+            guard let bytes = try read(extent, from: file) else { break }
+            intact.append(bytes)
+        }
+        return intact
     }
 
     private func read(_ extent: JournalExtent, from file: FileID) throws(DiskError) -> ByteSlice? {

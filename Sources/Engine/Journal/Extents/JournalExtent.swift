@@ -46,6 +46,26 @@ public struct JournalExtent: Sendable {
         return bodyPosition + stored.lowerBound..<bodyPosition + stored.upperBound
     }
 
+    /// Joins the leading extents that share encrypted records, so that each record is decrypted once.
+    static func span(
+        startOf extents: ArraySlice<JournalExtent>,
+        under cipher: (any BatchCipher)?
+    ) -> (span: JournalExtent, count: Int) {
+        var (span, count) = (extents[extents.startIndex], 1)
+        for next in extents.dropFirst() {
+            guard next.body == span.body, next.range.lowerBound >= span.range.upperBound,
+                next.storedRange(under: cipher).overlaps(span.storedRange(under: cipher))
+            else { break }
+            span.range = span.range.lowerBound..<next.range.upperBound
+            count += 1
+        }
+        return (span, count)
+    }
+
+    private var body: (UInt64, UInt64, UInt64, Int, Int) {
+        (file, salt, batch, bodyPosition, bodyBytes)
+    }
+
     public func encode(into writer: inout ByteWriter) {
         for number in [file, salt, batch] { writer.integer(number) }
         for number in [bodyPosition, bodyBytes, range.lowerBound, range.count] {
