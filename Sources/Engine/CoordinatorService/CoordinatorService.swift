@@ -11,7 +11,7 @@ internal import MartletSessions
 /// A coordinator is loaded from its replicated state once this node serves its Raft group, and resigns
 /// when the term changes. A key, which is a consumer group ID or a transactional ID, maps to the same
 /// coordinator on every node and forever. Requests must be submitted on the key's ``owner(of:)``, while
-/// only the home shard knows all leaders and calls other nodes.
+/// only the home shard knows all leaders.
 public final class CoordinatorService {
     /// Work on some shard, which must call its second argument exactly once.
     public typealias Work<Value> = @Sendable (CoordinatorService, @escaping (Value) -> Void) -> Void
@@ -44,9 +44,8 @@ public final class CoordinatorService {
 
     public var peers: TransactionPeers { TransactionPeers(service: self) }
 
-    /// Serves transaction requests and the commit barrier to all nodes; call it once, on the home shard.
+    /// Serves the commit barrier to all nodes; call it once, on the home shard.
     public func servePeers() {
-        host.peers.serve(TransactionPeerRequest.self, peers.serve)
         host.peers.serve(BarrierRequest.self) { [self] request, reply in
             host.call(
                 shard.owner(of: request.coordinator),
@@ -84,7 +83,7 @@ public final class CoordinatorService {
         coordinator(for: key).map(shard.owner) ?? .home
     }
 
-    /// On the home shard, the node that leads the coordinator of a key, if one is known.
+    /// On the home shard or the key's owner, the node that leads its coordinator, if one is known.
     public func leader(for key: ByteSlice) -> NodeID? {
         coordinator(for: key).flatMap { shard.leader(of: $0)?.node }
     }

@@ -4,12 +4,15 @@ internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSessions
 
 /// Delivers one coordinator's commit and abort markers during one term.
 ///
 /// A marker goes to the leader of each partition of the transaction, and to the coordinator of each
 /// consumer group with offsets in it. It is resent until all of them have it in their logs.
 final class MarkerSender {
+    private typealias Leaders = [GroupID: NodeID]
+
     private struct Delivery {
         let markers: TransactionMarkers
         var partitions: [TopicPartition]
@@ -62,19 +65,36 @@ final class MarkerSender {
     private func attempt(_ id: ByteSlice) {
         guard let delivery = deliveries[id] else { return }
         deliveries[id]?.pendingCount = 1
-        log.host.call(.home) { [term] home, reply in
+        let logs = delivery.partitions.map(log.host.group)
+        let coordinators = delivery.groups.map(service.coordinator)
+        findLeaders(of: (logs + coordinators).compactMap { $0 }) { [weak self, term] leaders in
             var batches = MarkerBatches(delivery.markers, term: term)
-            for partition in delivery.partitions {
-                if let group = home.host.group(of: partition) {
-                    batches.add(partition, for: home.shard.leader(of: group)?.node)
+            for (partition, group) in zip(delivery.partitions, logs) {
+                if let group {
+                    batches.add(partition, for: leaders[group])
                 } else {
                     batches.unknown.append(partition)
                 }
             }
-            for group in delivery.groups { batches.add(group, for: home.leader(for: group)) }
-            reply(batches)
-        } completion: { [weak self] (batches: MarkerBatches) in
+            for (group, coordinator) in zip(delivery.groups, coordinators) {
+                batches.add(group, for: coordinator.flatMap { leaders[$0] })
+            }
             self?.send(batches, of: delivery.markers)
+        }
+    }
+
+    /// Asks the shards that own the groups, because the home shard would be a bottleneck.
+    private func findLeaders(of groups: [GroupID], completion: @escaping (Leaders) -> Void) {
+        let parts = Dictionary(grouping: groups, by: log.shard.owner).sorted { $0.key < $1.key }
+        let results = ResultCollector<Leaders>(count: parts.count) { found in
+            completion(found.reduce(into: [:]) { $0.merge($1) { first, _ in first } })
+        }
+        for (slot, (shard, owned)) in parts.enumerated() {
+            log.host.call(shard) { owner, reply in
+                reply(owned.reduce(into: [:]) { $0[$1] = owner.shard.leader(of: $1)?.node })
+            } completion: { (leaders: Leaders) in
+                results.set(leaders, at: slot)
+            }
         }
     }
 

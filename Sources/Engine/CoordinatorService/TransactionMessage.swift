@@ -85,6 +85,9 @@ extension TransactionPeerRequest: PeerMethod {
     /// The first byte of a response; that of a request is its `Kind`.
     private static let responseKind: UInt8 = 0
 
+    /// The first bytes of its requests and responses.
+    public static let noteKinds = [responseKind] + Kind.allCases.map(\.rawValue)
+
     public func accepts(_ response: Response) -> Bool { response.codes.count == targetCount }
 
     public static func encode(_ call: PeerCall<Self>, into writer: inout ByteWriter) {

@@ -17,21 +17,21 @@ public struct TransactionPeers {
         _ request: TransactionPeerRequest,
         completion: @escaping Completion
     ) {
-        send(request, to: nil, completion: completion)
-    }
-
-    /// Sends a request through the home shard: to `node`, or for nil to its coordinator's leader.
-    func send(_ request: TransactionPeerRequest, to node: NodeID?, completion: @escaping Completion)
-    {
-        let work: CoordinatorService.Work<TransactionPeerResponse> = { home, reply in
-            guard let node = node ?? home.leader(for: request.identity.transactionalID) else {
+        let id = request.identity.transactionalID
+        let work: CoordinatorService.Work<TransactionPeerResponse> = { owner, reply in
+            guard let node = owner.leader(for: id) else {
                 return reply(TransactionPeerResponse(.coordinatorNotAvailable, to: request))
             }
-            home.host.peers.call(request, at: node) {
-                reply($0 ?? TransactionPeerResponse(.networkException, to: request))
-            }
+            owner.peers.send(request, to: node, completion: reply)
         }
-        service.host.call(.home, work, completion: completion)
+        service.host.call(service.owner(of: id), work, completion: completion)
+    }
+
+    func send(_ request: TransactionPeerRequest, to node: NodeID, completion: @escaping Completion)
+    {
+        service.host.peers.call(request, at: node) {
+            completion($0 ?? TransactionPeerResponse(.networkException, to: request))
+        }
     }
 
     /// Executes a request on the shards of this node that it concerns.

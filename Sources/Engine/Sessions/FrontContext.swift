@@ -75,6 +75,7 @@ public struct FrontContext {
         logins.hashing.attach(workers)
         peers = PeerRPC(
             node: shard.node,
+            shard: shard.id,
             boots: shard.boots,
             clock: clock,
             transmit: { shard.send($0, to: $1) },

@@ -42,7 +42,7 @@ public final class KafkaFront: ProtocolFront {
         retention = RetentionScheduler(context: context)
         endpointRecovery = EndpointRecovery(context: context)
         context.router.attach(self)
-        if context.isHome { context.servePeers() }
+        context.servePeers()
     }
 
     /// Returns the factory for the fronts of one node.

@@ -20,19 +20,25 @@ private struct Echo: PeerRequest {
 private final class Network: MartletEnvironment.Clock {
     var now = Instant.zero
     var notes: [ByteSlice] = []
+    var forwarded: [ShardID: ByteSlice] = [:]
     var results: [UInt8?] = []
     lazy var caller = start(1)
     lazy var server = start(2)
 
-    func start(_ node: UInt64, boots: UInt64 = 1) -> PeerRPC {
+    func start(_ node: UInt64, shard: Int = 0, boots: UInt64 = 1) -> PeerRPC {
         let rpc = PeerRPC(
             node: NodeID(node),
+            shard: ShardID(shard),
             boots: boots,
             clock: self,
             transmit: { note, _ in self.notes.append(note) },
             requestTurn: {}
         )
-        rpc.serve(Echo.self) { $1($0) }
+        rpc.serve(Echo.self) {
+            $1($0)
+        } forwardingResponses: { note, _, shard in
+            self.forwarded[shard] = note
+        }
         return rpc
     }
 
@@ -67,6 +73,17 @@ private final class Network: MartletEnvironment.Clock {
         network.timeOut()
         let expected: [UInt8?] = [losses < 3 ? 5 : nil]
         #expect(network.results == expected)
+    }
+
+    @Test func aResponseReachesOnlyTheShardThatCalled() {
+        network.call(5)
+        network.notes = []
+        let other = network.start(1, shard: 3)
+        other.call(Echo(7), at: NodeID(2)) { network.results.append($0?.value) }
+        network.answer()
+        #expect(network.results.isEmpty)
+        other.receive(network.forwarded[ShardID(3)] ?? .empty, from: NodeID(2))
+        #expect(network.results == [7])
     }
 
     @Test func responsesThatAreUnfitLateOrFromAnotherNodeAreIgnored() {

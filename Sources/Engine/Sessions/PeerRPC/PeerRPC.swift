@@ -5,7 +5,7 @@ public import MartletModel
 /// One shard's endpoint for messages, calls and streams between the fronts and features of two nodes.
 ///
 /// Notes may be lost, duplicated or late. Any shard can send them, but most arrive on the home shard, so
-/// methods are served and called there. The type does no I/O, and is deterministic given its clock.
+/// most methods are served and called there. The type does no I/O, and is deterministic given its clock.
 public final class PeerRPC {
     /// How long each attempt of a call waits for the response.
     static let attemptNanoseconds: UInt64 = 2_000_000_000
@@ -34,6 +34,7 @@ public final class PeerRPC {
 
     init(
         node: NodeID,
+        shard: ShardID,
         boots: UInt64,
         clock: any Clock,
         transmit: @escaping (ByteSlice, NodeID) -> Void,
@@ -43,7 +44,7 @@ public final class PeerRPC {
         self.clock = clock
         self.transmit = transmit
         self.requestTurn = requestTurn
-        pending = PendingCalls(boots: boots)
+        pending = PendingCalls(shard: shard, boots: boots)
     }
 
     /// Sets the only handler of a kind of message.
@@ -65,12 +66,24 @@ public final class PeerRPC {
         _ type: Method.Type,
         _ execute: @escaping (Method, _ reply: @escaping (Method.Response) -> Void) -> Void
     ) {
+        serve(type, execute, forwardingResponses: { _, _, _ in })
+    }
+
+    /// Serves a method that every shard calls; `forward` must pass a note to that shard's `receive`.
+    public func serve<Method: PeerMethod>(
+        _ type: Method.Type,
+        _ execute: @escaping (Method, _ reply: @escaping (Method.Response) -> Void) -> Void,
+        forwardingResponses forward: @escaping (_ note: ByteSlice, NodeID, ShardID) -> Void
+    ) {
         servers[type.kind] = Server(execute: execute)
         handle(PeerCall<Method>.self) { [self] call, peer in
             switch call {
             case .request(let id, let request):
                 execute(request) { self.send(PeerCall<Method>.response(id: id, $0), to: peer) }
-            case .response(let id, _): pending.deliver(call, from: peer, to: id)
+            case .response(let id, _):
+                let origin = PendingCalls.origin(of: id)
+                guard origin == pending.shard else { return forward(call.encoded, peer, origin) }
+                pending.deliver(call, from: peer, to: id)
             }
         }
     }

@@ -16,8 +16,15 @@ public final class PendingCalls {
     private var calls: [UInt64: Call] = [:]
     private var counts: [ObjectIdentifier: Int] = [:]
     private var lastID: UInt64
+    let shard: ShardID
 
-    init(boots: UInt64) { lastID = boots << 40 }
+    init(shard: ShardID, boots: UInt64) {
+        self.shard = shard
+        lastID = boots << 40
+    }
+
+    /// The shard that began a call, which is the highest byte of its ID.
+    static func origin(of id: UInt64) -> ShardID { ShardID(Int(id >> 56)) }
 
     /// Returns a number above all that this shard has returned, even before a restart.
     public func makeID() -> UInt64 {
@@ -31,7 +38,7 @@ public final class PendingCalls {
         let eventType = ObjectIdentifier(type)
         guard counts[eventType, default: 0] < limit else { return nil }
         counts[eventType, default: 0] += 1
-        let id = makeID()
+        let id = UInt64(shard.number) << 56 | makeID() & (UInt64.max >> 8)
         calls[id] = Call(eventType: eventType) { id, input in
             step(id, input.flatMap { event, node in (event as? Event).map { ($0, node) } })
         }

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletCoordinatorService
+internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
@@ -7,8 +8,15 @@ internal import MartletSessions
 extension HandlerContext {
     var peers: PeerRPC { environment.peers }
 
-    /// Serves the Kafka front's peer methods; the home shard calls it once.
+    /// Serves the Kafka front's peer methods; each shard calls it once.
     func servePeers() {
+        shard.controlPlane.inbox.localNoteKinds += TransactionPeerRequest.noteKinds
+        peers.serve(TransactionPeerRequest.self, coordinators.peers.serve) {
+            [self] note, peer, origin in
+            guard origin.number < router.shardCount else { return }
+            router.send(to: origin) { $0.context.peers.receive(note, from: peer) }
+        }
+        guard isHome else { return }
         coordinators.servePeers()
         peers.serve(QuorumQuery.self) { $1(.init(quorum: QuorumHandler(context: self).quorum)) }
         peers.serve(ImportQuery.self, ImportGuard(context: self).inspect)
