@@ -51,6 +51,7 @@ struct NodeRegistration {
         let hasMoved = hasLeftRecordedAddress(in: image)
         if leader != nil, !shard.controlPlane.cluster.isReplaying {
             proposeAddress(to: shard, image, hasMoved: hasMoved)
+            if !hasMoved { proposeSecureScheme(to: shard, image) }
         }
         if leader != nil, !hasMoved, let level = shard.controlPlane.upgrade.levelToRegister {
             var record = record
@@ -98,6 +99,14 @@ struct NodeRegistration {
         if hasMoved || !isTaken {
             shard.propose(.memberUpdated(record.id, peerURLs: isTaken ? [] : peerURLs))
         }
+    }
+
+    /// Corrects the URL of a member that was added before peer TLS was turned on.
+    private func proposeSecureScheme(to shard: Shard, _ image: MetadataImage) {
+        guard let configured = peerURLs.first, configured.hasPrefix("https://"),
+            image.member(record.id)?.peerURLs == ["http" + configured.dropFirst("https".count)]
+        else { return }
+        shard.propose(.memberUpdated(record.id, peerURLs: [configured]))
     }
 
     private mutating func firstReport(of event: RuntimeEvent) -> RuntimeEvent? {

@@ -3,11 +3,11 @@
 import grpc
 import pytest
 
-from harness import rpc, wait_until
+from harness import Authority, rpc, wait_until
 from ports import free_port
 
 
-def restart_with(cluster, ports, names_joiners=False, flags=()):
+def restart_with(cluster, ports, names_joiners=False, flags=(), scheme="http"):
     def entries(nodes):
         return ",".join(f"{node.name}={node.peer}" for node in nodes)
 
@@ -24,7 +24,7 @@ def restart_with(cluster, ports, names_joiners=False, flags=()):
     def are_recorded():
         members = client.cluster.MemberList(rpc.MemberListRequest()).members
         return {m.name: list(m.peerURLs) for m in members} == {
-            n.name: [f"http://{n.peer}"] for n in cluster.nodes
+            n.name: [f"{scheme}://{n.peer}"] for n in cluster.nodes
         }
 
     wait_until(are_recorded, "the new addresses", ignore=grpc.RpcError)
@@ -37,6 +37,16 @@ def test_founders_take_new_and_each_others_addresses(make_cluster):
     first, second, _ = (node.ports["peer"] for node in cluster.nodes)
     restart_with(cluster, [second, first, free_port()], flags=["--peer-addresses", f"N2=127.0.0.1:{first}"])
     wait_until(lambda: "unknown=N2" in cluster.nodes[0].log, "a warning about the misspelt name")
+
+
+def test_peer_urls_follow_when_tls_is_turned_on(make_cluster):
+    cluster = make_cluster(2)
+    cluster.join()
+    cluster.etcd().put(b"k", b"v")
+    authority = Authority(cluster.folder, "peers")
+    cert, key = authority.issue("peer")
+    flags = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-ca-file", authority.cert]
+    restart_with(cluster, [node.ports["peer"] for node in cluster.nodes], flags=flags, scheme="https")
 
 
 @pytest.mark.long
