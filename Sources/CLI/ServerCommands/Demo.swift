@@ -44,6 +44,7 @@ struct Demo: AsyncParsableCommand {
                 running in
                 let sample = Self.sampleLoad(for: planned, admin: admin)
                 loading = Task { [load, text = banner(running, admin: admin)] in
+                    for node in running { await node.waitForNewestLevel() }
                     await sample.secure()
                     guard !Task.isCancelled else { return }
                     print(text)

@@ -1,8 +1,10 @@
 internal import MartletBackupService
 internal import MartletCacheFront
+internal import MartletController
 internal import MartletDiagnostics
 internal import MartletEnvironment
 internal import MartletGroups
+internal import MartletNodeClient
 internal import NIOCore
 public import MartletNodeSettings
 internal import MartletOIDC
@@ -175,6 +177,17 @@ public final class Node: Sendable {
         log.tell(configuration.memory.logRecord)
         for damage in storage.shards.flatMap(\.damages) {
             log.tell(LogRecord(.error, "found corrupt data on disk", [.text("what", "\(damage)")]))
+        }
+    }
+
+    /// Waits until this node knows that all members have every feature, or the task is cancelled.
+    public func waitForNewestLevel() async {
+        let node = configuration.localNode(home: host.shards[ShardID.home.number])
+        while !Task.isCancelled {
+            if let image = await node.metadata(), image.haveAllStarted, image.level == .newest {
+                return
+            }
+            try? await Task.sleep(for: .milliseconds(20))
         }
     }
 

@@ -11,7 +11,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 from playwright.sync_api import expect
 
-from harness import MARTLET, EtcdClient, Process, consume, wait_until
+from harness import MARTLET, EtcdClient, Process, consume, run, wait_until
 from harness.admin import AdminAPI, APIError, basic
 from harness.console import Console, chromium
 from ports import FIXTURE_PORTS, PORTS, release_port, reserve_port
@@ -55,6 +55,9 @@ def test_the_demo_fills_itself(base_port, tmp_path):
         EtcdClient(f"127.0.0.1:{base_port}", keyspace="warehouse") as warehouse,
     ):
         wait_until(lambda: f"http://127.0.0.1:{base_port + 3}/\n" in process.log, "the console's URL")
+        status = run(MARTLET, *f"cluster upgrade status -o json --endpoints 127.0.0.1:{base_port}".split())
+        levels = json.loads(status.stdout)
+        assert levels["level"] == levels["newest_level"]
         for client, prefix, is_live in [
             (default, b"/services/", lambda key: key.lease),
             (default, b"/flags/", lambda key: key.version > 2),
