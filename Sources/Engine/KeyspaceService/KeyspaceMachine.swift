@@ -94,7 +94,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes, inspect({ $0.byteCount }) > limit {
-            quota.check(keyspace, after: header.kind, limit)
+            quota.noteExcess(after: header.kind, alarms: keyspace.alarms)
         }
         if header.kind == .expireLeases {
             counters.leasesExpired += UInt64(leaseCount - keyspace.leaseCount)

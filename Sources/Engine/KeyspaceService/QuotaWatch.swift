@@ -11,9 +11,8 @@ struct QuotaWatch {
     private(set) var isExceeded = false
     private var retryAt = Tick.zero
 
-    mutating func check(_ keyspace: borrowing Keyspace, after kind: CommandKind, _ quotaBytes: Int)
-    {
-        guard keyspace.byteCount > quotaBytes, !keyspace.alarms.isShortOfSpace else { return }
+    mutating func noteExcess(after kind: CommandKind, alarms: AlarmTable) {
+        guard !alarms.isShortOfSpace else { return }
         if kind == .put || kind == .txn || kind == .largeTxn || kind == .mirrorTxn
             || kind == .leaseGrant
         {
