@@ -37,7 +37,7 @@ extension ErrorMapping {
 
     static let kafkaUsersInKeyspace = GRPCStatus(
         .invalidArgument,
-        "martlet: Kafka users belong to the whole cluster: omit the keyspace, or manage the "
+        "martlet: these users belong to the whole cluster: omit the keyspace, or manage the "
             + "keyspace's own users with etcdctl user"
     )
 }
