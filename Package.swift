@@ -116,8 +116,9 @@ let table = """
                         JSON KafkaWire Keyspace KeyspaceModel Model RaftCore Sessions Streams
                         Tiering UserInput
     Diagnostics         Administration Bytes Compression Controller CoordinatorService Coordinators
-                        DiagnosticReports Doctor Environment Groups JSON Keyspace KeyspaceModel
-                        Model Sessions Streams Telemetry DequeModule | NodeRuntime SystemEnvironment
+                        DiagnosticReports Doctor Environment Groups JSON KafkaWire Keyspace
+                        KeyspaceModel Model Sessions Streams Telemetry UserInput DequeModule |
+                        NodeRuntime SystemEnvironment
     Doctor              Bytes ClientCore Compression Controller DiagnosticReports EtcdWire
                         KeyspaceModel Model Streams |
     HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
@@ -263,8 +264,7 @@ let layers = [
 
 /// What the fuzz targets use, with everything below it.
 let fuzzed = """
-    Backup CacheStore Client DNSWire Diagnostics Encryption EtcdHTTP EtcdSnapshot KafkaTunnel
-    Metering NodeSettings Schemas SystemEnvironment XDSProtocol XML NIOCore NIOEmbedded
+    ClusterCommands StreamCommands ArgumentParser NIOCore NIOEmbedded
     """
 
 /// The packages on GitHub, and the products that the table takes from each.

@@ -57,7 +57,7 @@ public struct FuzzTarget: Sendable {
         + forwardingTargets + peerMethodTargets + tunnelTargets + meteringTargets + metricsTargets
         + tracingTargets
         + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
-        + schemaTargets + schemaFrameTargets
+        + schemaTargets + schemaFrameTargets + fileTargets + referenceTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.

@@ -29,8 +29,9 @@ struct PropertiesFile {
     /// The entries that have not been taken.
     private(set) var entries: [String: Entry] = [:]
 
-    init(path: String) throws(CLIError) {
-        let bytes = try TextFile.bytes(path)
+    init(path: String) throws(CLIError) { try self.init(TextFile.bytes(path), path: path) }
+
+    init(_ bytes: [UInt8], path: String) throws(CLIError) {
         var text = TextFile.decode(bytes)
         // Java's own encoding for these files is ISO 8859-1.
         if text.unicodeScalars.contains("\u{fffd}") {
