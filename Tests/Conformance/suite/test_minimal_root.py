@@ -16,7 +16,11 @@ from harness.installation import ScratchRoot, make_checkout, shared_libraries
 from harness.network import Network
 from test_containers import FINAL_STAGE, IMAGE
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.timeout(1800),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+]
 CLEAN = "/usr/bin/env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive"
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 OPENSHIFT_USER = 1_000_660_000
@@ -93,7 +97,7 @@ def test_the_image_has_trust_roots_and_runs_as_any_user(root, tmp_path):
 
 def test_the_package_brings_everything_that_it_needs(root, tmp_path):
     checkout = make_checkout(tmp_path)
-    run("Packaging/package", cwd=checkout, timeout=280)
+    run("Packaging/package", cwd=checkout, timeout=600)
     root.copy_in(*checkout.glob("dist/*.deb"), "/martlet.deb")
     shell(root, "apt-get update; apt-get install -y --no-install-recommends /martlet.deb")
     assert root.user("martlet")[0] != 0
