@@ -15,8 +15,8 @@ public final class BackupMetrics: Sendable {
         var uploadedBytes: UInt64 = 0
         var failure: (error: BackupError, at: ContinuousClock.Instant, isOfPoll: Bool)?
 
-        /// When the scheduled backup that is due will be late.
-        var overdueAt: ContinuousClock.Instant?
+        /// Since when a scheduled backup may be due, and how long it may take.
+        var due: (since: ContinuousClock.Instant, limit: Duration)?
     }
 
     /// How long a failure is reported, because the next backup may succeed on another node.
@@ -40,7 +40,9 @@ public final class BackupMetrics: Sendable {
         noteExisting(summary)
         values.withLock {
             $0.completed += 1
-            ($0.failure, $0.overdueAt) = (nil, nil)
+            $0.failure = nil
+            // The store can still hang before the schedule's next poll.
+            $0.due?.since = .now
             $0.uploadedBytes += UInt64(summary.uploadedBytes)
         }
     }
@@ -55,15 +57,15 @@ public final class BackupMetrics: Sendable {
 
     /// Notes that a scheduled backup should finish within `limit`, or for nil that none is due.
     func noteDue(within limit: Duration?) {
-        let deadline = limit.map { ContinuousClock.now + $0 }
         values.withLock {
-            $0.overdueAt = deadline == nil ? nil : $0.overdueAt ?? deadline
-            if deadline == nil, $0.failure?.isOfPoll == true { $0.failure = nil }
+            let since = $0.due?.since ?? .now
+            $0.due = limit.map { (since, $0) }
+            if limit == nil, $0.failure?.isOfPoll == true { $0.failure = nil }
         }
     }
 
     /// Leaves the schedule's problems to the new leader, which tries at once.
-    func noteHandover() { values.withLock { ($0.failure, $0.overdueAt) = (nil, nil) } }
+    func noteHandover() { values.withLock { ($0.failure, $0.due) = (nil, nil) } }
 
     public var condition: Condition? {
         let values = values.withLock { $0 }
@@ -72,8 +74,8 @@ public final class BackupMetrics: Sendable {
             let fix = "\(error.fix); then run 'martlet backup create'"
             return Condition(.backups, .warning, finding, fix: fix)
         }
-        guard let deadline = values.overdueAt, deadline < .now else { return nil }
-        let fix = "see its progress with 'martlet backup jobs', and check that the store responds"
+        guard let due = values.due, due.since + due.limit < .now else { return nil }
+        let fix = "check that the store responds, then see the progress with 'martlet backup jobs'"
         return Condition(.backups, .warning, "a scheduled backup is overdue", fix: fix)
     }
 

@@ -60,7 +60,6 @@ struct BackupScheduler {
                     pause = progress.isCancelled ? interval : min(interval, Self.retryMax)
                     continue
                 }
-                jobs.metrics.noteDue(within: limit)
                 try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }
