@@ -26,14 +26,10 @@ extension Journal {
     public func drop(_ groups: [DroppedGroup]) throws(StorageError) -> Bool {
         try checkAlive()
         var batch = JournalBatch()
-        for dropping in groups {
+        for dropping in groups where !dropped.contains(dropping.group) {
             let group = dropping.group
-            lastStates[group] = nil
-            damagedGroups.remove(group)
-            guard !dropped.contains(group), holdsEntries(of: group) || lastMarks[group] != nil
-            else {
-                continue
-            }
+            guard holdsEntries(of: group) || lastMarks[group] != nil || lastStates[group] != nil
+            else { continue }
             batch.marks.append(JournalMark(ofDropped: group, in: dropping.change))
         }
         if !batch.marks.isEmpty {
@@ -45,16 +41,19 @@ extension Journal {
             try sync()
             dropped.formUnion(batch.marks.map(\.group))
         }
-        for dropping in groups { released[dropping.group] = LogIndex(.max) }
+        for dropping in groups {
+            lastStates[dropping.group] = nil
+            damagedGroups.remove(dropping.group)
+            released[dropping.group] = LogIndex(.max)
+        }
         try dropFiles()
         forgetDropped(among: Set(groups.map(\.group)))
         return true
     }
 
-    /// Discards the tombstones of those `groups` that no longer have entries in any file.
+    /// Stops repeating the tombstones of those `groups` that no longer have entries in any file.
     func forgetDropped(among groups: Set<GroupID>) {
         for group in groups.sorted() where !holdsEntries(of: group) {
-            dropped.remove(group)
             lastMarks[group] = nil
             released[group] = nil
         }
@@ -62,16 +61,18 @@ extension Journal {
 
     /// Writes a reset mark for each dropped group that `batch` recreates, voiding its old records.
     func beginAnew(groupsIn batch: JournalBatch) throws(StorageError) {
-        let written = batch.states.map(\.group) + batch.marks.map(\.group)
-        for group in Set(written).intersection(dropped).sorted() {
-            var beginning = JournalBatch()
-            beginning.marks = [JournalMark(ofReturned: group)]
-            try write(whole: RecordCodec.encode(beginning))
-            dropped.remove(group)
-            lastMarks[group] = JournalMark(ofReturned: group)
-            released[group] = nil
-            for place in files.indices { files[place].lastIndexes[group] = nil }
-        }
+        for state in batch.states where dropped.contains(state.group) { try reset(state.group) }
+        for mark in batch.marks where dropped.contains(mark.group) { try reset(mark.group) }
+    }
+
+    private func reset(_ group: GroupID) throws(StorageError) {
+        var beginning = JournalBatch()
+        beginning.marks = [JournalMark(ofReturned: group)]
+        try write(whole: RecordCodec.encode(beginning))
+        dropped.remove(group)
+        lastMarks[group] = JournalMark(ofReturned: group)
+        released[group] = nil
+        for place in files.indices { files[place].lastIndexes[group] = nil }
     }
 
     private func holdsEntries(of group: GroupID) -> Bool {

@@ -68,7 +68,7 @@ public final class Journal<Storage: Disk> {
     /// This is empty after a restart. A marked snapshot may be corrupt, so the caller must read it
     /// and call `release` again.
     var released: [GroupID: LogIndex] = [:]
-    /// The dropped groups that still have entries in some file.
+    /// The dropped groups whose tombstones may still be in some file.
     var dropped: Set<GroupID> = []
 
     /// The number of the oldest file to keep, or zero before any file has been released.

@@ -114,6 +114,26 @@ import Testing
         #expect(group.state?.term == Term(9))
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func aGroupWithoutEntriesIsDroppedAndCanReturn(hasSnapshot: Bool, returns: Bool) throws {
+        func vote(in term: UInt64) -> JournalBatch {
+            var batch = JournalBatch()
+            let state = JournalState(term: Term(term), votedFor: 1, commitIndex: .zero)
+            batch.states = [JournalGroupState(group: GroupID(2), state: state)]
+            return batch
+        }
+        let journal = try open().journal
+        try journal.write(vote(in: 2))
+        if hasSnapshot { try journal.write(mark(2, 5)) }
+        #expect(try journal.drop([DroppedGroup(GroupID(2), in: 3)]))
+        if returns {
+            try journal.write(vote(in: 9))
+            try journal.write(mark(2, 7))
+        }
+        let group = try #require(try recovered().first { $0.group == GroupID(2) })
+        #expect(returns ? !group.isDropped && group.state?.term == Term(9) : group.isDropped)
+    }
+
     @Test func aFullDiskDoesNotKnowIt() throws {
         let journal = try open().journal
         try journal.write(batch(entry(2, 1)))
