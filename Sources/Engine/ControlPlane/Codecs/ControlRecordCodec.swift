@@ -212,6 +212,9 @@ enum ControlRecordCodec {
         for _ in 0..<(try count(from: &reader, limit: Controller.keyspacesMax)) {
             keyspaces.append(try keyspace(from: &reader))
         }
+        guard Set(keyspaces.map(\.group)).count == keyspaces.count else {
+            throw .malformed("two keyspaces share a group")
+        }
         // Images of before members could change end here.
         guard !reader.isAtEnd else { return MetadataImage(nodes: nodes, keyspaces: keyspaces) }
         let members = try members(from: &reader)
