@@ -67,7 +67,7 @@ final class TieringContext {
     var now: Instant { environment.clock.now }
     var wallTime: Int64 { environment.wallClock.milliseconds }
 
-    /// A lower bound of the store's clock; nil until a probe has read it.
+    /// A lower bound of the store's clock, up to this clock's drift; nil until a probe has read it.
     var storeTime: Int64? {
         storeClock.map { $0.time + Int64((now.number - $0.at.number) / 1_000_000) }
     }

@@ -10,6 +10,7 @@ internal import MartletTiering
 /// An object must also outlast its last reference by the grace period, and manifests must catch up.
 final class TieringCheck: SimulationComponent, Workload {
     static let manifestKey = ManifestKey(secret: "secret", wrapped: "wrapped")
+    static let probeNanoseconds: UInt64 = 3_000_000_000
     private static let interval: UInt64 = 50_000_000
 
     /// An object of another cluster, in a generation that would be garbage in this one.
@@ -79,8 +80,10 @@ final class TieringCheck: SimulationComponent, Workload {
         let delay =
             UInt64(options.deletionDelayMilliseconds)
             * (1_000_000_000_000 / (1_000_000 + max(250_000, UInt64(options.clockDrift))))
+        // A node extrapolates the store's clock from its last probe, which may precede the period.
+        let lead = Self.probeNanoseconds * options.clockDrift / (1_000_000 + options.clockDrift)
         for key in deleted {
-            guard let time = lastReferenced[key], now < time + delay else { continue }
+            guard let time = lastReferenced[key], now + lead < time + delay else { continue }
             throw Violation(.tiering, "\(key) was deleted within its grace period")
         }
     }
