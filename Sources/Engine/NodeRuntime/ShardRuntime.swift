@@ -98,7 +98,11 @@ public final class ShardRuntime {
         registration?.proposeFounders(to: shard)
     }
 
-    deinit { peers.close() }
+    deinit {
+        peers.close()
+        routes.close()
+        for front in fronts { front.close() }
+    }
 
     /// Returns this shard's front of the given type, which must have been registered.
     public func front<Front: ProtocolFront>(_ type: Front.Type) -> Front {

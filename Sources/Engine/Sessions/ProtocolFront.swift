@@ -27,6 +27,9 @@ public protocol ProtocolFront: AnyObject, SendableMetatype {
     /// Fails the requests that are still pending, shortly before the node closes their connections.
     func finishShutdown()
 
+    /// Releases the callbacks that still wait on a shard that has stopped, since they retain the front.
+    func close()
+
     /// Writes this shard's metrics.
     ///
     /// Samples with the same name and labels are summed over the shards, so a node-wide value must be
@@ -39,6 +42,8 @@ public protocol ProtocolFront: AnyObject, SendableMetatype {
 
 extension ProtocolFront {
     public func finishShutdown() {}
+
+    public func close() {}
 
     public func writeMetrics(into page: inout Exposition) {}
 

@@ -58,4 +58,7 @@ public final class RouterHub {
         for flush in pending { flush() }
         pending.removeAll(keepingCapacity: true)
     }
+
+    /// Drops the unsent messages of a shard that has stopped, whose routers retain the hub.
+    public func close() { pending = [] }
 }

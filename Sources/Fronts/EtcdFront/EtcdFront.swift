@@ -122,6 +122,8 @@ public final class EtcdFront: ProtocolFront {
         flush()
     }
 
+    public func close() { context.discardCallbacks() }
+
     public func finishShutdown() {
         forwarding.inbound.finishShutdown()
         for connection in connections.all { connection.finishShutdown() }

@@ -258,6 +258,11 @@ extension ShardContext {
         }
     }
 
+    func discardCallbacks() {
+        (continuations, metadataWaiters) = (SlotTable(), [])
+        sync.discardCallbacks()
+    }
+
     /// Checks an OIDC token off the shard, and calls `completion` on this shard.
     func verify(
         bearerToken token: String,

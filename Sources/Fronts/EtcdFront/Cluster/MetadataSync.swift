@@ -116,6 +116,8 @@ final class MetadataSync {
         }
     }
 
+    func discardCallbacks() { pending = SlotTable() }
+
     private func update(_ state: ControlState) {
         control = state
         if state.hasLeader { leaderlessSince = context.now }
