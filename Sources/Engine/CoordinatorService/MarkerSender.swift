@@ -85,11 +85,12 @@ final class MarkerSender {
 
     /// Asks the shards that own the groups, because the home shard would be a bottleneck.
     private func findLeaders(of groups: [GroupID], completion: @escaping (Leaders) -> Void) {
-        let parts = Dictionary(grouping: groups, by: log.shard.owner).sorted { $0.key < $1.key }
+        let parts = Dictionary(grouping: groups, by: log.shard.owner)
         let results = ResultCollector<Leaders>(count: parts.count) { found in
             completion(found.reduce(into: [:]) { $0.merge($1) { first, _ in first } })
         }
-        for (slot, (shard, owned)) in parts.enumerated() {
+        for (slot, shard) in parts.keys.sorted().enumerated() {
+            let owned = parts[shard] ?? []
             log.host.call(shard) { owner, reply in
                 reply(owned.reduce(into: [:]) { $0[$1] = owner.shard.leader(of: $1)?.node })
             } completion: { (leaders: Leaders) in
