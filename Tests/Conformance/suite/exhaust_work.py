@@ -83,14 +83,16 @@ def kafka_requests_in_progress(site, stack):
 
 
 def shard_time(site, stack):
-    client = stack.enter_context(site.hog.etcd())
-    request = rpc.TxnRequest(success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k"))] * 128)
+    """Long requests take turns on a loop that another tenant also uses, however fast the node is."""
+    operation = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k" * 1000))
 
-    def read():
+    def read(client, count):
         with suppress(grpc.RpcError):
-            client.kv.Txn(request)
+            client.kv.Txn(rpc.TxnRequest(success=[operation] * count))
 
-    flood(stack, [read] * 32, rounds=5)
+    hog = [partial(read, stack.enter_context(site.hog.etcd()), 128) for _ in range(4)]
+    other = [partial(read, stack.enter_context(site.other.etcd()), 1) for _ in range(2)]
+    flood(stack, hog * 4 + other, rounds=5)
 
 
 def password_hashing(site, stack):
@@ -127,8 +129,8 @@ def cache_time(site, stack):
 
     def transact():
         pipeline = client.pipeline()
-        for _ in range(900):
-            pipeline.incr("k")
+        for _ in range(200):
+            pipeline.setrange("k", 1 << 20, "x").delete("k")
         with suppress(*cache.UNAVAILABLE):
             pipeline.execute()
 
@@ -200,14 +202,17 @@ def schema_checks(site, stack):
     wait_until(lambda: register(api, "first", 1) == 200, "the registry")
     api.post("topics", {"name": "t", "settings": VALIDATED | {"compression.type": "uncompressed"}})
     wait_for_leaders(AdminClient(site.hog.kafka_config()), "t")
-    connection, codes = stack.enter_context(site.hog.raw_kafka()), set()
-    frames = [produce_frame("t", struct.pack(">bi", 0, 9 + n) + bytes(900_000), -1, GZIP) for n in range(60)]
+    large = [produce_frame("t", struct.pack(">bi", 0, 9 + n) + bytes(900_000), -1, GZIP) for n in range(60)]
+    # A partition's lookups run one at a time, so these keep the large batches waiting.
+    small = [produce_frame("t", struct.pack(">bi", 0, 100 + n), -1) for n in range(200)]
+    codes = set()
 
-    def send():
+    def send(connection, frames):
         connection.socket.sendall(b"".join(frames))
         codes.update(struct.unpack_from(">h", connection.read_frame(), 19)[0] for _ in frames)
 
-    flood(stack, [send], rounds=1)
+    loads = [small] * 16 + [large] * 2
+    flood(stack, [partial(send, stack.enter_context(site.hog.raw_kafka()), each) for each in loads], rounds=1)
     wait_until(lambda: NOT_ENOUGH_REPLICAS in codes, "the share")
 
     def check():

@@ -271,7 +271,8 @@ def test_the_connection_share_of_clients_without_a_login(make_cluster):
 
 
 def test_a_stalled_move(make_cluster):
-    cluster = make_cluster(3)
+    """The throttle slows only records that have left the log, so the nodes have little memory for them."""
+    cluster = make_cluster(3, flags=["--record-memory-bytes", "8MiB"])
     produce(cluster, create_topic(cluster, "events", 1, 1), [bytes(900_000)] * 20)
     cluster.cli("cluster", "config", "set", "leader.replication.throttled.rate=1000")
     with cluster.raw_kafka() as connection:
