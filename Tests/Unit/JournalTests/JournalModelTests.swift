@@ -36,10 +36,12 @@ import Testing
     }
 
     #if MARTLET_MUTANTS
-    /// No story has peers, a scrubber or snapshots that share a file; `make mutants` plants these in the
-    /// whole simulation.
+    /// No story has peers, a scrubber, segments or snapshots that share a file; `make mutants` plants
+    /// these in the whole simulation.
     private static let leftToSimulation: Set<JournalMutant> = [
         .damageForgottenAtRoll, .linksNotChecked, .addedSnapshotNotSynced, .coldFileIsReadTooFar,
+        .referencedFileIsRecycled, .storedReferencesAreForgotten, .referencesAreNotSynced,
+        .holesAreRoundedOutward, .holesPrecedeDurableRename, .claimIgnoresEncryption,
     ]
 
     /// Each planted bug is found by one of the stories, so that they can fail.

@@ -34,10 +34,11 @@ import Testing
     #if MARTLET_MUTANTS
     /// What shows only by more than storms have; `make mutants` plants it in the whole simulation.
     ///
-    /// Repairs that are cut short, answers that are late by an election, leaders that nobody wakes.
+    /// Repairs that are cut short, answers that are late by an election, leaders that nobody wakes,
+    /// and refused connections.
     private static let leftToSimulation: Set<RaftMutant> = [
         .damagedReplicaLeads, .damagedReplicaCounts, .repairedBeforeSync, .repairEndsAtCommitIndex,
-        .readJoinsOpenRound, .quiescesOverLaggingFollowers,
+        .readJoinsOpenRound, .quiescesOverLaggingFollowers, .refusalCountsAsVote,
     ]
 
     /// The observer finds each seeded bug, or it would not find ours.

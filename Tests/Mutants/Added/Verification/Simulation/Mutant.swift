@@ -125,6 +125,17 @@ extension Mutant {
         options.journalFileBytes = 4_096
         options.shard.snapshotEntries = 3
         options.streams.segments.restBytesMax = 0
+        if journal == .holesPrecedeDurableRename {
+            // A node with peers tolerates damage to a file that it no longer needs.
+            (options.nodes, options.founders) = (1, 1)
+            (options.streams.replicas, options.streams.movePause) = (1, 0)
+            // The power must fail after a reclaim, and before the next file syncs the directory.
+            options.shard.tickNanoseconds = 10_000_000
+            options.clientPause = 200_000_000
+            options.streams.clientPause = 100_000_000
+            (options.faultPause, options.faultSeconds) = (400_000_000, 10)
+            (options.streams.extents.payloadBytesMin, options.streams.extents.percentMin) = (1, 0)
+        }
         return options
     }
 
