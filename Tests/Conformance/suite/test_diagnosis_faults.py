@@ -102,7 +102,8 @@ def test_top_on_a_terminal_outlasts_a_restart(make_cluster, tmp_path):
         output.clear()
         return wait_until(attempt, what)
 
-    command = cluster.cli_command("top", "--interval", "200ms")
+    # A shell's background job, such as a step of Tools/verify, inherits an ignored SIGINT.
+    command = ["env", "--default-signal=INT", *cluster.cli_command("top", "--interval", "200ms")]
     env = {"MARTLET_PASSWORD": PASSWORD, "TERM": "xterm"}
     with Process(command, tmp_path / "log", env, stdout=device) as top:
         frame = wait_for_frame(lambda frame: "TENANT" in frame, "the tables")
@@ -137,8 +138,11 @@ def test_nodes_of_the_last_release(make_cluster):
     is_silent = commit == FIRST
     assert (checks["disk"]["status"] == "unknown") == is_silent
     assert not is_silent or "runs an older version" in checks["disk"]["fix"]
-    missing = json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"]
-    assert missing == (["n3"] if is_silent else [])
+    missing = ["n3"] if is_silent else []
+    wait_until(
+        lambda: json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"] == missing,
+        "the nodes in top",
+    )
     checks = doctor(cluster, node=old)
     assert (checks["quorum"]["status"], checks["disk"]["status"] == "unknown") == ("ok", is_silent)
     assert "malformed" not in old.log
