@@ -123,8 +123,16 @@ def test_top_on_a_terminal_outlasts_a_restart(make_cluster, tmp_path):
 def test_nodes_of_the_last_release(make_cluster):
     cluster = make_cluster(3, start=False)
     new, old = cluster.nodes[0], cluster.nodes[2]
-    old.binary = os.environ["RELEASED_MARTLET"]
-    cluster.start()
+    # A cluster rejects a node that is older than all that have registered, so the release founds it.
+    current = new.binary
+    for node in cluster.nodes:
+        node.binary = os.environ["RELEASED_MARTLET"]
+    cluster.start().wait_for_brokers()
+    for node in cluster.nodes[:2]:
+        node.stop()
+        node.binary = current
+        node.start()
+    cluster.wait_for_brokers()
     commit = os.environ.get("RELEASED_COMMIT", LAST)
     status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json", node=new).stdout)
     if commit != FIRST and run(old.binary, "--version").stdout != run(new.binary, "--version").stdout:
