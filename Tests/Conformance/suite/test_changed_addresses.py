@@ -44,7 +44,7 @@ def test_peer_urls_follow_when_tls_is_turned_on(make_cluster):
     cluster.join()
     cluster.etcd().put(b"k", b"v")
     authority = Authority(cluster.folder, "peers")
-    cert, key = authority.issue("peer")
+    cert, key = authority.issue("peer", "IP:127.0.0.1")
     flags = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-ca-file", authority.cert]
     restart_with(cluster, [node.ports["peer"] for node in cluster.nodes], flags=flags, scheme="https")
 
