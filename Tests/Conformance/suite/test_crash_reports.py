@@ -82,6 +82,12 @@ def test_each_kind_of_crash_is_reported_and_ends_the_process_by_its_signal(crash
     assert "crash_now" in run("addr2line", "-f", "-e", crashes, *own[:2]).stdout
 
 
+def test_the_server_has_the_workaround_for_the_swift_runtime(tmp_path):
+    """The linker drops it unless calls are redirected. Tests/Tools checks that it works."""
+    copy_symbols(tmp_path / "martlet.debug")
+    assert b"__wrap_swift_checkMetadataState" in (tmp_path / "martlet.debug").read_bytes()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("sanitizer", ["address", "thread"])
 def test_sanitizers_keep_their_reports(tmp_path, sanitizer):
