@@ -23,6 +23,11 @@ struct SQLNode {
 
     var isSubquery: Bool { ["select", "with", "values"].contains(children.first?.word ?? "") }
 
+    /// Whether the word occurs at any depth.
+    func contains(_ word: String) -> Bool {
+        self.word == word || children.contains { $0.contains(word) }
+    }
+
     /// Leaves out spaces, comments, and the words that change no operand: `NOT`, `ALL` and `DISTINCT [FROM]`.
     static func tree(of tokens: [ByteSlice]) throws(QueryError) -> List {
         var (nodes, open, previous) = ([SQLNode](), [Int](), "")

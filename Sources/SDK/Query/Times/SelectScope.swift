@@ -8,6 +8,12 @@ struct SelectScope {
         var kind: TimeKind
         var isHidden = false
 
+        /// Whether `USING` or `NATURAL` has joined it to an earlier column, so that `*` leaves it out.
+        var isJoined = false
+
+        /// Whether its values come from rows or queries of different kinds.
+        var isMixed = false
+
         /// What computes it in its own `SELECT`; empty for `*` and for several rows or queries.
         var expression: SQLNode.List = []
     }
@@ -66,9 +72,11 @@ struct SelectScope {
         for other in results.dropFirst() {
             for (index, column) in zip(merged.indices, other) {
                 merged[index].expression = []
-                guard merged[index].kind != column.kind else { continue }
-                let kind = TimeKind(anyOf: [merged[index].kind, column.kind])
-                merged[index].kind = kind == .dynamic ? .other : kind
+                let kinds = [merged[index].kind, column.kind]
+                if column.isMixed || kinds[0] != kinds[1] { merged[index].isMixed = true }
+                guard kinds[0] != kinds[1] else { continue }
+                let kind = TimeKind(anyOf: kinds)
+                merged[index].kind = kind == .dynamic && !kinds.contains(.dynamic) ? .other : kind
             }
         }
         return merged
@@ -84,7 +92,9 @@ struct SelectScope {
         if names.isEmpty {
             tables[name] = found
         } else if names.count == found.count {
-            tables[name] = zip(names, found).map { Column(name: $0, kind: $1.kind) }
+            tables[name] = zip(names, found).map {
+                Column(name: $0, kind: $1.kind, isMixed: $1.isMixed)
+            }
         }
     }
 
@@ -112,8 +122,11 @@ struct SelectScope {
                 results.append(scope.column(item))
                 continue
             }
-            results += sources.filter {
-                !$0.isHidden && (item.count == 1 || $0.table == item.first?.name)
+            for var column in sources where !column.isHidden {
+                let isJoined = exchange(&column.isJoined, with: false)
+                if item.count == 1 ? !isJoined : column.table == item.first?.name {
+                    results.append(column)
+                }
             }
         }
         scope.levels[levels.count] += results
@@ -140,12 +153,19 @@ struct SelectScope {
         ofSources nodes: SQLNode.List,
         _ conditions: inout [SQLNode.List]
     ) -> [Column] {
-        var all: [Column] = []
+        var (all, lastStart, isNatural) = ([Column](), 0, false)
+        func joinLast(by names: Set<String>) {
+            for index in all.indices[lastStart...] where names.contains(all[index].name) {
+                all[index].isJoined = true
+            }
+        }
         for (lead, part) in nodes.parts([",", "join", "on", "using"]) {
             var source = part
             while source.count > 1, Self.joinTypes.contains(source.last?.word ?? "") {
                 source.removeLast()
             }
+            defer { isNatural = part[source.endIndex...].contains { $0.word == "natural" } }
+            if lead == "using" { joinLast(by: Set(source.flatMap(\.children).map(\.name))) }
             if lead == "on" { conditions.append(source) }
             guard lead != "on", lead != "using", let first = source.first else { continue }
             let found: [Column] =
@@ -157,12 +177,16 @@ struct SelectScope {
                     tables[first.name]
                         ?? (Self.tablesWithoutTimes.contains(first.name) ? [] : Self.topicColumns)
                 }
-            guard comparisons.spend(found.count) else { break }
+            guard comparisons.spend(found.count + (isNatural ? all.count : 0)) else { break }
+            lastStart = all.count
             let alias = source.last { $0.word != "(" }?.name
             for var column in found {
                 column.table = alias ?? column.table
                 column.expression = []
                 all.append(column)
+            }
+            if isNatural {
+                joinLast(by: Set(all[..<lastStart].filter { !$0.isHidden }.map(\.name)))
             }
         }
         return all

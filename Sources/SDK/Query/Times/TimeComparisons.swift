@@ -8,11 +8,20 @@ final class TimeComparisons {
     private struct Operand {
         let kind: TimeKind
 
-        /// Empty for a subquery's column that cannot be rewritten.
+        /// Empty for a subquery's column that has no single expression; `column` then locates it.
         let nodes: SQLNode.List
 
         /// The parts of a row value, such as `(time, offset)`.
         var fields: [Operand] = []
+        var column: (subquery: Subquery, index: Int)?
+        var isMixed = false
+    }
+
+    private struct Subquery: Hashable {
+        let tokens: ClosedRange<Int>
+        let columnCount: Int
+
+        var columnNames: [String] { (0..<columnCount).map { "c\($0)" } }
     }
 
     private static let separators: Set = [
@@ -30,6 +39,9 @@ final class TimeComparisons {
     private(set) var prefixes: [Int: String] = [:]
     private(set) var suffixes: [Int: String] = [:]
     private var rewritten: Set<ClosedRange<Int>> = []
+
+    /// What to select from a subquery in place of its columns, which may come from `*` or a `UNION`.
+    private var projections: [Subquery: [String]] = [:]
     private var failure: QueryError?
 
     /// SQLite does not expand an unused table expression, in which `*` could multiply without end.
@@ -40,6 +52,7 @@ final class TimeComparisons {
         try Self.rejectUnquotedDates(in: tokens)
         _ = SelectScope(self).columns(ofQuery: try SQLNode.tree(of: tokens))
         if let failure { throw failure }
+        for (subquery, expressions) in projections { select(expressions, from: subquery) }
     }
 
     /// Returns false, and fails the query, once too many columns have been examined.
@@ -114,14 +127,24 @@ final class TimeComparisons {
     /// The single value, or the row, that parentheses hold.
     private func content(of group: SQLNode, _ scope: SelectScope) -> Operand {
         let fields: [Operand] =
-            if group.isSubquery {
-                scope.columns(ofQuery: group.children).map {
-                    Operand(kind: $0.kind, nodes: $0.expression)
-                }
-            } else {
-                group.children.items.map { operand($0, scope) }
-            }
+            group.isSubquery
+            ? columns(ofSubquery: group, scope) : group.children.items.map { operand($0, scope) }
         return fields.count == 1 ? fields[0] : Operand(kind: .other, nodes: [], fields: fields)
+    }
+
+    private func columns(ofSubquery group: SQLNode, _ scope: SelectScope) -> [Operand] {
+        let columns = scope.columns(ofQuery: group.children)
+        let subquery = Subquery(tokens: group.tokens, columnCount: columns.count)
+        // Selecting a column again would lose the precedence of its COLLATE.
+        let hasCollation = group.contains("collate")
+        return columns.enumerated().map { index, column in
+            Operand(
+                kind: column.kind,
+                nodes: column.expression,
+                column: column.expression.isEmpty && !hasCollation ? (subquery, index) : nil,
+                isMixed: column.isMixed
+            )
+        }
     }
 
     private func members(of nodes: SQLNode.List, _ scope: SelectScope) -> [Operand] {
@@ -220,17 +243,19 @@ final class TimeComparisons {
     }
 
     private func compare(_ left: Operand, _ right: Operand) {
+        // The counts differ if `*` stands for columns that the scope does not know.
+        guard left.fields.count == right.fields.count else { return }
         for (own, other) in zip(left.fields, right.fields) { compare(own, other) }
         for (own, other) in [(left, right), (right, left)] {
             if own.kind == .timestamp {
                 // SQLite orders every number before any text.
                 if other.kind.isText { failure = TimeCollation.textForNumber }
-                if other.kind == .dynamic { enclose(other, " \(TimeCollation.numberCheck)(", ")") }
+                check(other, with: TimeCollation.numberCheck)
             } else if own.kind.isTime {
                 if other.kind == .number || other.kind == .date(isOtherFormat: true) {
                     failure = TimeCollation.otherFormat
                 }
-                if other.kind == .dynamic { enclose(other, " \(TimeCollation.textCheck)(", ")") }
+                check(other, with: TimeCollation.textCheck)
                 if own.kind == .time, !other.nodes.contains(where: { $0.word == "collate" }) {
                     enclose(own, "", " COLLATE \(TimeCollation.name) ")
                 }
@@ -245,11 +270,30 @@ final class TimeComparisons {
         enclose(left, "", " COLLATE \(TimeCollation.name) ")
     }
 
+    /// Passes the values through the function, if their type shows only when the query runs.
+    private func check(_ operand: Operand, with function: String) {
+        guard operand.kind == .dynamic || operand.isMixed else { return }
+        guard let (subquery, index) = operand.column else {
+            return enclose(operand, " \(function)(", ")")
+        }
+        projections[subquery, default: subquery.columnNames][index] = "\(function)(c\(index))"
+    }
+
     private func enclose(_ operand: Operand, _ prefix: String, _ suffix: String) {
         guard let start = operand.nodes.first?.tokens.lowerBound,
             let end = operand.nodes.last?.tokens.upperBound, rewritten.insert(start...end).inserted
         else { return }
         prefixes[start] = prefix + prefixes[start, default: ""]
         suffixes[end, default: ""] += suffix
+    }
+
+    /// Goes inside whatever else encloses the subquery.
+    private func select(_ expressions: [String], from subquery: Subquery) {
+        let (start, end) = (subquery.tokens.lowerBound, subquery.tokens.upperBound)
+        let (table, names) = ("martlet_rows_\(start)", subquery.columnNames.joined(separator: ", "))
+        prefixes[start, default: ""] += "(WITH \(table)(\(names)) AS "
+        suffixes[end] =
+            " SELECT \(expressions.joined(separator: ", ")) FROM \(table))"
+            + suffixes[end, default: ""]
     }
 }

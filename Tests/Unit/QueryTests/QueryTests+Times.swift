@@ -1,0 +1,38 @@
+import MartletBytes
+import Testing
+
+@testable import MartletQuery
+
+extension QueryTests {
+    @Test(arguments: [
+        "COLUMN IN (SELECT FIELD FROM t)",
+        "COLUMN IN (SELECT * FROM (SELECT FIELD FROM t))",
+        "COLUMN IN (SELECT FIELD FROM t UNION SELECT FIELD FROM t)",
+        "COLUMN IN (WITH u AS (SELECT FIELD FROM t) SELECT * FROM u ORDER BY 1 LIMIT 1)",
+        "COLUMN IN (SELECT FIELD FROM t WHERE offset = o.offset)",
+        "COLUMN = (SELECT max(x) FROM (SELECT FIELD AS x FROM t UNION SELECT NULL))",
+        "(offset, COLUMN) IN (SELECT * FROM (SELECT offset, FIELD FROM t))",
+        "(offset, COLUMN) = (SELECT * FROM (SELECT offset, FIELD FROM t))",
+        "COLUMN IN (SELECT FIELD FROM t UNION SELECT COLUMN FROM t WHERE offset = 0)",
+        "COLUMN IN (WITH u(x) AS (SELECT FIELD FROM t) SELECT * FROM u JOIN u AS v USING (x))",
+        "COLUMN IN (WITH u(x) AS (SELECT FIELD FROM t) SELECT v.* FROM u JOIN u AS v USING (x))",
+        "COLUMN IN (WITH u(x) AS (SELECT FIELD FROM t) SELECT * FROM u NATURAL JOIN u AS v)",
+        "(COLUMN, topic) IN (SELECT FIELD, 'T' COLLATE NOCASE FROM t)",
+        "1 GROUP BY 1 HAVING max(COLUMN) IN (SELECT max(FIELD) FROM t WHERE offset = max(o.offset))",
+    ])
+    func aSubquerysFieldMustHaveTheFormatOfTheTime(condition: String) async throws {
+        let value: ByteSlice = #"{"time":"1970-01-01 00:00:01","timestamp":1000}"#
+        cluster.logs["t"] = [
+            [.init(value: value, timestamp: 1_000), .init(value: value, timestamp: 2_000)]
+        ]
+        func sql(_ column: String, _ field: String) -> String {
+            "SELECT offset FROM t AS o WHERE "
+                + condition.replacing("COLUMN", with: column)
+                .replacing("FIELD", with: "value ->> '\(field)'")
+        }
+        for (column, other) in [("time", "timestamp"), ("timestamp", "time")] {
+            #expect(try await cluster.rows(sql(column, column)) == [[.integer(0)]])
+            #expect(try await cluster.error(sql(column, other))?.code == .invalidQuery)
+        }
+    }
+}
