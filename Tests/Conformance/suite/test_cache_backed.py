@@ -169,6 +169,19 @@ def test_a_flush_deletes_stored_keys_only_if_told_to(cluster):
 
 
 @pytest.mark.long
+def test_one_owner_rejects_a_listing_that_it_cannot_lock(make_cluster):
+    cluster = start(make_cluster, 1)
+    (cache,) = caches(cluster)
+    wait_until(lambda: cache.set("a", 1), "an owner", ignore=UNAVAILABLE)
+    assert cache.pipeline().rename("a", "b").keys().execute() == [True, [b"b"]]
+    back(cluster, "stored:")
+    for words in (["RENAME", "b", "c"], ["EVAL", "return redis.call('del', KEYS[1])", 1, "b"]):
+        with pytest.raises(redis.ResponseError, match="send them separately"):
+            cache.pipeline().execute_command(*words).keys().execute()
+    assert cache.keys() == [b"b"]
+
+
+@pytest.mark.long
 def test_listings_stay_within_the_buffers(make_cluster):
     cluster = start(make_cluster, 1, ("--memory", "256MiB"))
     back(cluster, "k:", clearable=True)

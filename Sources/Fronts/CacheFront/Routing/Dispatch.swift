@@ -169,9 +169,7 @@ struct Dispatch {
         // Stored keys are listed after the batch, so only a lock keeps other writes out.
         if unit.contains(where: {
             round.steps[$0].access == .read && coversBackedKeys(round.steps[$0])
-        }),
-            unit.allSatisfy({ round.steps[$0].keys.isEmpty })
-        {
+        }) {
             return .coordinated
         }
         // MULTI asks for one commit, while MSET and the like may take several.
