@@ -82,7 +82,9 @@ public struct ClusterFacts: Sendable {
     }
 
     private mutating func note(_ error: ClientError) {
-        let reason = error.isUnimplemented ? "it runs an older version" : error.description
+        let reason =
+            error.isUnimplemented
+            ? "it runs an older version" : error.reasonForNoReport ?? error.description
         failure = "\(name(of: source)) cannot report: \(reason)"
     }
 
@@ -102,5 +104,13 @@ public struct ClusterFacts: Sendable {
     /// The members' names, sorted.
     func names(_ members: [Member]) -> String {
         Format.list(members.map { name(of: $0.id) }.sorted())
+    }
+}
+
+extension ClientError {
+    /// Reports need a leader only on a node that cannot tell by itself who may see them.
+    public var reasonForNoReport: String? {
+        guard case .refused(_, "etcdserver: no leader") = self else { return nil }
+        return "its data is damaged or still empty, and no leader has sent it a copy"
     }
 }

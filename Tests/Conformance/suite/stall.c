@@ -1,6 +1,7 @@
 // A preloaded library that makes a disk hang: opening a path that contains $STALL_PATH waits
 // while the file $STALL_GATE exists.
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -16,4 +17,9 @@ int open(const char *path, int flags, ...) {
         usleep(100000);
     }
     return openat(AT_FDCWD, path, flags, mode);
+}
+
+DIR *opendir(const char *path) {
+    int descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return descriptor < 0 ? NULL : fdopendir(descriptor);
 }

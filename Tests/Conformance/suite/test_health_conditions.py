@@ -1,6 +1,7 @@
 """Causes the rarer conditions of the health model, and follows their fixes; see also test_health.py."""
 
 import json
+import os
 import shutil
 import socket
 import sys
@@ -70,6 +71,9 @@ def test_a_group_that_is_halted_until_the_other_nodes_start(make_cluster):
     node.start(wait=False)
     line = 'no leader to repair from: keyspace default" fix="start '
     wait_until(lambda: line in node.log, "the log line", 120)
+    done = cluster.cli("cluster", "health", check=False)
+    assert done.returncode == 1 and "damaged-data.md" in done.stderr
+    assert "its data is damaged" in cluster.cli("doctor", check=False).stdout
     cluster.start()
     expect(cluster, "replication", "ok")
     assert "no leader" not in expect(cluster, "integrity", "critical", "a checksum")["finding"]
@@ -181,6 +185,62 @@ def test_a_vault_token_that_expires(make_cluster, tmp_path):
         expect(cluster, "key-service", "ok")
 
 
+@pytest.mark.skipif(not VAULT, reason="vault is not installed")
+def test_vault_tokens_that_cannot_be_renewed(make_cluster, tmp_path):
+    with Vault(tmp_path) as vault:
+        vault.wait_ready()
+        vault.cli("secrets", "enable", "transit")
+        token, create = tmp_path / "token", partial(vault.cli, "token", "create", "-field=token")
+        settings = {"address": vault.address, "key": "transit/k", "ca-file": vault.ca, "token-file": token}
+        token.write_text(create("-use-limit=50").stdout)
+        cluster = make_cluster(1, flags=[f"--encryption-vault-{k}={v}" for k, v in settings.items()])
+        node = cluster.nodes[0]
+        assert "restart the node" in expect(cluster, "key-service", "warning", "limited uses")["fix"]
+
+        (periodic := tmp_path / "periodic").write_text(create("-orphan", "-period=1h").stdout)
+        node.stop()
+        token.unlink()
+        os.mkfifo(token)
+        with Process(["cp", periodic, token], tmp_path / "writer.log"):
+            node.start()
+        assert "regular file" in expect(cluster, "key-service", "warning", "read only once")["fix"]
+        periodic.replace(token)
+        node.restart()
+        expect_metric(node, "key-service", "ok")
+
+
+def test_a_process_near_its_memory_limit(make_cluster):
+    cluster = make_cluster(1, flags=["--memory", "128MiB"])
+    node = cluster.nodes[0]
+    with ExitStack() as stack:
+
+        def connect():
+            for _ in range(500):
+                stack.enter_context(cluster.raw_kafka())
+
+        cluster.cli("topic", "create", "wide", "--partitions", "4000")
+        assert "add memory" in expect(cluster, "memory", "warning", "the process uses", before=connect)["fix"]
+    cluster.cli("topic", "delete", "wide", "--yes")
+    node.flags = ["--memory", "1GiB"]
+    node.restart()
+    expect(cluster, "memory", "ok")
+
+
+def test_a_member_that_is_up_and_does_not_report(make_cluster):
+    cluster = make_cluster(3, start=False)
+    gate = stall_gate(cluster.nodes[1], "/proc/self/fd")
+    cluster.start()
+    health = partial(cluster.cli, "cluster", "health", check=False)
+    wait_until(lambda: health().returncode == 0, "a healthy cluster")
+    gate.touch()
+    expect(cluster, "disk", "unknown", "not checked: n2")
+    assert (health().returncode, health("--replicas-only").returncode) == (2, 0)
+    gate.unlink()
+    wait_until(lambda: health().returncode == 0, "the report")
+    cluster.nodes[2].kill()
+    assert health().returncode == 2
+
+
 def test_a_missing_kafka_listener(make_cluster):
     cluster = make_cluster(1)
     node = cluster.nodes[0]
@@ -267,6 +327,28 @@ def test_the_connection_share_of_clients_without_a_login(make_cluster):
 
         wait_until(is_rejected, "a rejection", ignore=OSError)
     expect(tenants.admin, "connections", "warning", "clients without a login")
+    expect(tenants.admin, "connections", "ok")
+
+
+def test_the_connection_share_of_a_tenant(make_cluster):
+    cluster = make_cluster(1, secured=True, start=False)
+    node = cluster.nodes[0]
+    node.wrapper = ["prlimit", "--nofile=384"]
+    tenants = with_admin_api(cluster)
+    acme = tenants.create_tenant("acme")
+
+    def connect():
+        with ExitStack() as stack:
+            for _ in range(80):
+                stack.enter_context(acme.raw_kafka()).call(MetadataRequest(version=4, topics=None))
+
+    with pytest.raises(OSError):
+        connect()
+    check = expect(tenants.admin, "connections", "warning", "the tenant's share of a port")
+    assert "tenant acme" in check["finding"] and "open file limit" in check["fix"]
+    node.wrapper = ["prlimit", "--nofile=1024"]
+    node.restart()
+    connect()
     expect(tenants.admin, "connections", "ok")
 
 

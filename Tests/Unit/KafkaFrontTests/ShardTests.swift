@@ -202,6 +202,10 @@ import Testing
         let broker = Broker(settings: settings)
         let clients = (0..<5).map { _ in Client(broker) }
         #expect(clients.map(\.isOpen) == [true, true, true, true, false])
+        let causes = broker.fronts.map(\.context).flatMap {
+            $0.quotas.rejectedConnections.recent(at: $0.now)
+        }
+        #expect(causes.map(\.limit) == [.port])
         clients[0].channel.disconnect()
         #expect(Client(broker).isOpen)
     }

@@ -4,6 +4,7 @@ import MartletClientCore
 import MartletDoctor
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletUserInput
 
 extension Cluster {
     struct Health: AsyncParsableCommand {
@@ -11,8 +12,9 @@ extension Cluster {
             abstract: "Check every group's leader and replicas, and which nodes are safe to stop.",
             discussion: """
                 Exits with 2 if a group is leaderless or under-replicated, or if a disk, the memory or \
-                an alarm rejects writes. It also lists the checks of 'martlet doctor' that are not \
-                ok. It needs no quorum, and shows the view of the first endpoint that responds.
+                an alarm rejects writes, or if a node's report is missing. It also lists the checks \
+                of 'martlet doctor' that are not ok. It needs no quorum, and shows the view of the \
+                first endpoint that responds.
 
                 Example:
                   martlet cluster health --node n2 && ssh n2 systemctl restart martlet
@@ -39,7 +41,16 @@ extension Cluster {
             do {
                 report = try await fetch(from: target)
             } catch let error as ClientError {
-                throw await target.explain(error)
+                var failure = await target.explain(error)
+                if let reason = error.reasonForNoReport {
+                    failure.error = CLIError(
+                        failure: "the first node that responds cannot report the cluster's health",
+                        cause: reason,
+                        fix: "start the other nodes, or ask one with --endpoints; if a log reports "
+                            + "damage, see docs/operations/damaged-data.md"
+                    )
+                }
+                throw failure
             }
             if !report.isComplete {
                 Output.note(

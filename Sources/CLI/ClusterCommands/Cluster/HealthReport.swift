@@ -13,7 +13,7 @@ struct HealthReport {
 
     private let names: MemberNames
     private var summary: HealthSummary?
-    private var rejectsWrites = false
+    private var mayRejectWrites = false
 
     init(_ health: DescribeHealthResponse, _ members: [Member], isComplete: Bool = true) {
         self.health = health
@@ -48,11 +48,11 @@ struct HealthReport {
 
     /// Adds the results of the health checks.
     mutating func check(_ facts: ClusterFacts) {
-        (summary, rejectsWrites) = (HealthSummary(facts), Checks.rejectsWrites(facts))
+        (summary, mayRejectWrites) = (HealthSummary(facts), Checks.mayRejectWrites(facts))
     }
 
     /// Scripts wait for this between restarts, so it ignores what they are about to fix, such as versions.
-    var isHealthy: Bool { isReplicated && !rejectsWrites }
+    var isHealthy: Bool { isReplicated && !mayRejectWrites }
 
     var isReplicated: Bool { health.leaderless == 0 && health.underReplicated == 0 }
 

@@ -1,19 +1,29 @@
 internal import MartletController
 internal import MartletDiagnosticReports
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 // The checks that consist of the conditions that the nodes report.
 extension Checks {
-    /// Whether groups that have a leader reject writes.
+    /// Whether groups that have a leader reject writes, or a member that counts as up has not said.
     ///
     /// Other tenants than `default` do not count, or one of them could hold up a rolling restart.
-    public static func rejectsWrites(_ facts: ClusterFacts) -> Bool {
+    public static func mayRejectWrites(_ facts: ClusterFacts) -> Bool {
         var own = facts
         own.answers = facts.answers?.map { member in
             var member = member
             member.report?.conditions?.removeAll { $0.otherTenant != nil }
             return member
         }
-        return run(Check.ofWrites, on: own).contains { $0.status == .critical }
+        // The replica counts notice a dead node a few seconds after its connection has closed.
+        let down = facts.downMembers.map(\.id)
+        if facts.health?.nodes.contains(where: { !$0.isDown && down.contains($0.id) }) == true {
+            return true
+        }
+        // Older versions never say, and an upgrade must get past them.
+        return run(Check.ofWrites, on: own).contains {
+            $0.status == .critical || $0.status == .unknown && !facts.hasOlderMember
+        }
     }
 
     /// The conditions of all members, with the worst report of each subject.
@@ -60,6 +70,15 @@ extension Checks {
         }
         return Verdict.combining(failures)
             ?? unlessReported("the advertised addresses accept connections from this machine")
+    }
+}
+
+extension ClusterFacts {
+    /// Whether a member runs a version that reports no conditions.
+    fileprivate var hasOlderMember: Bool {
+        let levels = (upgrade?.nodes ?? []).map { max($0.level, $0.supportedLevel) }
+        return levels.contains { $0 > 0 && $0 < FeatureLevel.isolation.number }
+            || (answers ?? []).compactMap(\.report).contains { $0.conditions == nil }
     }
 }
 
