@@ -4,6 +4,15 @@ import Testing
 @testable import MartletQuery
 
 extension QueryTests {
+    @Test func aUnionMayUseAnOuterAggregate() async throws {
+        cluster.addNumbers(count: 1)
+        let sql = """
+            SELECT offset FROM t GROUP BY 1
+            HAVING max(timestamp) IN (SELECT max(t.timestamp) UNION SELECT 5)
+            """
+        #expect(try await cluster.rows(sql) == [[.integer(0)]])
+    }
+
     @Test(arguments: [
         "COLUMN IN (SELECT FIELD FROM t)",
         "COLUMN IN (SELECT * FROM (SELECT FIELD FROM t))",

@@ -142,6 +142,7 @@ extension QueryTests {
         "SELECT count(*) FILTER (WHERE time > '1970-01-01 01:00+02:00') FROM t",
         "SELECT max(time) /* ' */ > '1970-01-01T00:00' FROM t", "SELECT time > 1767268800 FROM t",
         "SELECT time > 2026-01-05 FROM t",
+        "SELECT timestamp IN (SELECT m FROM (SELECT time AS m FROM t UNION SELECT 5)) FROM t",
         "SELECT time IN ('1970-01-01' || 'T00:00') FROM t",
         "SELECT timestamp >= '1970-01-01' FROM t",
     ])

@@ -34,11 +34,17 @@ struct Execution {
         // A column without an alias is named by its SQL text, which the collations would change.
         session.columns = statement.columnNames
         if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
-            case let sql = try TimeCollation.applied(to: session.query),
+            case let sql = try TimeCollation.applied(to: session.query, nestsSubqueries: true),
             sql.utf8.count > session.query.sql.utf8.count
         {
             database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
-            statement = try Statement(sql, in: database) ?? statement
+            do {
+                statement = try Statement(sql, in: database) ?? statement
+            } catch is SQLiteError {
+                // A subquery that uses an outer aggregate cannot be nested in another.
+                let flat = try TimeCollation.applied(to: session.query, nestsSubqueries: false)
+                statement = try Statement(flat, in: database) ?? statement
+            }
         }
         let parameters = session.query.parameters
         guard statement.parameterCount == parameters.count else {

@@ -76,7 +76,8 @@ struct SelectScope {
                 if column.isMixed || kinds[0] != kinds[1] { merged[index].isMixed = true }
                 guard kinds[0] != kinds[1] else { continue }
                 let kind = TimeKind(anyOf: kinds)
-                merged[index].kind = kind == .dynamic && !kinds.contains(.dynamic) ? .other : kind
+                let keepsAffinity = kinds.contains(.other) && !kinds.contains(.dynamic)
+                merged[index].kind = kind == .dynamic && keepsAffinity ? .other : kind
             }
         }
         return merged

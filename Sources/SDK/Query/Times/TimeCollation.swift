@@ -75,9 +75,9 @@ enum TimeCollation {
     /// Adds the checks of `TimeComparisons`, and the collation to literals and parameters in another format.
     ///
     /// A column's collation does not reach an expression of it, such as `max(time)`.
-    static func applied(to query: Query) throws(QueryError) -> String {
+    static func applied(to query: Query, nestsSubqueries: Bool) throws(QueryError) -> String {
         let tokens = SQLTokens.split(query.sql)
-        let checks = try TimeComparisons(tokens)
+        let checks = try TimeComparisons(tokens, nestsSubqueries: nestsSubqueries)
         let hasOtherParameter = query.parameters.contains {
             $0.sqlValue.text.map(isOtherFormat) == true
         }

@@ -48,10 +48,11 @@ final class TimeComparisons {
     private var columnVisitsLeft = 500_000
 
     /// Throws for a comparison that no rewriting can correct.
-    init(_ tokens: [ByteSlice]) throws(QueryError) {
+    init(_ tokens: [ByteSlice], nestsSubqueries: Bool) throws(QueryError) {
         try Self.rejectUnquotedDates(in: tokens)
         _ = SelectScope(self).columns(ofQuery: try SQLNode.tree(of: tokens))
         if let failure { throw failure }
+        guard nestsSubqueries else { return }
         for (subquery, expressions) in projections { select(expressions, from: subquery) }
     }
 
