@@ -253,7 +253,8 @@ def test_an_open_cluster_serves_no_data_unless_told_to(make_cluster):
 
 
 def test_cluster_and_moves(tenants, root):
-    cluster = wait_until(lambda: (c := root.get("cluster"))["under_replicated"] and c, "unhealthy groups")
+    cluster = wait_until(lambda: (c := root.get("cluster"))["nodes"][2]["down"] and c, "n3 to be down")
+    assert cluster["under_replicated"]
     assert [(n["name"], n["down"]) for n in cluster["nodes"]] == [("n1", False), ("n2", False), ("n3", True)]
     assert not cluster["nodes"][0]["safe_to_stop"]
     root.patch("moves", {"paused": True})

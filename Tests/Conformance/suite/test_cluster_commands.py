@@ -243,7 +243,7 @@ def test_health_and_a_stalled_move_with_a_node_down(cluster):
     assert (control["in_sync_replicas"], control["desired_replicas"], control["missing"]) == (3, 4, ["n4"])
     assert "under-replicated" in cli(cluster, "cluster health", code=2).stdout
     assert as_json(cluster, "cluster health --node n1", code=2)["safe_to_stop"] is False
-    assert move()["stalled_by"] == ["n4"]
+    wait_until(lambda: move()["stalled_by"] == ["n4"], "the move to stall")
     assert "without n4" in by_name(as_json(cluster, "cluster health", code=2)["problems"])["moves"]["finding"]
     assert "stalled by a node that is down" in cli(cluster, "cluster moves").stdout
     cli(cluster, "cluster rebalance --dry-run")

@@ -238,7 +238,7 @@ def test_a_member_that_is_up_and_does_not_report(make_cluster):
     gate.unlink()
     wait_until(lambda: health().returncode == 0, "the report")
     cluster.nodes[2].kill()
-    assert health().returncode == 2
+    assert health("--node", "n2").returncode == 2
 
 
 def test_a_missing_kafka_listener(make_cluster):

@@ -159,7 +159,7 @@ final class OperationsHandler: CallHandler {
     }
 
     private func reportHealth(_ call: Call) {
-        guard let survey = HealthSurvey(shard) else {
+        guard let survey = HealthSurvey(shard, isConnected: context.isConnected) else {
             return calls.fail(call, ErrorMapping.noLeader)
         }
         guard calls.requireRoot(call, in: .defaultKeyspace) else { return }

@@ -1,7 +1,7 @@
 internal import MartletController
 public import MartletGroups
 public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
 public struct HealthSurvey: Sendable {
@@ -15,7 +15,9 @@ public struct HealthSurvey: Sendable {
     private let blocked: [(group: GroupID, node: NodeID)]
 
     /// Nil while this node cannot tell who may see the report.
-    public init?(_ shard: Shard) {
+    ///
+    /// A closed connection shows a dead member seconds before its missing heartbeats do.
+    public init?(_ shard: Shard, isConnected: (NodeID) -> Bool) {
         // A replica that is empty or damaged does not know whether authentication is enabled.
         guard let users = shard.status(.defaultKeyspace), !users.isDamaged,
             users.appliedIndex > .zero, let image = shard.metadata, image.isFounded
@@ -32,7 +34,7 @@ public struct HealthSurvey: Sendable {
         self.image = image
         observed = GroupObservations(
             down: image.members.map(\.id).filter {
-                $0 != shard.node && (shard.isDown($0) || !image.hasStarted($0))
+                $0 != shard.node && (shard.isDown($0) || !isConnected($0) || !image.hasStarted($0))
             },
             dead: shard.controlPlane.monitor.observations.dead
         )

@@ -23,7 +23,9 @@ public struct DescribeCluster: AdminOperation {
     public func plan(in context: OperationContext) throws -> Plan<Report> {
         try context.requireClusterAdmin()
         let shard = context.node.shard
-        guard let health = HealthSurvey(shard) else { throw OperationError(proposal: .noLeader) }
+        guard let health = HealthSurvey(shard, isConnected: context.node.host.isConnected) else {
+            throw OperationError(proposal: .noLeader)
+        }
         return Plan(
             Report(
                 id: context.node.cluster.number,

@@ -95,7 +95,7 @@ struct LocalObservation: Sendable {
         unreachable = members.map(\.id).filter {
             $0 != shard.node && !context.host.isConnected(to: $0)
         }
-        survey = HealthSurvey(shard)
+        survey = HealthSurvey(shard, isConnected: context.host.isConnected)
         upgrade = DescribeUpgradeResponse(shard)
         hasLeader = shard.leader(of: .control) != nil
     }

@@ -5,7 +5,7 @@ internal import MartletModel
 
 // The checks that consist of the conditions that the nodes report.
 extension Checks {
-    /// Whether groups that have a leader reject writes, or a member that counts as up has not said.
+    /// Whether groups that have a leader reject writes, or a member that is up has not said.
     ///
     /// Other tenants than `default` do not count, or one of them could hold up a rolling restart.
     public static func mayRejectWrites(_ facts: ClusterFacts) -> Bool {
@@ -15,15 +15,7 @@ extension Checks {
             member.report?.conditions?.removeAll { $0.otherTenant != nil }
             return member
         }
-        // The replica counts notice a dead node a few seconds after its connection has closed.
-        let down = facts.downMembers.map(\.id)
-        if facts.health?.nodes.contains(where: { !$0.isDown && down.contains($0.id) }) == true {
-            return true
-        }
-        // Older versions never say, and an upgrade must get past them.
-        return run(Check.ofWrites, on: own).contains {
-            $0.status == .critical || $0.status == .unknown && !facts.hasOlderMember
-        }
+        return facts.lacksReport || run(Check.ofWrites, on: own).contains { $0.status == .critical }
     }
 
     /// The conditions of all members, with the worst report of each subject.
@@ -74,11 +66,14 @@ extension Checks {
 }
 
 extension ClusterFacts {
-    /// Whether a member runs a version that reports no conditions.
-    fileprivate var hasOlderMember: Bool {
-        let levels = (upgrade?.nodes ?? []).map { max($0.level, $0.supportedLevel) }
-        return levels.contains { $0 > 0 && $0 < FeatureLevel.isolation.number }
-            || (answers ?? []).compactMap(\.report).contains { $0.conditions == nil }
+    /// Whether a member that is up has not reported; older versions are excused, so that upgrades can proceed.
+    fileprivate var lacksReport: Bool {
+        let older = (upgrade?.nodes ?? []).filter {
+            max($0.level, $0.supportedLevel) < FeatureLevel.isolation.number
+        }
+        let excused = older.map(\.id) + downMembers.map(\.id)
+        let silent = answers?.filter { $0.report == nil }.map(\.id) ?? [source]
+        return !silent.allSatisfy(excused.contains)
     }
 }
 
