@@ -22,12 +22,12 @@ struct ModelTests {
 
     @Test(arguments: KeyspaceMutant.allCases.filter { !leftToSimulation.contains($0) })
     func everyPlantedBugIsFound(mutant: KeyspaceMutant) {
-        let differences = (0..<20).lazy.compactMap { seed in
+        let isFound = (0..<20).contains { seed in
             var comparison = ModelComparison(seed: UInt64(seed))
             comparison.keyspace.mutant = mutant
-            return comparison.firstDifference(commands: 500)
+            return comparison.firstDifference(commands: 500) != nil
         }
-        #expect(differences.first != nil)
+        #expect(isFound)
     }
     #endif
 }

@@ -14,12 +14,12 @@ struct ModelTests {
     #if MARTLET_MUTANTS
     @Test(arguments: PartitionMutant.allCases)
     func everyPlantedBugIsFound(mutant: PartitionMutant) {
-        let differences = (0..<24).lazy.compactMap { seed in
+        let isFound = (0..<24).contains { seed in
             var comparison = ModelComparison(seed: seed)
             comparison.partition.mutant = mutant
-            return comparison.firstDifference(steps: 300)
+            return comparison.firstDifference(steps: 300) != nil
         }
-        #expect(differences.first != nil)
+        #expect(isFound)
     }
     #endif
 }

@@ -14,14 +14,14 @@ struct CompactionModelTests {
     #if MARTLET_MUTANTS
     @Test(arguments: CompactionMutant.allCases)
     func everyPlantedBugIsFound(mutant: CompactionMutant) {
-        let differences = (0..<24).lazy.compactMap { seed in
+        let isFound = (0..<24).contains { seed in
             var model = CompactionModel(seed: seed)
             for index in model.replicas.indices {
                 model.replicas[index].partition.compactionMutant = mutant
             }
-            return model.firstDifference(steps: 250)
+            return model.firstDifference(steps: 250) != nil
         }
-        #expect(differences.first != nil)
+        #expect(isFound)
     }
     #endif
 }
