@@ -205,14 +205,21 @@ def schema_checks(site, stack):
     large = [produce_frame("t", struct.pack(">bi", 0, 9 + n) + bytes(900_000), -1, GZIP) for n in range(60)]
     # A partition's lookups run one at a time, so these keep the large batches waiting.
     small = [produce_frame("t", struct.pack(">bi", 0, 100 + n), -1) for n in range(200)]
-    codes = set()
+    connections = [stack.enter_context(site.hog.raw_kafka()) for _ in range(18)]
+    codes, backlog = set(), 1
 
-    def send(connection, frames):
-        connection.socket.sendall(b"".join(frames))
-        codes.update(struct.unpack_from(">h", connection.read_frame(), 19)[0] for _ in frames)
+    def send():
+        """The backlog that a fast node needs would take a slow one minutes, so it grows as needed."""
+        nonlocal backlog
+        loads = list(zip(connections, [small[:backlog]] * 16 + [large] * 2, strict=True))
+        for connection, frames in loads:
+            connection.socket.sendall(b"".join(frames))
+        for connection, frames in loads:
+            codes.update(struct.unpack_from(">h", connection.read_frame(), 19)[0] for _ in frames)
+        if NOT_ENOUGH_REPLICAS not in codes:
+            backlog = min(2 * backlog, len(small))
 
-    loads = [small] * 16 + [large] * 2
-    flood(stack, [partial(send, stack.enter_context(site.hog.raw_kafka()), each) for each in loads], rounds=1)
+    flood(stack, [send], rounds=1)
     wait_until(lambda: NOT_ENOUGH_REPLICAS in codes, "the share")
 
     def check():
