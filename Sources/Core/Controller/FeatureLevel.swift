@@ -49,7 +49,10 @@ public struct FeatureLevel: Identifier {
     /// Revoked credentials, ACLs for groups and address ranges, and tenants' shares of cluster-wide limits.
     public static let isolation = FeatureLevel(13)
 
-    public static let newest = isolation
+    /// Repair of damaged blocks from peers, accepted losses of records, and seven control voters.
+    public static let integrity = FeatureLevel(14)
+
+    public static let newest = integrity
 }
 
 extension MetadataImage {
