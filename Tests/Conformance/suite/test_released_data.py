@@ -7,15 +7,32 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
+from confluent_kafka.admin import AdminClient
 
+from fixtures import fragments
 from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
-from released import FIRST, FOLDER, LAST, encrypted, manifest, services, state, stored_cluster, unpack
+from released import (
+    FIRST,
+    FOLDER,
+    LAST,
+    SECOND,
+    THIRD,
+    encrypted,
+    manifest,
+    services,
+    state,
+    stored_cluster,
+    unpack,
+)
 from released.services import values
 from released.state import PREFIXES
 
 pytestmark = pytest.mark.timeout(600)
 
 DAY = 86_400_000
+since_the_second_release = pytest.mark.parametrize(
+    "commit", [pytest.param(SECOND, marks=pytest.mark.long), LAST]
+)
 
 
 def for_each_prefix(check):
@@ -28,20 +45,21 @@ def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
     check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
 
 
-def test_data_directories_with_tenants_and_services_open_whole(make_cluster):
-    cluster = stored_cluster(make_cluster, LAST, client_certs=True)
+@since_the_second_release
+def test_data_directories_with_tenants_and_services_open_whole(make_cluster, commit):
+    cluster = stored_cluster(make_cluster, commit, client_certs=True)
     for node in cluster.nodes:
         node.env["MARTLET_SHARDS"] = ""
     tenants = services.start(cluster)
-    for_each_prefix(lambda prefix: check_services(tenants, prefix))
+    for_each_prefix(lambda prefix: check_services(tenants, commit, prefix))
     for_each_prefix(lambda prefix: services.resume(tenants, prefix))
-    check_state(cluster, manifest(LAST)["state"])
-    head = manifest(LAST)["audit head"]
+    check_state(cluster, manifest(commit)["state"])
+    head = manifest(commit)["audit head"]
     assert services.verify_audit_log(tenants, "--head", head) != head
 
 
-def check_services(tenants, prefix, is_restored=False):
-    expected = manifest(LAST)["services"][prefix]
+def check_services(tenants, commit, prefix, is_restored=False):
+    expected = manifest(commit)["services"][prefix]
     if is_restored:
         # Instances register again after a restore.
         expected["service"]["instances"] = []
@@ -109,7 +127,7 @@ def check_retention_keeps_unset_timestamps(cluster, expected):
     assert {topic: state.read_records(cluster, topic) for topic in topics} == topics
 
 
-@pytest.mark.parametrize(("commit", "size"), [(FIRST, 1), (FIRST, 3), (LAST, 1)])
+@pytest.mark.parametrize(("commit", "size"), [(FIRST, 1), (FIRST, 3), (SECOND, 1), (LAST, 1)])
 def test_a_keyspace_backup_restores(make_cluster, commit, size):
     cluster = make_cluster(size, start=False)
     for node in cluster.nodes:
@@ -123,20 +141,21 @@ def test_a_keyspace_backup_restores(make_cluster, commit, size):
     cluster.etcd().put(b"next", b"written")
 
 
-def test_a_cluster_backup_restores(make_cluster):
+@since_the_second_release
+def test_a_cluster_backup_restores(make_cluster, commit):
     cluster = make_cluster(1, secured=True, client_certs=True, start=False)
-    unpack("backups", cluster.folder)
+    unpack("backups", cluster.folder, commit)
     tenants = services.start(cluster)
-    services.backup(tenants, "restore", manifest(LAST)["backup"], "--skip-existing")
+    services.backup(tenants, "restore", manifest(commit)["backup"], "--skip-existing")
 
     def check(prefix):
-        expected = manifest(LAST)["state"][prefix]
+        expected = manifest(commit)["state"][prefix]
         for topic in (f"{prefix}-{name}" for name in ("codecs", "compacted", "trimmed")):
             assert state.read_records(cluster, topic) == expected["topics"][topic]["records"]
         assert {group: state.read_offset(cluster, prefix, group) for group in state.GROUPS} == expected[
             "offsets"
         ]
-        check_services(tenants, prefix, is_restored=True)
+        check_services(tenants, commit, prefix, is_restored=True)
         admin = tenants.certificate(f"{prefix}/admin")
         services.resume_system_keyspaces(admin)
         assert produce(admin, "cold", [b"three"])[0].offset() == 2
@@ -144,10 +163,11 @@ def test_a_cluster_backup_restores(make_cluster):
     for_each_prefix(check)
 
 
-def test_an_encrypted_cluster_backup_restores(make_cluster):
+@since_the_second_release
+def test_an_encrypted_cluster_backup_restores(make_cluster, commit):
     cluster = make_cluster(1, start=False, flags=encrypted.FLAGS)
     node = cluster.nodes[0]
-    unpack("encrypted", cluster.folder)
+    unpack("encrypted", cluster.folder, commit)
     shutil.rmtree(node.data)
     cluster.start()
     listed = run(MARTLET, "backup", "list", "--object-store", node.folder / "backups", "-o", "json")
@@ -164,3 +184,35 @@ def test_an_encrypted_cluster_backup_restores(make_cluster):
     produce(cluster, "orders", [b"next"])
     assert values(cluster, "orders") == [*encrypted.RECORDS, b"next"]
     assert values(cluster, "cold") == [cluster.etcd().get(b"second")] == [encrypted.CANARY]
+
+
+def test_tiered_manifests_and_an_encrypted_directory_open_whole(make_cluster):
+    cluster = make_cluster(1, start=False, flags=encrypted.FLAGS)
+    (node,) = cluster.nodes
+    unpack("encrypted", cluster.folder, THIRD)
+    unpack("nodes-3", cluster.folder / "plain", THIRD)
+    # A running leader would replace its manifest.
+    sealed = shutil.copytree(node.data / "objects", cluster.folder / "sealed")
+    node.env["MARTLET_SHARDS"] = ""
+    cluster.start()
+    assert values(cluster, "orders") == encrypted.RECORDS
+    assert values(cluster, "cold") == [cluster.etcd().get(b"first")] == [encrypted.CANARY]
+
+    def recovered(store, topic):
+        flags = ["--object-store", store, "--endpoints", cluster.bootstrap, "--timeout", "30"]
+        flags += ["--encryption-key-file", node.folder / "wrapping.key"]
+        run(MARTLET, "object-store", "recover", topic, "--as", store.name, *flags)
+        return values(cluster, store.name)
+
+    assert recovered(sealed, "cold") == [encrypted.CANARY]
+    assert recovered(cluster.folder / "plain/objects", "snapshot/cold") == [b"one", b"two"]
+
+
+def test_a_snapshot_in_fragments_opens_whole(make_cluster):
+    cluster = make_cluster(1, start=False)
+    unpack("fragments", cluster.folder, THIRD)
+    cluster.nodes[0].env["MARTLET_SHARDS"] = ""
+    cluster.start()
+    admin = AdminClient(cluster.kafka_config())
+    group = admin.describe_consumer_groups([fragments.GROUP])[fragments.GROUP].result(60)
+    assert len(group.members) == fragments.MEMBER_COUNT

@@ -5,8 +5,9 @@ import tarfile
 from pathlib import Path
 
 FOLDER = Path(__file__).parent
-FIRST, LAST = "5426670", "541b814f"
-FEATURE_LEVELS = {FIRST: 5, LAST: 10}
+FIRST, SECOND, THIRD = "5426670", "541b814f", "43ebeced"
+LAST = THIRD
+FEATURE_LEVELS = {FIRST: 5, SECOND: 10, THIRD: 13}
 
 
 def manifest(commit, size=3):
@@ -25,7 +26,8 @@ def pack(path, members):
             archive.add(source, name, filter=anonymous)
 
 
-def unpack(name, folder, commit=LAST):
+def unpack(name, folder, commit=SECOND):
+    """The default is the release that introduced the `sharded` and `encrypted` directories."""
     with tarfile.open(FOLDER / commit / f"{name}.tar.xz") as archive:
         archive.extractall(folder)
 
