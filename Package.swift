@@ -97,8 +97,8 @@ let table = """
                         RaftCore Replication
     NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
                         Sessions Telemetry | SystemEnvironment
-    PartitionService    Bytes ControlPlane Controller Environment Model RaftCore Replication
-                        Segments Streams
+    PartitionService    Bytes ControlPlane Controller Environment Model PeerWire RaftCore
+                        Replication Segments Streams
     Replication         Bytes Environment Journal Model PeerWire RaftCore DequeModule |
     Segments            Bytes Compression Environment Journal Model Streams | SystemEnvironment
     Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
@@ -238,9 +238,10 @@ let table = """
                         Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
                         ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering UserInput
                         ArgumentParser
-    StreamCommands      Bytes CLISupport Client ClientCore EtcdFront EtcdWire JSON KafkaWire
-                        KeyspaceModel Mirroring Model NodeSettings Query Resources SchemaDecoding
-                        Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird NIOCore
+    StreamCommands      Bytes CLISupport Client ClientCore Controller EtcdFront EtcdWire JSON
+                        KafkaWire KeyspaceModel Mirroring Model NodeSettings Query Resources
+                        SchemaDecoding Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird
+                        NIOCore
 
     [Programs]
     HistoryCheck        Bytes Checkers EtcdWire JSON KeyspaceModel ArgumentParser |

@@ -15,8 +15,8 @@ public enum InternalSetting {
         identity, deletionPause, remoteStoreID, ClusterConfigChange.remoteNamespaceSetting,
         // See `StoreGuard` in the backup service.
         "backup.store.ids",
-        // The only one that a client sets; see `RetentionHandover` in the Kafka front.
-        "import.trimmed.by",
+        // The only ones that a client sets; see `RetentionHandover` in the Kafka front.
+        "import.trimmed.by", AcceptedLoss.setting,
     ]
 
     /// Starts the names of the cluster settings that record which quotas a restore has raised.

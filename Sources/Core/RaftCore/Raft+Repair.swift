@@ -131,8 +131,30 @@ extension Raft {
     }
 }
 
+// A replica that has lost only its snapshot needs no repair point, and any peer can help it (ADR 83).
+extension Raft {
+    /// Returns this replica as a restart with `restored` would create it.
+    public func restarted(from restored: RestoredReplica) -> Raft {
+        var random = random
+        return Raft(replica: replica, restored: restored, settings: settings, seed: random.next())
+    }
+
+    /// Commits the log through an entry that another replica's snapshot covered, if it has that entry.
+    ///
+    /// A leader is left to find that out by itself.
+    public mutating func learnCommit(_ index: LogIndex, term: Term) {
+        guard leadership == nil, log.term(at: index) == term else { return }
+        commit(upTo: index)
+    }
+}
+
 // The leader's side.
 extension Raft {
+    /// Whether this replica leads, and knows that the follower is being repaired.
+    public func isRepairing(_ follower: ReplicaID) -> Bool {
+        leadership?.repair(of: follower)?.point != nil
+    }
+
     mutating func learn(_ progress: RepairProgress, from follower: ReplicaID) {
         guard let known = leadership?.repair(of: follower), progress.heldIndex <= log.lastIndex,
             progress.repair >= known.id

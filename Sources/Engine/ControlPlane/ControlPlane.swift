@@ -18,6 +18,7 @@ public final class ControlPlane {
     public let membership: MembershipReconciler
     public let leaders: LeaderDirectory
     public let inSync: InSyncTracker
+    public let impairments: ImpairmentTracker
     public let loads: LoadTracker
     public let upgrade: UpgradeCoordinator
     public private(set) lazy var inbox = PeerInbox(
@@ -30,6 +31,7 @@ public final class ControlPlane {
     /// What each tenant's pending proposals from this node, over all protocols, add to the metadata.
     public var pendingGrowth: [TenantID: [MetadataResource: Int]] = [:]
 
+    let restorer: SnapshotRestorer
     private let engine: ReplicationEngine
     private let output: any ControlPlaneOutput
     private let features: FeatureGate
@@ -108,6 +110,8 @@ public final class ControlPlane {
             leaders: leaders,
             output: output
         )
+        impairments = ImpairmentTracker(engine, cluster: cluster, output: output)
+        restorer = SnapshotRestorer(engine, cluster: cluster, monitor: monitor)
         features = FeatureGate(
             engine,
             cluster: cluster,
@@ -192,6 +196,7 @@ public final class ControlPlane {
         disks.tick()
         balancer.tick()
         inSync.tick()
+        impairments.tick()
         loads.tick()
         let isCheckDue = engine.context.tick.number % Limits.ticksBetweenMemberChecks == 0
         guard cluster.isHome else { return census.report(isPeriodic: isCheckDue) }
@@ -361,7 +366,10 @@ extension ControlPlane: ClusterPolicy {
         membership.hasDesiredMembers(replica)
     }
 
-    public func tick(_ replica: Replica) { membership.tick(replica) }
+    public func tick(_ replica: Replica) {
+        restorer.tick(replica)
+        membership.tick(replica)
+    }
 
     public func leadershipChanged(in replica: Replica, from previous: Leadership) {
         if !cluster.image.removed.isEmpty { census.invalidate() }
@@ -386,6 +394,7 @@ extension ControlPlane: ClusterPolicy {
 
     public func didRepair(_ replica: Replica) {
         if replica.id == .control { noteStartIndex(of: replica) }
+        if !replica.isArriving { impairments.noteChange() }
     }
 
     public func didClose(_ replica: Replica) {

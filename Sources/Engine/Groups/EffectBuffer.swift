@@ -97,7 +97,7 @@ extension EffectBuffer: PartitionOutput {
         case .flush(let group, let mark, let replica):
             submit(snapshotJob: .flush(group, mark, replica))
         case .sweep(let group, let manifest): submit(snapshotJob: .sweep(group, manifest))
-        case .distrust(let group): submit(snapshotJob: .distrust(group))
+        case .examine(let read): submit(snapshotJob: .examine(read))
         case .reclaim: submit(snapshotJob: .reclaim)
         }
     }

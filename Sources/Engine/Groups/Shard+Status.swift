@@ -44,9 +44,11 @@ extension Shard {
 
     public var haltedGroupCount: Int { engine.replicas.count(where: engine.repair.isHalted) }
 
-    /// The groups that are being repaired after damage.
+    /// The groups whose log, snapshot or records are damaged and not repaired yet.
     public var damagedGroupCount: Int {
-        engine.replicas.count { $0.raft.isDamaged && !$0.isArriving }
+        engine.replicas.count {
+            $0.raft.isDamaged && !$0.isArriving || $0.recordCondition != .intact
+        }
     }
 
     /// Whether writes are refused until the disk has space again.

@@ -78,6 +78,7 @@ public struct ShardSettings: Sendable {
             snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
         )
         settings.referencedBytesMin = referencedBytesMin
+        settings.copyBytesPerSecond = snapshotBytesPerSecond
         return settings
     }
 }

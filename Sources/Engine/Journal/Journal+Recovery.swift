@@ -220,7 +220,8 @@ extension Journal {
                 try groups.apply(
                     batch,
                     number: found.header.number,
-                    checksLinks: checksLinks
+                    checksLinks: checksLinks,
+                    startsFile: position == FileHeader.byteCount
                 )
                 for entry in batch.entries {
                     note(entry, in: place, isWhole: groups.isWhole(entry.group))

@@ -19,6 +19,12 @@ struct RecoveredGroups {
     /// A group's next link shows whether the damage affected it.
     private var interrupted: [GroupID: Bool] = [:]
 
+    /// The suspended groups as they would be if the journal began with a file after the damage.
+    ///
+    /// A file's first batch repeats every state, mark and damage status, so earlier files matter only
+    /// for their entries. Once a snapshot covers those, the group has lost nothing (ADR 83).
+    private var successors: [GroupID: ScannedGroup] = [:]
+
     /// Whether lost batches may have held records of groups not seen yet.
     private(set) var mayLackGroups = false
 
@@ -26,6 +32,7 @@ struct RecoveredGroups {
     /// them.
     mutating func suspend() {
         mayLackGroups = true
+        successors = [:]
         for id in groups.keys.sorted() {
             if let group = groups[id], !group.isSuspended { interrupted[id] = group.isDamaged }
             groups[id]?.isDamaged = true
@@ -72,7 +79,8 @@ struct RecoveredGroups {
     mutating func apply(
         _ batch: JournalBatch,
         number: UInt64,
-        checksLinks: Bool = true
+        checksLinks: Bool = true,
+        startsFile: Bool = false
     ) throws(RecoveryGap) {
         for link in batch.links { resume(link, isChecked: checksLinks) }
         // Older formats have no links, so they cannot prove that a group was unaffected.
@@ -80,23 +88,51 @@ struct RecoveredGroups {
         for group in batch.links.isEmpty ? batch.groups : batch.links.map(\.group) {
             lastBatches[group] = number
         }
+        for id in batch.states.map(\.group)
+        where startsFile && mayLackGroups && successors[id] == nil {
+            if groups[id]?.isSuspended ?? true { successors[id] = ScannedGroup(group: id) }
+        }
         for state in batch.states { change(state.group) { $0.apply(state.state) } }
         for mark in batch.marks { change(mark.group) { $0.apply(mark) } }
         for cut in batch.cuts {
             let hasState = batch.states.contains { $0.group == cut.group }
+            successors[cut.group] = nil
             change(cut.group) { $0.apply(cut, hasState: hasState) }
         }
         for standing in batch.standings { change(standing.group) { $0.apply(standing) } }
         let isDamaged = mayLackGroups
         for (ordinal, entry) in batch.entries.enumerated() {
-            try groups[entry.group, default: Self.new(entry.group, isDamaged)]
-                .apply(entry, at: RecordPosition(batch: number, ordinal: ordinal))
+            let position = RecordPosition(batch: number, ordinal: ordinal)
+            try groups[entry.group, default: Self.new(entry.group, isDamaged)].apply(
+                entry,
+                at: position
+            )
+            guard !successors.isEmpty else { continue }
+            do throws(RecoveryGap) {
+                try successors[entry.group]?.apply(entry, at: position)
+            } catch {
+                successors[entry.group] = nil
+            }
         }
+        if !successors.isEmpty { batch.groups.forEach { promoteSuccessor(of: $0) } }
     }
 
     private mutating func change(_ id: GroupID, _ body: (inout ScannedGroup) -> Void) {
         let isDamaged = mayLackGroups
         body(&groups[id, default: Self.new(id, isDamaged)])
+        if var successor = successors.removeValue(forKey: id) {
+            body(&successor)
+            successors[id] = successor
+        }
+    }
+
+    /// Without an entry after the damage, it is unknown whether the lost batches had any beyond the mark.
+    private mutating func promoteSuccessor(of id: GroupID) {
+        guard groups[id]?.isSuspended == true else { return successors[id] = nil }
+        guard let successor = successors[id], !successor.isDamaged, let mark = successor.mark,
+            let first = successor.log.firstIndex, first <= mark.index.next
+        else { return }
+        (groups[id], successors[id], interrupted[id]) = (successor, nil, nil)
     }
 
     private static func new(_ id: GroupID, _ isDamaged: Bool) -> ScannedGroup {

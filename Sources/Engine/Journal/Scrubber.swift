@@ -15,12 +15,12 @@ public enum ScrubFinding: Sendable, Equatable {
     case journal(StorageError)
     case snapshot(GroupID, StorageError)
 
-    /// Damage to a partition's records, reported by the owner of its segments.
-    case segment(GroupID, StorageError)
+    /// Damage to the segment of a partition that starts at the offset, reported by its owner.
+    case segment(GroupID, Offset, StorageError)
 
     public var damage: StorageError {
         switch self {
-        case .journal(let damage), .snapshot(_, let damage), .segment(_, let damage): damage
+        case .journal(let damage), .snapshot(_, let damage), .segment(_, _, let damage): damage
         }
     }
 }

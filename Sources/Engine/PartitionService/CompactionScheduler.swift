@@ -54,8 +54,16 @@ final class CompactionScheduler {
         retryAt = engine.context.tick + PartitionLimits.ticksUntilCompactionRetry
     }
 
-    /// Skips partitions whose replaced segments still exist: a transfer may keep them for hours.
+    /// Ends the delay after a failure.
+    func resume() { retryAt = .zero }
+
+    /// Skips partitions with damaged records, and those whose replaced segments still exist: a transfer
+    /// may keep them for hours.
     private func takeNext() -> GroupID? {
-        waiting.firstIndex { table[$0]?.machine.isSweepDue != true }.map { waiting.remove(at: $0) }
+        waiting.firstIndex { group in
+            table[group].map { !$0.machine.isSweepDue && $0.replica.recordCondition == .intact }
+                ?? true
+        }
+        .map { waiting.remove(at: $0) }
     }
 }

@@ -26,6 +26,18 @@ enum PartitionLimits {
     /// The delay after a failed compaction, which could fill the disk each time: a minute.
     static let ticksUntilCompactionRetry = 1_200
 
+    /// The batches in one answer to a peer that repairs its segments, unless a single one is larger.
+    static let copyBytesMax = 1 << 20
+
+    /// The copies that one attempt at a repair holds in memory; a larger repair takes several.
+    static let repairBytesMax = 16 << 20
+
+    /// The election timeouts after which a repair that did not succeed is tried again.
+    static let electionsBetweenRepairs = 2
+
+    /// The attempts at a repair after which the segment is read again.
+    static let repairsBetweenInspections = 15
+
     /// Unknown producers that are expected to resend a batch; beyond it, all are rejected once more.
     static let rejectedProducersMax = 100_000
 

@@ -21,6 +21,13 @@ final class PartitionMachine: BulkStateMachine {
     var isBeingCompacted = false
     var isQueuedForCompaction = false
 
+    /// The rewrite of a damaged segment that the next snapshot is to do, and whether one has begun it.
+    var repair: SegmentRepair?
+    var isRepairSubmitted = false
+
+    /// Set while a repair needs the records in front of the damage replaced.
+    var replacement: PrefixReplacement?
+
     /// The bytes that `RecordMemory` has charged for the partition.
     var chargedBytes = 0
 
@@ -38,12 +45,16 @@ final class PartitionMachine: BulkStateMachine {
     private var keepsRest = true
     private var origins = BatchOrigins()
 
+    /// The segments that recovery found flawed, until the replica is open.
+    private var flawed: [SegmentState]
+
     /// Whether a command was applied since waiting fetches were last notified.
     private var hasChanges = false
 
     init(_ replica: PartitionReplica, service: PartitionService) {
         partition = replica.partition
         segments = replica.segments
+        flawed = replica.flawed
         retention = PartitionRetention(replica.partition)
         self.service = service
         partition.forgetCompacted(before: segments.compaction.end)
@@ -104,7 +115,9 @@ final class PartitionMachine: BulkStateMachine {
         segments = restored.segments
         partition.forgetCompacted(before: segments.compaction.end)
         hasChanges = true
+        replacement = nil
         service.compactions.enqueue(self, of: replica)
+        service.repairs.trackMissing(in: self, of: replica.id)
         return true
     }
 
@@ -137,7 +150,10 @@ final class PartitionMachine: BulkStateMachine {
         // Followers' copies are rarely read, and would push the others out of the page cache.
         isWorthCaching = replica.isLeader || wasRead || segments.compaction.end > .zero
         wasRead = false
-        guard isFlush else { return .snapshot }
+        guard isFlush else {
+            isRepairSubmitted = repair != nil
+            return .snapshot
+        }
         service.output.submit(.flush(replica.id, mark, value))
         return .flush
     }
@@ -148,6 +164,10 @@ final class PartitionMachine: BulkStateMachine {
         service.table.register(self, for: replica)
         service.memory.recount(self, in: replica)
         service.compactions.enqueue(self, of: replica)
+        service.repairs.trackMissing(in: self, of: replica.id)
+        for segment in exchange(&flawed, with: []) {
+            service.repairs.suspect(segment, of: replica.id)
+        }
     }
 
     func willClose(_ replica: Replica, failingWith refusal: Refusal) {
@@ -197,7 +217,8 @@ final class PartitionMachine: BulkStateMachine {
 
     private var value: PartitionReplica {
         var replica = PartitionReplica(partition, segments: segments)
-        replica.isBeingCompacted = isBeingCompacted
+        replica.repair = isRepairSubmitted ? repair : nil
+        replica.isBeingCompacted = isBeingCompacted && repair == nil
         replica.isWorthCaching = isWorthCaching
         replica.keepsRest = keepsRest
         replica.origins = service.allowsReferences ? origins : nil

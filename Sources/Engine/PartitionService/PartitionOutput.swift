@@ -42,8 +42,8 @@ public enum SegmentJob: Sendable {
     /// Deletes the segments that the manifest does not name.
     case sweep(GroupID, SegmentManifest)
 
-    /// Sets the partition's snapshots aside because its segments are corrupt.
-    case distrust(GroupID)
+    /// Reads segments for a repair; the result goes to `RecordRepair.completed`.
+    case examine(RepairRead)
 
     /// Frees the parts of released journal files that no segment refers to.
     case reclaim

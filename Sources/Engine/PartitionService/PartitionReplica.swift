@@ -14,6 +14,12 @@ public struct PartitionReplica: MachineSnapshot {
     /// Whether the next snapshot also compacts a part of the segments.
     public var isBeingCompacted = false
 
+    /// The segment that the next snapshot rewrites, if any.
+    public var repair: SegmentRepair?
+
+    /// The segments that recovery found with a wrong header or length, or without a file.
+    public var flawed: [SegmentState] = []
+
     /// Whether the records that are flushed are likely to be read on this node.
     public var isWorthCaching = true
 
@@ -26,7 +32,7 @@ public struct PartitionReplica: MachineSnapshot {
     public var origins: BatchOrigins?
 
     /// Whether all records go to segments.
-    public var isWrittenWhole: Bool { isBeingCompacted || !keepsRest }
+    public var isWrittenWhole: Bool { isBeingCompacted || repair != nil || !keepsRest }
 
     public init(_ partition: Partition = Partition(), segments: SegmentManifest = SegmentManifest())
     {

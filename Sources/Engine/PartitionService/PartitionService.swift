@@ -21,6 +21,9 @@ public struct PartitionSettings: Sendable {
     /// The journals grow by as much.
     public var snapshotAgeInRecordMemories: Int
 
+    /// The rate at which a repair fetches records from a node that has no replication throttle.
+    public var copyBytesPerSecond = Int.max
+
     public init(recordMemoryBytes: Int, snapshotAgeInRecordMemories: Int) {
         self.recordMemoryBytes = recordMemoryBytes
         self.snapshotAgeInRecordMemories = snapshotAgeInRecordMemories
@@ -39,6 +42,7 @@ public final class PartitionService {
     public let resources: NodeResources
     public let memory: RecordMemory
     public let diskSpace: DiskSpaceGuard
+    public let repairs: RecordRepair
     private var isReclaiming = false
 
     let engine: ReplicationEngine
@@ -64,6 +68,14 @@ public final class PartitionService {
         self.output = output
         table = PartitionTable(engine.replicas)
         compactions = CompactionScheduler(engine, table: table)
+        repairs = RecordRepair(
+            engine,
+            plane: plane,
+            table: table,
+            compactions: compactions,
+            output: output,
+            bytesPerSecond: settings.copyBytesPerSecond
+        )
         memory = RecordMemory(
             engine,
             table: table,
@@ -110,6 +122,7 @@ public final class PartitionService {
     public func tick() {
         memory.tick()
         diskSpace.tick()
+        repairs.tick()
         compactions.advance()
         guard settings.referencedBytesMin != nil, !isReclaiming, plane.cluster.isReady,
             engine.context.tick.number % PartitionLimits.ticksBetweenReclaims == 0
@@ -151,37 +164,15 @@ public final class PartitionService {
             engine.snapshots.didFlush(mark, in: replica)
         }
         memory.didSave(machine, in: replica)
+        repairs.didEndSave(of: machine, isSaved: true)
         if snapshotBytes != nil { compactions.advance() }
         return true
     }
 
     public func didFailToSave(_ replica: Replica) {
-        if let machine = table[replica] { compactions.postpone(machine, of: replica) }
-    }
-
-    /// Replaces a replica whose segments are corrupt with an empty one, which its leader then repairs.
-    ///
-    /// The old files stay on disk until then. Without another voter, the loss is only counted.
-    public func repair(_ group: GroupID) {
-        guard let replica = table[group]?.replica else { return }
-        let configuration = replica.raft.configuration
-        guard configuration.voters.contains(where: { $0 != engine.context.replicaID }) else {
-            return engine.context.counters.recordsLost += 1
-        }
-        guard !replica.raft.isDamaged else { return }
-        var restored = RestoredReplica(bootstrap: configuration)
-        restored.hardState = replica.raft.hardState
-        restored.hardState.commitIndex = .zero
-        restored.repair = engine.repair.makeRepairID()
-        engine.close(replica, failingWith: .timedOut)
-        output.submit(.distrust(group))
-        let empty = engine.open(
-            group,
-            machine: makeMachine(PartitionReplica()),
-            from: StoredReplica(restored, isDamaged: true),
-            placement: replica.placement
-        )
-        empty.isLeaving = replica.isLeaving
+        guard let machine = table[replica] else { return }
+        compactions.postpone(machine, of: replica)
+        repairs.didEndSave(of: machine, isSaved: false)
     }
 }
 
@@ -266,7 +257,8 @@ extension PartitionService {
                 engine.context.counters.recordBytesRead += UInt64(batches.bytes.count)
             }
             output.complete(read.waiter, with: .records(found))
-        case .failure(let error): failed(read, error)
+            if let segment = outcome.suspect { repairs.suspect(segment, of: read.group) }
+        case .failure(let error): failed(read, error, in: outcome.suspect)
         }
     }
 
@@ -283,7 +275,7 @@ extension PartitionService {
         machine.retention.finishScan(scan)
     }
 
-    private func failed(_ read: RecordRead, _ error: StorageError) {
+    private func failed(_ read: RecordRead, _ error: StorageError, in segment: SegmentState?) {
         let context = engine.context
         guard let (machine, replica) = table[read.group] else {
             return context.refuse(read.waiter, .unknownGroup)
@@ -295,8 +287,8 @@ extension PartitionService {
         // An incoming snapshot may have replaced it too, before the shard has heard of that.
         guard !replica.snapshots.isReceiving else { return context.refuse(read.waiter, .timedOut) }
         context.refuse(read.waiter, .groupDamaged)
+        guard let segment, !repairs.isKnown(segment, of: read.group) else { return }
         context.report(.recordsUnreadable(read.group, "\(error)"))
-        // An I/O error may be transient, and is left to the scrubber.
-        if case .damaged = error { repair(read.group) }
+        repairs.suspect(segment, of: read.group)
     }
 }

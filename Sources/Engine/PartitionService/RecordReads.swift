@@ -24,6 +24,15 @@ public enum RecordQuery: Sendable, Equatable {
     /// A retention scan of the segment that holds the offset. The shard keeps the result and does not
     /// notify the waiter.
     case extents(from: Offset, RollPolicy)
+
+    /// The first offset that the query concerns.
+    public var start: Offset {
+        switch self {
+        case .batches(let offset, _, _, _), .notBefore(_, let offset), .latest(let offset),
+            .extents(let offset, _):
+            offset
+        }
+    }
 }
 
 /// What there is of it.
@@ -54,6 +63,9 @@ public struct RecordReadOutcome: Sendable {
 
     /// An error says that what the segments should have held is not there, or cannot be read.
     let found: Result<RecordsFound, StorageError>
+
+    /// The segment in which reading failed, even if the batches before the damage were found.
+    var suspect: SegmentState?
 }
 
 /// Carries out reads of records; several may stand on one data directory, one a thread.
@@ -92,8 +104,34 @@ public final class RecordReader<Storage: Disk> {
                 found: .success(try find(read.query, by: reader))
             )
         } catch {
-            return RecordReadOutcome(read: read, found: .failure(error))
+            let found = intactBatches(for: read.query, by: reader).map {
+                Result<_, StorageError>.success($0)
+            }
+            let named = SegmentFiles(in: directory, of: read.group).segment(
+                of: error,
+                in: read.segments
+            )
+            return RecordReadOutcome(
+                read: read,
+                found: found ?? .failure(error),
+                suspect: named ?? read.segments.segment(holding: read.query.start)
+            )
         }
+    }
+
+    /// The batches up to the damage, if a fetch starts before or after it.
+    private func intactBatches(
+        for query: RecordQuery,
+        by reader: SegmentReader<Storage>
+    ) -> RecordsFound? {
+        guard case .batches(let offset, let bytesMax, let end, _) = query, offset < end,
+            case .copy(let copy)? = try? reader.copy(of: offset..<end, bytesMax: bytesMax),
+            let first = copy.batches.first, let last = copy.batches.last
+        else { return nil }
+        var writer = ByteWriter(capacity: copy.byteCount)
+        copy.writeBatches(to: &writer)
+        let offsets = min(offset, first.baseOffset)..<last.lastOffset.next
+        return .batches(FileBytes(writer.slice), offsets: offsets)
     }
 
     private func find(

@@ -21,6 +21,9 @@ public final class Replica {
     /// The replica ignores peers until it is deleted or wanted again.
     public var isLeaving = false
 
+    /// The condition of a partition's segments, which its service keeps current.
+    public var recordCondition = RecordCondition.intact
+
     public internal(set) var snapshots = SnapshotState()
 
     /// The highest term of which an entry was applied since the replica was opened.
@@ -80,6 +83,11 @@ public final class Replica {
 
     /// Whether it is being repaired only because the group is moving to this node.
     public var isArriving: Bool { repair.isArriving }
+
+    /// Whether the replica has lost its snapshot and nothing else, and waits for a peer's.
+    ///
+    /// Its Raft state is a placeholder meanwhile, which takes no input.
+    public var isRestoring: Bool { repair.restoration != nil }
 
     /// Whether a snapshot would cover more than the last one does.
     public var hasUnsavedEntries: Bool { raft.appliedIndex > snapshots.savedIndex }

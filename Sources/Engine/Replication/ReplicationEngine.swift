@@ -59,7 +59,8 @@ public final class ReplicationEngine {
             context,
             journal: journal,
             peers: peers,
-            scheduler: snapshots
+            scheduler: snapshots,
+            repair: repair
         )
         transfers = LeadershipTransfers(context)
         eligibility = LeadershipEligibility(context, journal: journal, transfers: transfers)
@@ -109,6 +110,13 @@ public final class ReplicationEngine {
         if let time = machine.time { replica.time.observe(time, at: .zero) }
         replica.time.begin(at: context.now)
         replicas.insert(replica)
+        defer { machine.didOpen(replica) }
+        if let log = stored.intactLog {
+            // The journal stays as it is, so that a restart finds the same log.
+            replica.repair.restoration = SnapshotRestoration(log: log)
+            context.report(.snapshotLost(id, log.snapshot.index))
+            return replica
+        }
         // A crash between a snapshot's rename and its mark would leave a gap before new entries, and the
         // journal may hold entries of a log that the snapshot replaced.
         if raft.snapshot.index > .zero {
@@ -116,7 +124,6 @@ public final class ReplicationEngine {
             journal.add(raft.snapshot, replacesLog: replacesLog, of: replica)
         }
         if raft.isDamaged { repair.begin(replica) }
-        machine.didOpen(replica)
         return replica
     }
 
@@ -148,7 +155,7 @@ public final class ReplicationEngine {
     /// Starts elections in the groups that `node` leads, because its port refuses connections.
     public func failOver(from node: NodeID) {
         guard peers.isEnabled else { return }
-        for replica in replicas where !replica.isLeaving {
+        for replica in replicas where !replica.isLeaving && !replica.isRestoring {
             let hasStarted = replica.raft.failOver(
                 from: ReplicaID(node.number),
                 tieBreaker: replica.id.number
@@ -198,8 +205,11 @@ public final class ReplicationEngine {
     }
 
     private func receive(_ message: Message, from node: NodeID, in replica: Replica) {
-        guard message.source == ReplicaID(node.number) else { return }
-        if case .timeoutNow = message.body, !eligibility.isEligible || !replica.machine.canLead {
+        guard message.source == ReplicaID(node.number), !replica.isRestoring else { return }
+        if case .timeoutNow = message.body,
+            !eligibility.isEligible || !replica.machine.canLead
+                || replica.recordCondition == .damaged
+        {
             return replica.raft.decline(message)
         }
         if case .append(let append) = message.body, !replica.machine.accepts(append, in: replica) {
@@ -274,7 +284,7 @@ extension ReplicationEngine {
 
     private func tickRaft(_ replica: Replica) {
         // A shard that may not send yet must not time out waiting for answers.
-        guard peers.isEnabled else { return }
+        guard peers.isEnabled, !replica.isRestoring else { return }
         let (cluster, own) = (context.cluster, context.replicaID)
         if replica.isIdle, cluster.hasDesiredMembers(replica),
             replica.raft.canQuiesce(excusing: { $0 != own && cluster.isSilent(NodeID($0.number)) })
@@ -443,6 +453,9 @@ public struct StoredReplica: Sendable {
 
     /// Whether the replica needs a repair only because its group is moving to this node.
     public var isArriving: Bool
+
+    /// Set if the damage is only a lost snapshot.
+    public var intactLog: IntactLog?
 
     public init(
         _ restored: RestoredReplica,

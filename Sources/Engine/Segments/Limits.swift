@@ -42,6 +42,9 @@ public enum Limits {
     /// The read size for verifying checksums without keeping the data.
     static let bytesCheckedAtOnce = 64 << 10
 
+    /// The failed reads after which a block counts as unreadable.
+    static let salvageReadAttempts = 3
+
     /// The smallest range sent directly from its file; copying is cheaper below this size.
     static let bytesLeftMin = 16 << 10
 

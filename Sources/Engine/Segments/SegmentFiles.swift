@@ -1,9 +1,10 @@
-internal import MartletEnvironment
+public import MartletEnvironment
 public import MartletModel
 
 /// The paths of a partition's segment files, relative to the data directory.
 public struct SegmentFiles: Sendable, Equatable {
     public let folder: String
+    let group: GroupID
 
     static let suffix = ".log"
     static let indexSuffix = ".index"
@@ -12,9 +13,10 @@ public struct SegmentFiles: Sendable, Equatable {
 
     public init(in directory: String, of group: GroupID) {
         folder = "\(directory)/\(group)/segments"
+        self.group = group
     }
 
-    func path(of state: SegmentState) -> String {
+    public func path(of state: SegmentState) -> String {
         "\(folder)/\(Self.name(of: state))\(Self.suffix)"
     }
 
@@ -24,6 +26,12 @@ public struct SegmentFiles: Sendable, Equatable {
 
     func indexPath(of state: SegmentState) -> String {
         "\(folder)/\(Self.name(of: state))\(Self.indexSuffix)"
+    }
+
+    /// Returns the segment of `manifest` in whose files `error` reports damage.
+    public func segment(of error: StorageError, in manifest: SegmentManifest) -> SegmentState? {
+        guard case .damaged(let path, _, _) = error else { return nil }
+        return manifest.segments.first { path.hasPrefix("\(folder)/\(Self.name(of: $0)).") }
     }
 
     /// Returns the file name without a suffix: the base offset, then the edition unless it is zero.

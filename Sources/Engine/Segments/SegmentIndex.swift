@@ -105,10 +105,19 @@ extension SegmentIndex {
 
     /// Decodes an index; returns nil if it is corrupt or does not match `state`.
     init?(_ bytes: ByteSlice, of state: SegmentState) {
+        self.init(bytes)
+        guard let first = blocks.first, let last = blocks.last,
+            first.firstOffset >= state.baseOffset, last.firstOffset < state.endOffset,
+            last.end == state.byteCount, checksum == state.checksum
+        else { return nil }
+    }
+
+    /// Decodes an index; returns nil if it is corrupt.
+    init?(_ bytes: ByteSlice) {
         guard bytes.count >= 20, bytes[0..<8] == Self.magic else { return nil }
         var reader = ByteReader(bytes)
         var position = SegmentHeader.byteCount
-        var offset = state.baseOffset
+        var offset = Offset.zero
         do throws(DecodeError) {
             try reader.skip(8)
             guard try reader.integer(UInt32.self) == Self.format else { return nil }
@@ -117,16 +126,14 @@ extension SegmentIndex {
             for _ in 0..<count {
                 let block = try Self.block(&reader)
                 guard block.position == position, block.byteCount > 0,
-                    block.byteCount <= state.byteCount - position, block.firstOffset >= offset
+                    block.byteCount < (1 << 48) - position, block.firstOffset >= offset
                 else { return nil }
                 position = block.end
                 offset = block.firstOffset
                 blocks.append(block)
             }
             let checksum = try reader.integer(UInt32.self)
-            guard checksum == CRC32C.of(bytes[0..<bytes.count - 4]), position == state.byteCount,
-                self.checksum == state.checksum
-            else { return nil }
+            guard checksum == CRC32C.of(bytes[0..<bytes.count - 4]) else { return nil }
         } catch {
             return nil
         }

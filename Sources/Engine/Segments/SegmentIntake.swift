@@ -7,14 +7,30 @@ internal import MartletStreams
 ///
 /// Replicas usually roll at the same offsets, so identical segments are skipped and the active one
 /// is extended. Others are written as new editions, which keeps the current snapshot valid until
-/// the next one is durable.
+/// the next one is durable. Where the peer lacks records, this replica keeps its own.
 public final class SegmentIntake<Storage: Disk> {
     private let segments: Segments<Storage>
     private let wanted: SegmentManifest
     private let held: SegmentManifest
+    private let origin: Origin
 
-    /// The prefix of `wanted` that is complete on this disk, with local edition numbers.
+    /// How far the local segments can be trusted.
+    public enum Origin: Sendable {
+        /// They are those of this replica's snapshot and later flushes.
+        case snapshot
+
+        /// The same, but an earlier transfer failed, possibly because the active segment is corrupt.
+        case suspect
+
+        /// They come from `SegmentReader.discover`.
+        case discovery
+    }
+
+    /// The segments that are complete on this disk, with local edition numbers.
     private var taken: [SegmentState] = []
+
+    /// The number of segments of `wanted` that `taken` stands for.
+    private var passedCount = 0
 
     /// The segment being received, or nil when all are complete.
     private var state: SegmentState?
@@ -29,7 +45,8 @@ public final class SegmentIntake<Storage: Disk> {
         in directory: String,
         of group: GroupID,
         wanted: SegmentManifest,
-        held: SegmentManifest
+        held: SegmentManifest,
+        origin: Origin = .snapshot
     ) throws(StorageError) {
         let segments = Segments(
             on: disk,
@@ -40,13 +57,14 @@ public final class SegmentIntake<Storage: Disk> {
         self.segments = segments
         self.wanted = wanted
         self.held = held
+        self.origin = origin
         nextEdition = try segments.nextEdition()
         try passHeld()
     }
 
     /// The segment number in `wanted` and the byte offset to request next; nil when complete.
     public var missing: (segment: Int, position: Int)? {
-        state.map { _ in (taken.count, position) }
+        state.map { _ in (passedCount, position) }
     }
 
     /// Writes `bytes` at `missing`, and syncs and verifies the segment once it is complete.
@@ -92,29 +110,43 @@ public final class SegmentIntake<Storage: Disk> {
         try segments.mortal { (disk) throws(DiskError) in try disk.sync(file) }
         abandon()
         // The scan does not cover the header, which has its own checksum.
-        _ = try segments.check(state)
+        _ = try segments.reader.check(state)
         let index = try segments.reader.scan(state)
-        let isActive = wanted.isLastActive && taken.count + 1 == wanted.segments.count
-        if !isActive { try segments.write(index, of: state) }
-        taken.append(state)
+        if !isWantedActive { try segments.write(index, of: state) }
+        pass([state])
         try passHeld()
+    }
+
+    /// Whether the next segment of `wanted` is its active one.
+    private var isWantedActive: Bool {
+        wanted.isLastActive && passedCount + 1 == wanted.segments.count
+    }
+
+    private func pass(_ states: [SegmentState]) {
+        taken += states
+        passedCount += 1
     }
 
     /// Advances to the next segment that is not complete on this disk.
     private func passHeld() throws(StorageError) {
         state = nil
         position = 0
-        while taken.count < wanted.segments.count {
-            var next = wanted.segments[taken.count]
-            let isSealed = !wanted.isLastActive || taken.count + 1 < wanted.segments.count
-            if let own = held.segments.first(where: { $0.baseOffset == next.baseOffset }) {
+        while passedCount < wanted.segments.count {
+            var next = wanted.segments[passedCount]
+            guard !next.isMissing else {
+                pass(try fill(next))
+                continue
+            }
+            if let own = held.segment(holding: next.baseOffset), own.baseOffset == next.baseOffset,
+                case let isOwnSealed = !held.isLastActive || own != held.segments.last,
+                isOwnSealed || origin == .snapshot
+            {
                 next.edition = own.edition
-                let isOwnSealed = !held.isLastActive || own != held.segments.last
                 if own == next {
-                    if isSealed, !isOwnSealed, let index = held.activeIndex {
+                    if !isWantedActive, !isOwnSealed, let index = held.activeIndex {
                         try segments.write(index, of: next)
                     }
-                    taken.append(next)
+                    pass([next])
                     continue
                 }
                 // A segment that the peer has compacted is not an extension of the local one.
@@ -126,11 +158,52 @@ public final class SegmentIntake<Storage: Disk> {
                     return
                 }
             }
-            next.edition = nextEdition
-            nextEdition += 1
+            next.edition = takeEdition()
             state = next
             return
         }
+    }
+
+    private func takeEdition() -> UInt32 {
+        defer { nextEdition += 1 }
+        return nextEdition
+    }
+
+    /// Keeps this replica's records of a range that the peer lacks; they may be the only copy.
+    private func fill(_ missing: SegmentState) throws(StorageError) -> [SegmentState] {
+        let reader = SegmentReader(on: segments.disk, segments.files, held)
+        var copies: [RecordCopy] = []
+        var next = max(missing.baseOffset, held.segments.first?.baseOffset ?? missing.endOffset)
+        while next < missing.endOffset {
+            switch try reader.copy(
+                of: next..<missing.endOffset,
+                bytesMax: Limits.bytesScannedAtOnce
+            )
+            {
+            case .copy(let found):
+                let compaction = origin == .discovery ? nil : found.compaction
+                let copy = RecordCopy(
+                    offsets: found.offsets,
+                    batches: found.batches,
+                    compaction: compaction
+                )
+                if copy.isExact(for: wanted.compaction) { copies.append(copy) }
+                next = found.offsets.upperBound
+            case .absent(let end): next = end
+            case .unknown:
+                throw .failed(
+                    .failed(path: segments.files.folder, reason: "cannot read offset \(next)")
+                )
+            }
+        }
+        var rebuild = SegmentRebuild(
+            missing,
+            in: segments,
+            after: taken.last?.endOffset ?? .zero,
+            edition: takeEdition(),
+            SegmentRepair(missing, copies: copies, allowsMissing: true)
+        )
+        return try rebuild.run()
     }
 
     private func openFile(of state: SegmentState) throws(StorageError) -> FileID {

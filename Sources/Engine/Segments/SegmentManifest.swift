@@ -13,7 +13,7 @@ public struct SegmentState: Sendable, Equatable {
     /// The offset after the last batch.
     public internal(set) var endOffset: Offset
 
-    /// The valid length of the file in bytes, including its header.
+    /// The valid length of the file in bytes, including its header; zero if `isMissing`.
     public internal(set) var byteCount: Int
 
     /// The largest timestamp in the segment's batch headers, in milliseconds since 1970.
@@ -26,6 +26,22 @@ public struct SegmentState: Sendable, Equatable {
 
     /// The CRC-32C of the checksums of the segment's index blocks.
     public internal(set) var checksum: UInt32
+
+    /// Whether the segment has no file, and stands for damaged records that await a copy (ADR 82).
+    public var isMissing: Bool { byteCount == 0 }
+
+    /// Whether both describe the same file, which may have grown in between.
+    public func isEdition(of other: SegmentState) -> Bool {
+        baseOffset == other.baseOffset && edition == other.edition
+    }
+
+    /// A missing segment for some of this one's offsets.
+    func missing(_ offsets: Range<Offset>, edition: UInt32) -> SegmentState {
+        var state = self
+        (state.baseOffset, state.endOffset) = (offsets.lowerBound, offsets.upperBound)
+        (state.edition, state.byteCount, state.checksum) = (edition, 0, 0)
+        return state
+    }
 }
 
 /// The list of a partition's segments and their lengths, stored in its snapshot and used by
@@ -55,13 +71,19 @@ public struct SegmentManifest: Sendable, Equatable {
 
     public var byteCount: Int { segments.reduce(0) { $0 + $1.byteCount } }
 
+    /// Returns the first segment that ends after `offset`, or nil if there is none.
+    public func segment(holding offset: Offset) -> SegmentState? {
+        var (low, high) = (0, segments.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if segments[middle].endOffset <= offset { low = middle + 1 } else { high = middle }
+        }
+        return low < segments.count ? segments[low] : nil
+    }
+
     /// Whether this manifest still lists every file of the earlier manifest `other`.
-    ///
-    /// Files are removed oldest first, so comparing the first segment is sufficient.
     public func names(allOf other: SegmentManifest) -> Bool {
-        guard let first = other.segments.first else { return true }
-        return segments.first?.baseOffset == first.baseOffset
-            && segments.first?.edition == first.edition
+        segments.starts(with: other.segments) { $0.isEdition(of: $1) }
     }
 
     private static let stateByteCount = 48
@@ -146,7 +168,7 @@ extension SegmentState {
         checksum = try reader.integer()
         guard baseOffset >= .zero, baseOffset < endOffset,
             endOffset.number <= RecordLimits.offsetMax,
-            count > UInt64(SegmentHeader.byteCount), count < 1 << 48
+            count == 0 || count > UInt64(SegmentHeader.byteCount), count < 1 << 48
         else { throw .malformed("invalid segment: \(count) bytes, end offset \(endOffset)") }
         byteCount = Int(count)
     }

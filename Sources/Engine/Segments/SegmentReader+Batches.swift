@@ -113,7 +113,7 @@ extension SegmentReader {
         defer { disk.close(file) }
         let bytes = try read(file, at: range.position, count: range.byteCount)
         var position = range.position
-        for batch in Self.batches(in: bytes) {
+        for batch in StoredBatch.all(in: bytes) {
             guard batch.hasSoundChecksum, range.offsets.contains(batch.lastOffset) else {
                 throw .damaged(
                     path: range.path,
@@ -135,7 +135,7 @@ extension SegmentReader {
         where block.position >= range.position && block.end <= position {
             let part = bytes[block.position - range.position..<block.end - range.position]
             var checksum = CRC32C()
-            for batch in Self.batches(in: part) { checksum.add(checkedBatch: batch.received) }
+            for batch in StoredBatch.all(in: part) { checksum.add(checkedBatch: batch.received) }
             guard checksum == block.checksum else {
                 throw block.damage(in: range.path)
             }
@@ -144,7 +144,7 @@ extension SegmentReader {
     }
 
     public func batches(in range: SegmentRange) throws(StorageError) -> [StoredBatch] {
-        Self.batches(in: try bytes(in: range))
+        StoredBatch.all(in: try bytes(in: range))
     }
 
     /// Returns the end of the blocks from `first` on that fit entirely, or nil if none does.
@@ -184,9 +184,10 @@ extension SegmentReader {
 }
 
 extension SegmentReader {
-    /// Returns up to `count` raw, unverified bytes of a segment file, for sending to a peer.
+    /// Returns up to `count` raw bytes of a segment file, for sending to a peer.
     ///
-    /// The caller must ensure that `number` is a valid index into the manifest's segments.
+    /// The header and the blocks that start in them are verified, because the peer could only reject
+    /// the whole segment. The caller must ensure that `number` is a valid index into the manifest's segments.
     public func file(
         of number: Int,
         at position: Int,
@@ -205,6 +206,16 @@ extension SegmentReader {
                 offset: position + bytes.count,
                 reason: "the file is truncated"
             )
+        }
+        if position == 0 { try checkHeader(of: state) }
+        let sent = position..<position + wanted
+        for block in try index(of: state).blocks where sent.contains(block.position) {
+            guard block.end > sent.upperBound else {
+                let part = bytes[block.position - position..<block.end - position]
+                guard CRC32C.of(part) == block.checksum.value else { throw block.damage(in: path) }
+                continue
+            }
+            try check(block, in: file, at: path)
         }
         return bytes
     }

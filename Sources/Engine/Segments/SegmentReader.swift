@@ -44,19 +44,19 @@ public final class SegmentReader<Storage: Disk> {
     func segment(
         holding offset: Offset
     ) throws(StorageError) -> (SegmentState, SegmentIndex)? {
-        let segments = manifest.segments
-        var low = 0
-        var high = segments.count
-        while low < high {
-            let middle = (low + high) / 2
-            if segments[middle].endOffset <= offset { low = middle + 1 } else { high = middle }
-        }
-        guard low < segments.count else { return nil }
-        return (segments[low], try index(of: segments[low]))
+        guard let state = manifest.segment(holding: offset) else { return nil }
+        return (state, try index(of: state))
     }
 
     /// Returns a segment's index, rebuilding it in memory if its index file is missing or invalid.
     func index(of state: SegmentState) throws(StorageError) -> SegmentIndex {
+        guard !state.isMissing else {
+            throw .damaged(
+                path: files.path(of: state),
+                offset: 0,
+                reason: "the records are missing"
+            )
+        }
         if let active = manifest.activeIndex, manifest.segments.last == state { return active }
         if let lastIndex, lastIndex.state == state { return lastIndex.index }
         let path = files.indexPath(of: state)
@@ -64,7 +64,7 @@ public final class SegmentReader<Storage: Disk> {
         if let cached = cache?.index(at: path, of: state) {
             index = cached
         } else {
-            if let stored = storedIndex(of: state) {
+            if let stored = try? storedIndex(of: state) {
                 index = stored
             } else {
                 index = try scan(state)
@@ -75,11 +75,20 @@ public final class SegmentReader<Storage: Disk> {
         return index
     }
 
-    func storedIndex(of state: SegmentState) -> SegmentIndex? {
-        let bytes = try? reading(files.indexPath(of: state)) { (file) throws(DiskError) in
-            try disk.read(file, at: 0, count: try disk.size(of: file))
+    /// Returns nil if the index file is missing or invalid, and throws if it cannot be read.
+    func storedIndex(of state: SegmentState) throws(StorageError) -> SegmentIndex? {
+        try indexFile(of: state).flatMap { SegmentIndex($0, of: state) }
+    }
+
+    func indexFile(of state: SegmentState) throws(StorageError) -> ByteSlice? {
+        do throws(StorageError) {
+            let bytes = try reading(files.indexPath(of: state)) { (file) throws(DiskError) in
+                try disk.read(file, at: 0, count: try disk.size(of: file))
+            }
+            return ByteSlice(bytes)
+        } catch .damaged {
+            return nil
         }
-        return bytes.flatMap { SegmentIndex(ByteSlice($0), of: state) }
     }
 
     /// Rebuilds a segment's index from its batches; throws `.damaged` if they do not match `state`.
@@ -98,7 +107,7 @@ public final class SegmentReader<Storage: Disk> {
             {
                 bytes = try read(file, at: position, count: count)
             }
-            let batches = Self.batches(in: bytes)
+            let batches = StoredBatch.all(in: bytes)
             guard !batches.isEmpty else {
                 throw .damaged(path: path, offset: position, reason: "invalid record batch header")
             }
@@ -129,22 +138,7 @@ public final class SegmentReader<Storage: Disk> {
         guard bytes.count == block.byteCount, CRC32C.of(bytes) == block.checksum.value else {
             throw block.damage(in: path)
         }
-        return Self.batches(in: bytes)
-    }
-
-    /// Parses batches up to the first incomplete or malformed one.
-    static func batches(in bytes: ByteSlice) -> [StoredBatch] {
-        var batches: [StoredBatch] = []
-        var position = 0
-        while position < bytes.count {
-            let rest = bytes[position..<bytes.count]
-            guard let count = RecordBatch.byteCount(atStartOf: rest), count <= rest.count,
-                let batch = try? StoredBatch(stamped: rest[0..<count])
-            else { break }
-            batches.append(batch)
-            position += count
-        }
-        return batches
+        return StoredBatch.all(in: bytes)
     }
 
     // Unlike a failed write, a failed read changes nothing on disk and is not fatal.
@@ -184,5 +178,22 @@ public final class SegmentReader<Storage: Disk> {
 extension SegmentIndex.Block {
     func damage(in path: String) -> StorageError {
         .damaged(path: path, offset: position, reason: "block checksum mismatch")
+    }
+}
+
+extension StoredBatch {
+    /// Parses stamped batches up to the first incomplete or malformed one.
+    static func all(in bytes: ByteSlice) -> [StoredBatch] {
+        var batches: [StoredBatch] = []
+        var position = 0
+        while position < bytes.count {
+            let rest = bytes[position..<bytes.count]
+            guard let count = RecordBatch.byteCount(atStartOf: rest), count <= rest.count,
+                let batch = try? StoredBatch(stamped: rest[0..<count])
+            else { break }
+            batches.append(batch)
+            position += count
+        }
+        return batches
     }
 }

@@ -60,7 +60,7 @@ extension Segments {
         while read < byteCount {
             guard let state = rewrite.segment else {
                 if rewrite.isWriting {
-                    try finishSegment(of: &rewrite)
+                    try finishSegment(of: &rewrite.output)
                     return true
                 }
                 rewrite.beginWriting()
@@ -83,7 +83,7 @@ extension Segments {
             }
         }
         // Keep no file open between steps.
-        try restSegment(of: &rewrite)
+        try restSegment(of: &rewrite.output)
         return false
     }
 
@@ -95,72 +95,41 @@ extension Segments {
         var rest = batches[...]
         while let first = rest.first {
             let isBehind = rewrite.isBehind(first)
-            if let open = rewrite.open,
+            if let open = rewrite.output.open,
                 isFull(open.state, for: first) || (isBehind && open.state.endOffset <= rewrite.end)
             {
-                try finishSegment(of: &rewrite)
+                try finishSegment(of: &rewrite.output)
             }
-            var segment = try openSegment(of: &rewrite, for: first)
+            var segment = try openSegment(of: &rewrite.output, for: first)
             let run = run(of: rest.prefix { rewrite.isBehind($0) == isBehind }, in: segment.state)
             try put(run, into: &segment)
-            rewrite.open = segment
+            rewrite.output.open = segment
             rest = rest.dropFirst(run.count)
         }
     }
 
-    private func openSegment(
-        of rewrite: inout SegmentRewrite,
-        for batch: StoredBatch
-    ) throws(StorageError) -> ActiveSegment {
-        guard var segment = rewrite.open else {
-            if rewrite.edition == 0 { rewrite.edition = try nextEdition() }
-            let segment = try begin(with: batch, edition: rewrite.edition)
-            rewrite.open = segment
-            return segment
-        }
-        guard segment.file == nil else { return segment }
-        let path = files.path(of: segment.state)
-        segment.file = try mortal { (disk) throws(DiskError) in try disk.open(path, .readWrite) }
-        rewrite.open = segment
-        return segment
-    }
-
-    private func restSegment(of rewrite: inout SegmentRewrite) throws(StorageError) {
-        guard let file = rewrite.open?.file else { return }
-        try mortal { (disk) throws(DiskError) in try disk.sync(file) }
-        disk.close(file)
-        rewrite.open?.file = nil
-    }
-
-    private func finishSegment(of rewrite: inout SegmentRewrite) throws(StorageError) {
-        guard let segment = rewrite.open else { return }
-        try restSegment(of: &rewrite)
-        // This makes the segment's name durable, too.
-        try write(segment.index, of: segment.state)
-        rewrite.open = nil
-        rewrite.new.append(segment.state)
-    }
-
     private func conclude(_ rewrite: SegmentRewrite) {
-        precondition(rewrite.isWriting && rewrite.open == nil, "the rewrite must be complete")
+        precondition(
+            rewrite.isWriting && rewrite.output.open == nil,
+            "the rewrite must be complete"
+        )
         precondition(
             rewrite.old.isEmpty || rewrite.old.first == sealed.first,
             "a rewrite must replace the oldest segments"
         )
         condemned += rewrite.old
-        sealed.replaceSubrange(0..<rewrite.old.count, with: rewrite.new)
+        sealed.replaceSubrange(0..<rewrite.old.count, with: rewrite.output.finished)
         compaction = rewrite.compactor.compaction
     }
 
-    /// Cancels a rewrite and deletes its output, which no manifest lists.
+    /// Cancels the compaction in progress, which starts over at the next step.
+    func abandonCompaction() throws(StorageError) {
+        if let rewrite { try abandon(rewrite) }
+    }
+
     private func abandon(_ rewrite: SegmentRewrite) throws(StorageError) {
         self.rewrite = nil
-        if let file = rewrite.open?.file { disk.close(file) }
-        try checkAlive()
-        guard rewrite.edition > 0 else { return }
-        let names = try mortal { (disk) throws(DiskError) in try disk.list(files.folder) }
-        let ours = names.filter { SegmentFiles.edition(of: $0) == rewrite.edition }
-        try remove(ours.map { "\(files.folder)/\($0)" })
+        try discard(rewrite.output)
     }
 }
 
@@ -177,12 +146,7 @@ struct SegmentRewrite {
     /// The number of the next block to read in `segment`.
     var block = 0
 
-    /// The edition of the output files, or zero until the first one is created.
-    var edition: UInt32 = 0
-
-    /// The finished output segments, excluding `open`.
-    var new: [SegmentState] = []
-    var open: ActiveSegment?
+    var output = NewEdition()
 
     init(of old: [SegmentState], by compactor: Compactor) {
         self.old = old

@@ -63,9 +63,10 @@ extension Segments {
         let segments = manifest.segments
         guard number < segments.count else { return nil }
         let state = segments[number]
-        _ = try check(state)
+        guard !state.isMissing else { return 0 }
+        _ = try reader.check(state)
         let index = try reader.scan(state)
-        if number < sealed.count, reader.storedIndex(of: state) == nil {
+        if number < sealed.count, (try? reader.storedIndex(of: state)) == nil {
             try write(index, of: state)
         }
         return state.byteCount

@@ -112,6 +112,10 @@ public final class Segments<Storage: Disk> {
         while let first = rest.first {
             precondition(first.baseOffset >= endOffset ?? .zero, "a batch is written twice")
             if let active, isFull(active.state, for: first) { try seal() }
+            // Nothing is appended to a file that has been damaged since it was closed.
+            if let active, active.file == nil, try size(ofIntact: active.state) == nil {
+                try seal()
+            }
             var segment = try segment(for: first)
             let run = run(of: rest, in: segment.state)
             try write(run, to: &segment)
@@ -157,7 +161,7 @@ public final class Segments<Storage: Disk> {
     func isFull(_ state: SegmentState, for batch: StoredBatch) -> Bool {
         let byteCount = state.byteCount + batch.byteCount
         // Producers choose the timestamps, so time alone must not use up `segmentsMax`.
-        guard sealed.count + (rewrite?.new.count ?? 0) < Limits.rolledSegmentsMax else {
+        guard sealed.count + (rewrite?.output.finished.count ?? 0) < Limits.rolledSegmentsMax else {
             return byteCount > settings.segmentBytes
         }
         let spanMin = byteCount > Limits.rolledBytesMin ? 0 : Limits.rolledMillisecondsMin
@@ -202,10 +206,11 @@ public final class Segments<Storage: Disk> {
         return ActiveSegment(new: state, file: try makeFile(of: state))
     }
 
-    /// Returns an edition above that of every file in the folder, including obsolete ones.
+    /// Returns an edition above that of every segment and of every file in the folder.
     func nextEdition() throws(StorageError) -> UInt32 {
         let names = try mortal { (disk) throws(DiskError) in try disk.list(files.folder) }
-        return (names.compactMap { SegmentFiles.edition(of: $0) }.max() ?? 0) + 1
+        let editions = names.compactMap { SegmentFiles.edition(of: $0) }
+        return ((editions + (sealed + condemned).map(\.edition)).max() ?? 0) + 1
     }
 
     /// Creates a segment file with its header, replacing any file of that name; the caller closes

@@ -51,6 +51,7 @@ public final class TieringService {
 
     let context: TieringContext
     private let reader: RemoteReader
+    private let archive: RemoteArchive
     private let probe: SharedStoreProbe
     private let deletedTopics: DeletedTopicSweeper
     private var led: [GroupID: Leadership] = [:]
@@ -72,6 +73,8 @@ public final class TieringService {
         reader = RemoteReader(context, cacheBytes: max(share, settings.shardCacheBytesMin))
         probe = SharedStoreProbe(context)
         deletedTopics = DeletedTopicSweeper(context)
+        archive = RemoteArchive(context)
+        environment.shard.partitions.repairs.archive = archive
     }
 
     /// Like `Shard.read(_:of:for:)`, but across both tiers; `completion` may be called at once.

@@ -44,6 +44,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With a share group and its dead-letter topic.")
     var queues = false
 
+    @Flag(help: "With topics, damage in the flushed files of all nodes, and one node lost.")
+    var damage = false
+
     @Flag(help: "With users of a keyspace, whose clients must log in.")
     var access = false
 
@@ -108,6 +111,7 @@ struct Simulator: AsyncParsableCommand {
         if membership { campaign.options = { SimulationOptions(membershipSeed: $0) } }
         if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
         if queues { campaign.options = { SimulationOptions(queuesSeed: $0) } }
+        if damage { campaign.options = { SimulationOptions(damageSeed: $0) } }
         if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
         if tenants { campaign.options = { SimulationOptions(tenantsSeed: $0) } }

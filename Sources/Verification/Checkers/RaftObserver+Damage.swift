@@ -11,19 +11,6 @@ extension RaftObserver {
         replicas[place].durableVote = (.zero, 0)
     }
 
-    /// A running node has found that records of a partition, which are in no memory, are lost: the
-    /// replica begins anew, but keeps its term and vote.
-    public mutating func beganAnew(_ group: GroupID, on node: NodeID) {
-        let vote = replicas[place(group, node)].durableVote
-        diskLost(group, on: node)
-        let place = place(group, node)
-        replicas[place].durableVote = vote
-        replicas[place].log = ObservedLog()
-        replicas[place].applied = .zero
-        replicas[place].received = .zero
-        replicas[place].leads = nil
-    }
-
     /// Whether its disk has lost something of the group that is not made up for yet.
     public func lacksSomething(_ group: GroupID, on node: NodeID) -> Bool {
         known(group, node).map { !replicas[$0].lost.isEmpty } ?? false

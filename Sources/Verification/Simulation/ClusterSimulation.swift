@@ -61,6 +61,7 @@ public final class ClusterSimulation {
             QueueWorkload(clientNetwork, monitor: monitors.streams),
             LockServiceWorkload(clientNetwork, monitors: monitors),
             TenantsWorkload(clientNetwork), CacheWorkload(cluster, network: network),
+            DamageSweep(host),
         ]
         faults = FaultInjector(
             host: host,

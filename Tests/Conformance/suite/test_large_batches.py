@@ -83,7 +83,7 @@ def test_a_corrupt_batch_is_found_and_repaired(make_cluster):
     with damaged.open("r+b") as file:
         file.seek(200_000)
         file.write(b"rot")
-    wait_until(lambda: "the group is repaired" in node.log, "the repair", 180)
+    wait_until(lambda: "damaged records are repaired" in node.log, "the repair", 180)
     wait_until(lambda: not damaged.exists(), "the file to be deleted")
     assert values(cluster, "events") == RECORDS
 
@@ -120,7 +120,7 @@ def test_a_single_node_keeps_the_batches_after_a_corrupt_reference(make_cluster,
     contents[position] ^= 1
     table.write_bytes(contents)
     node.start()
-    wait_until(lambda: node.metric("martlet_scrub_damages_total"), "the loss to be reported")
+    wait_until(lambda: node.metric("martlet_groups_damaged"), "the loss to be reported")
     produce(cluster, "events", RECORDS[:30])
     node.restart()
     admin, first = AdminClient(cluster.kafka_config()), 60 if position < 0 else 35
@@ -140,7 +140,7 @@ def test_a_single_node_can_accept_the_loss_of_a_journal(make_cluster):
     shutil.rmtree(kept.parent)
     (node.data / "watermarks").unlink()
     node.start()
-    wait_until(lambda: node.metric("martlet_scrub_damages_total"), "the loss to be reported")
+    wait_until(lambda: node.metric("martlet_groups_damaged"), "the loss to be reported")
     first, *_ = produce(cluster, "events", RECORDS[30:])
     node.restart()
     admin = AdminClient(cluster.kafka_config())

@@ -176,12 +176,14 @@ extension FuzzTarget {
             LoadReport([GroupID(1024): GroupLoad(bytes: 300, copiedPercent: 5)]).encoded.prefixed(
                 UInt8(records.count + 4)
             ),
+            CopyMessage(group: GroupID(1024), id: 1, .request(Offset(3)..<Offset(9))).encoded
+                .prefixed(UInt8(records.count + 5)),
         ]
     }
 
     private static func controlRecords(_ input: ByteSlice, _ run: FuzzRun) {
         var choices = Choices(input)
-        let choice = Int(choices.byte()) % (controlKinds.count + 5)
+        let choice = Int(choices.byte()) % (controlKinds.count + 6)
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
@@ -212,6 +214,9 @@ extension FuzzTarget {
                 (try? LoadReport(decoding: report.encoded)) == report,
                 "\(report) came back changed"
             )
+        } else if choice == controlKinds.count + 5 {
+            guard let message = run.decoding({ try? CopyMessage(decoding: bytes) }) else { return }
+            run.expect(message.encoded == bytes, "\(message) came back changed")
         } else {
             let decoded = run.decoding { try? GroupConfiguration(decoding: bytes) }
             guard let configuration = decoded else { return }

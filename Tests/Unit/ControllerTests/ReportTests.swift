@@ -112,6 +112,16 @@ extension ClusterHealth {
         #expect(health.unsafeNodes == [1, 3])
     }
 
+    @Test func anImpairedReplicaMakesTheOthersUnsafe() throws {
+        var cluster = Fixture(nodes: 3)
+        let partition = try cluster.create(replicas: 3)
+        for group in [.control, .defaultKeyspace, partition.group] {
+            let health = cluster.health { $0.impaired[group] = ids([2]) }
+            #expect(health.underReplicated.map(\.group) == [group])
+            #expect(health.unsafeNodes == [1, 3])
+        }
+    }
+
     @Test func withoutAQuorumNoNodeIsSafeEvenIfALeaderIsRemembered() {
         let health = Fixture(nodes: 3).health(down: [2, 3])
         #expect(health.leaderless.map(\.group) == [.control, .defaultKeyspace])

@@ -39,6 +39,26 @@ struct EncryptedGroupFilesTests {
             .batches
     }
 
+    /// A read ends at a frame that fails authentication, but the frames after it are intact.
+    @Test func theBatchesAfterACorruptFrameAreSalvaged() throws {
+        let rig = Rig(seed: 1)
+        let segments = try open(on: rig.disk)
+        var partition = Partition()
+        for _ in 0..<9 {
+            var builder = BatchBuilder()
+            builder.add(key: nil, value: ByteSlice(rig.payload(1_000)), timestamp: 1_000)
+            _ = try partition.append(builder.batch, epoch: LeaderEpoch(1), at: .zero).get()
+        }
+        let read = try partition.read(from: .zero, bytesMax: .max, isolation: .readUncommitted)
+        for batch in read.batches { try segments.append([batch]) }
+        let state = try segments.sync().segments[0]
+        let file = try #require(
+            rig.raw.file(at: SegmentFiles(in: "groups", of: group).path(of: state))
+        )
+        file.rot(at: file.size / 2, bit: 0)
+        #expect(try segments.reader.inspect(state).ranges == [Offset(4)..<Offset(5)])
+    }
+
     /// Verifies every segment, and returns all batches.
     private func read<Storage: Disk>(_ segments: Segments<Storage>) throws -> [ByteSlice] {
         for number in segments.manifest.segments.indices { _ = try segments.verify(number) }

@@ -47,6 +47,18 @@ import Testing
         }
     }
 
+    @Test(arguments: ["groups/1/segments/0.refs", "groups/1/segments"])
+    func referencesThatShouldExistProtectTheirBytes(owner: String) throws {
+        let story = try SplicedStory(seed: 0, filled: true)
+        var expected = ExpectedReferences()
+        expected.incomplete = [owner]
+        try story.rig.raw.rename(story.path(1, "refs"), to: "elsewhere")
+        try story.restart(losingPower: false, without: 1, expecting: expected)
+        try story.releaseAll()
+        try story.rig.raw.rename("elsewhere", to: story.path(1, "refs"))
+        #expect(try story.wrongSegments() == [])
+    }
+
     @Test func damageSparesTheEarlierEntriesOfAnEncryptedBatch() throws {
         let story = try SplicedStory(seed: 1)
         try story.append(0, lengths: [50_000, 50_000, 50_000])
@@ -184,7 +196,11 @@ private final class SplicedStory {
         while try disk.reclaim() {}
     }
 
-    func restart(losingPower: Bool) throws {
+    func restart(
+        losingPower: Bool,
+        without skipped: Int? = nil,
+        expecting expected: ExpectedReferences = ExpectedReferences()
+    ) throws {
         if losingPower { rig.crash() } else { rig.raw.restart() }
         let (journal, disk, found) = try Self.open(rig, isEncrypted: isEncrypted)
         self.journal = journal
@@ -192,13 +208,13 @@ private final class SplicedStory {
         index = found.indexes(of: log)?.upperBound ?? found.groups.first?.mark?.index ?? .zero
         files = [:]
         for group in 0..<3 where contents[group].isEmpty { try delete(group) }
-        for group in 0..<3 where !contents[group].isEmpty {
+        for group in 0..<3 where !contents[group].isEmpty && group != skipped {
             let (file, size) = (try disk.open(path(group), .readWrite), contents[group].count)
             if let damage = try disk.check(file, upTo: size) { throw damage }
             if try disk.size(of: file) > size { try disk.truncate(file, to: size) }
             disk.close(file)
         }
-        try disk.loadReferences(of: (0..<3).map { GroupID($0) }, in: "groups")
+        try disk.loadReferences(of: (0..<3).map { GroupID($0) }, in: "groups", expecting: expected)
         while try disk.reclaim() {}
     }
 

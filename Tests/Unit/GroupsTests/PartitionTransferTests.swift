@@ -56,34 +56,32 @@ import Testing
         return try #require(last)
     }
 
-    /// Node 1 finds its only segment gone.
-    private func failToRead(as request: UInt64) throws {
+    /// Node 1 finds its only segment gone, and returns whether it then inspects that segment.
+    private func failToRead(as request: UInt64) throws -> Bool {
+        let segments = try SegmentManifest(upTo: 20)
         let read = RecordRead(
             group: partition,
             query: .latest(from: .zero),
             waiter: .ofStreams(1, request: request),
-            segments: try SegmentManifest(upTo: 20)
+            segments: segments
         )
         let error = StorageError.damaged(path: "0.log", offset: 0, reason: "the file is gone")
-        cluster[1].shard.completed(RecordReadOutcome(read: read, found: .failure(error)))
+        cluster[1].shard.completed(
+            RecordReadOutcome(read: read, found: .failure(error), suspect: segments.segments[0])
+        )
+        cluster.settle()
+        return cluster[1].snapshotJobs.contains { if case .examine = $0 { true } else { false } }
     }
 
-    /// Those who follow a leader at rest have no clock, and its node lives.
-    @Test func whoLedAtRestIsSucceededOnceItsRecordsAreDamaged() throws {
+    @Test func aLeaderWhoseRecordsAreDamagedKeepsLeading() throws {
         produce(20)
         _ = try finishSaves(upTo: 20)
-        cluster.tick(300)
-        let replica = try #require(cluster[1].shard.engine.replicas[partition])
-        #expect(cluster[1].shard.status(partition)?.isLeader == true)
-        #expect(replica.raft.isQuiescent)
-        try failToRead(as: 100)
-        // Once it is repaired it may lead again.
-        let others: [UInt64] = [2, 3]
-        let isSucceeded = (0..<100).contains { _ in
-            cluster.tick()
-            return others.contains { cluster[$0].shard.status(partition)?.isLeader == true }
-        }
-        #expect(isSucceeded)
+        #expect(try failToRead(as: 100))
+        cluster[3].isCutOff = true
+        produce(1)
+        let shard = cluster[1].shard
+        #expect(shard.servingTerm(partition) != nil)
+        #expect(shard.partition(partition)?.highWatermark == Offset(21))
     }
 
     /// A reader finds a file deleted before the shard hears of the snapshot that no longer names it.
@@ -100,15 +98,9 @@ import Testing
             lastProgress: shard.engine.context.tick,
             isWriting: true
         )
-        try failToRead(as: 100)
-        #expect(shard.status(partition)?.isDamaged == false)
-        // With none there is no excuse.
+        #expect(try !failToRead(as: 100))
         replica.snapshots.incoming = nil
-        try failToRead(as: 101)
-        #expect(shard.status(partition)?.isDamaged == true)
-        // What the cluster wants of the group holds for the new replica, too.
-        let replaced = try #require(shard.engine.replicas[partition])
-        #expect(replaced.placement.plannedLeader == NodeID(1))
+        #expect(try failToRead(as: 101))
     }
 
     /// Its leader goes on with the other one, and would fill its memory without end.

@@ -193,8 +193,7 @@ import Testing
     }
 
     /// What it had is not named by anything any more, and has no other's name if it was compacted.
-    @Test(arguments: [false, true])
-    func whatAReplicaHadBeforeItBeganAnewGoesWithItsNextSnapshot(isRestarted: Bool) throws {
+    @Test func whatAReplicaHadBeforeItBeganAnewGoesWithItsNextSnapshot() throws {
         var builder = BatchBuilder()
         let value = ByteSlice(String(repeating: "-", count: 9_000))
         builder.add(key: nil, value: value, timestamp: 1)
@@ -208,8 +207,7 @@ import Testing
         let own = try disk.list(segments)
         #expect(!own.isEmpty)
         disk.close(try disk.open("\(segments)/0000000000000000-1.log", .create))
-        _ = thread.run([.distrust(group)])
-        if isRestarted { thread = SnapshotThread(try store("groups")) }
+        thread = SnapshotThread(try store("groups"))
         _ = thread.run([.save(group, mark(2), source)])
         #expect(try disk.list(segments) == own)
     }

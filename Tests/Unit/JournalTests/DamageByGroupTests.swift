@@ -42,6 +42,22 @@ import Testing
         #expect(found[1].entries == [entry(2, 1), entry(2, 2), entry(2, 3)])
     }
 
+    /// Entries 1 to 60 fill more than one file, and the fourth batch of the first is corrupt.
+    @Test(arguments: [10, 50] as [UInt64], [false, true])
+    func damageThatASnapshotCoversCostsNothing(covered: UInt64, wasDamaged: Bool) throws {
+        let journal = try open().journal
+        var first = state(1, term: 1, vote: 2)
+        if wasDamaged { first.standings = [JournalStanding(group: GroupID(1), isWhole: false)] }
+        try journal.write(first)
+        for index: UInt64 in 1...60 { try journal.write(batch(entry(1, index))) }
+        try journal.write(mark(1, covered))
+        try #require(paths.count > 1)
+        disk.flip(paths[0], at: 64 + 3 * 128 + 56 + 30)
+        let found = try #require(try open().recovered.first)
+        #expect(found.isDamaged == (covered == 10 || wasDamaged))
+        #expect(found.isDamaged || found.entries.last == entry(1, 60) && found.state?.votedFor == 2)
+    }
+
     @Test func aGroupThatWasNotWrittenSinceIsSparedByTheSeal() throws {
         let found = try recovered([2, 1, 1, 1], damaged: [2])
         #expect(found.map(\.isDamaged) == [true, false])

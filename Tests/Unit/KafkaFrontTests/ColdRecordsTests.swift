@@ -192,10 +192,13 @@ import Testing
     /// The first block is read to find the records; the others are checked as they lie there.
     @Test func damageFurtherBehindIsFound() throws {
         try disk.damageSegments { $0[150_000] ^= 1 }
-        #expect(try fetched(from: 0, bytesMax: 250_000).errorCode == .kafkaStorageError)
+        let damaged = try #require(try offsets(try fetched(from: 0, bytesMax: 250_000)).last) + 1
+        #expect(try fetched(from: damaged, bytesMax: 250_000).errorCode == .kafkaStorageError)
+        #expect(try offsets(try fetched(from: damaged + 1, bytesMax: 20_000)).first == damaged + 1)
+        let sent = client.channel.fileByteCount
         let before = try fetched(from: 0, bytesMax: 100_000)
         #expect(try offsets(before).first == 0)
-        #expect(client.channel.fileByteCount == before.records?.count)
+        #expect(client.channel.fileByteCount - sent == before.records?.count)
     }
 
     /// Each has too little for a segment of its own; together they have three times the memory.

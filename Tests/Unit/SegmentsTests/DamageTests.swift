@@ -134,16 +134,16 @@ struct DamageTests {
             let bytes = try #require(disk.files[path]).bytes
             disk.change(path) { $0.removeLast() }
             #expect(
-                isDamage { () throws(StorageError) in _ = try opened(on: disk, manifest: manifest) }
+                try opened(on: disk, manifest: manifest).findFlawed() == [manifest.segments[number]]
             )
             try disk.delete(path)
             #expect(
-                isDamage { () throws(StorageError) in _ = try opened(on: disk, manifest: manifest) }
+                try opened(on: disk, manifest: manifest).findFlawed() == [manifest.segments[number]]
             )
             let file = try disk.open(path, .create)
             try disk.write(file, at: 0, [ByteSlice(bytes)])
         }
-        #expect(throws: Never.self) { try opened(on: disk, manifest: manifest) }
+        #expect(try opened(on: disk, manifest: manifest).findFlawed() == [])
     }
 
     @Test mutating func anIndexIsMadeAnewIfItIsMissingOrWrong() throws {
@@ -176,7 +176,7 @@ struct DamageTests {
             bytes.replaceSubrange(32..<36, with: writer.bytes)
         }
         #expect(throws: StorageError.newerFormat(path: path, found: 3, supported: 2)) {
-            try opened(on: disk, manifest: manifest)
+            try opened(on: disk, manifest: manifest).findFlawed()
         }
     }
 
@@ -187,11 +187,8 @@ struct DamageTests {
             let target = source.replacing("2000", with: "2001")
             try disk.rename(source, to: target)
         }
-        #expect(
-            isDamage { () throws(StorageError) in
-                _ = try Segments(on: disk, in: "groups", of: GroupID(2_001), manifest: manifest)
-            }
-        )
+        let segments = try Segments(on: disk, in: "groups", of: GroupID(2_001), manifest: manifest)
+        #expect(try segments.findFlawed() == manifest.segments)
     }
 
     @Test(arguments: 0..<10)

@@ -252,7 +252,7 @@ import Testing
         try follower.expectWhole()
     }
 
-    /// A replica whose records are damaged begins anew; one error that passes is no reason.
+    /// One error that passes is no reason to repair a segment.
     @Test func whatCannotBeReadOnceIsReadAgain() throws {
         var story = try PartitionStory(seed: 1)
         try story.append(60)
@@ -266,7 +266,7 @@ import Testing
         story.disk.faults.readFaultPermille = 1_000
         _ = story.scrub(files: [])
         for _ in 0..<3 { #expect(story.scrub().finding == nil) }
-        guard case .segment(story.group, .failed) = story.scrub().finding else {
+        guard case .segment(story.group, _, .failed) = story.scrub().finding else {
             throw Unexpected()
         }
     }
@@ -301,8 +301,38 @@ import Testing
         let job = SnapshotJob.save(story.group, story.mark, .partition(story.replica))
         let completions = story.thread.run([job])
         guard case .snapshotNotSaved = completions.first,
-            case .rotFound(.segment(story.group, .damaged(path, _, _))) = completions.last
+            case .rotFound(.segment(story.group, .zero, .damaged(path, _, _))) = completions.last
         else { throw Unexpected() }
+    }
+
+    /// The journal says that a newer snapshot existed, which may have listed them.
+    @Test func segmentsOfALostSnapshotAreNotDeleted() throws {
+        var story = try PartitionStory(seed: 1)
+        try story.append(10)
+        try story.expectSaved()
+        try story.append(50)
+        try story.expectFlushed()
+        let files = story.disk.files.map(\.path)
+        try story.thread.settle(
+            story.loaded(),
+            marks: [(story.group, story.mark.index)],
+            hasPeers: true
+        )
+        #expect(story.disk.files.map(\.path) == files)
+    }
+
+    @Test(arguments: steps)
+    func aRepairThatBreaksOffLeavesTheOldOrTheNew(step: Int) throws {
+        var story = try PartitionStory(seed: UInt64(step))
+        try story.append(60)
+        try story.expectSaved()
+        story.rewriteFirstSegment()
+        story.disk.changesUntilPowerFails = step
+        let isSaved = story.save()
+        try story.restart(losingPower: step % 3 > 0)
+        #expect(!isSaved || story.replica.segments.segments.first?.edition == 1)
+        try story.expectWhole()
+        #expect(try story.unknownFiles() == [])
     }
 
     @Test func aFullDiskIsNoDamage() throws {
@@ -424,6 +454,14 @@ struct PartitionStory {
         replica.isBeingCompacted = true
     }
 
+    mutating func rewriteFirstSegment() {
+        replica.repair = SegmentRepair(
+            replica.segments.segments[0],
+            copies: [],
+            allowsMissing: true
+        )
+    }
+
     var mark: SnapshotMark {
         SnapshotMark(
             index: LogIndex(UInt64(replica.partition.highWatermark.number) + 1),
@@ -485,6 +523,7 @@ struct PartitionStory {
         replica = PartitionReplica()
         if case .partition(let partition)? = found.loaded.first?.source { replica = partition }
         thread = try Self.thread(on: disk, segments)
+        try thread.settle(found, marks: [], hasPeers: false)
     }
 
     /// What the snapshot lacks comes again from the journal, which has it as it was received.

@@ -12,6 +12,13 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
+    @Test(arguments: TestSize.seeds(2, from: 8_500))
+    func damageOnEveryNodeCostsNoRecordAndNoVote(seed: UInt64) {
+        var options = SimulationOptions(damageSeed: seed)
+        options.faultSeconds = 4
+        #expect(ClusterSimulation.run(options).violation == nil, "\(options)")
+    }
+
     /// In this seed, a compaction ends between a fetch's disk read and its response.
     @Test func aCompactionDoesNotRevealAbortedRecords() {
         #expect(ClusterSimulation.run(SimulationOptions(tieringSeed: 10_029)).violation == nil)

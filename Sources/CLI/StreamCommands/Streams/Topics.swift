@@ -18,7 +18,10 @@ struct Topics: AsyncParsableCommand {
               martlet topic set orders --replicas 5 --regions eu-west,eu-north
               martlet topic list -o json
             """,
-        subcommands: [Create.self, List.self, Describe.self, Change.self, Trim.self, Delete.self]
+        subcommands: [
+            Create.self, List.self, Describe.self, Change.self, Trim.self, AcceptLoss.self,
+            Delete.self,
+        ]
     )
 
     struct Create: AsyncParsableCommand {

@@ -15,6 +15,9 @@ public struct GroupObservations: Sendable {
     /// The in-sync replicas of the placed groups in which they are not just the established ones.
     public var inSyncExceptions: [GroupID: [NodeID]] = [:]
 
+    /// The nodes whose replica cannot vote, or needs records that only the other replicas have.
+    public var impaired: [GroupID: [NodeID]] = [:]
+
     /// The voters in the control group's log: two sets in a joint configuration, none if not known.
     ///
     /// They stand for those of all groups on every member, which follow the control group.
@@ -88,7 +91,7 @@ public struct ClusterHealth: Sendable {
                 group: group,
                 hasLeader: !observed.leaderlessGroups.contains(group),
                 voterSets: everywhere,
-                inSync: liveVoters
+                inSync: liveVoters.filter { observed.impaired[group]?.contains($0) != true }
             )
             add(state, assigned: controlVoters, desired: controlVoters.count)
         }
@@ -123,9 +126,9 @@ public struct ClusterHealth: Sendable {
 
     /// A move changes the voters once its new replicas have caught up, which the metadata does not show.
     private func state(of group: ReplicatedGroup, _ observed: GroupObservations) -> GroupState {
-        let inSync = (observed.inSyncExceptions[group.group] ?? group.establishedReplicas).filter(
-            isUp
-        )
+        let inSync = (observed.inSyncExceptions[group.group] ?? group.establishedReplicas).filter {
+            isUp($0) && observed.impaired[group.group]?.contains($0) != true
+        }
         let arriving = group.arriving
         let mayHaveMoved =
             group.moves.areUnderWay

@@ -19,6 +19,9 @@ public final class PeerInbox {
     /// The first bytes of the notes that this shard's fronts route themselves; others go to the home shard.
     public var localNoteKinds: [UInt8] = []
 
+    /// Handles `GroupNote.recordCopy`, which belongs to the partition service.
+    public var receiveRecordCopy: (ByteSlice, NodeID) throws(DecodeError) -> Void = { _, _ in }
+
     init(
         _ plane: ControlPlane,
         engine: ReplicationEngine,
@@ -75,13 +78,22 @@ public final class PeerInbox {
             plane.disks.check(heartbeat, from: node)
         case .item(.leads(let group, let term)): plane.leaders.note(node, leads: group, in: term)
         case .item(.note(let note)):
-            if ShardNoteKind(of: note) == .diskPressure {
-                plane.monitor.receive(diskPressure: note, from: node)
-            } else {
-                plane.inSync.receive(note, from: node)
+            do throws(DecodeError) { try handle(note: note, from: node) } catch {
+                engine.context.report(.malformedFrame(from: node, "\(error)"))
             }
         case .item(let item):
             if let group = item.group { engine.receive(item, for: group, from: node) }
+        }
+    }
+
+    private func handle(note: ByteSlice, from node: NodeID) throws(DecodeError) {
+        switch ShardNoteKind(of: note) {
+        case .diskPressure: plane.monitor.receive(diskPressure: note, from: node)
+        case .inSyncReplicas: plane.inSync.receive(note, from: node)
+        case .snapshotRequest where engine.peers.isEnabled:
+            try plane.restorer.receive(note, from: node)
+        case .recordCopy where engine.peers.isEnabled: try receiveRecordCopy(note, node)
+        case _: return
         }
     }
 
@@ -112,6 +124,15 @@ public final class PeerInbox {
         case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
+        case .snapshotRequest, .recordCopy:
+            var reader = ByteReader(note)
+            try reader.skip(1)
+            send(
+                .item(.note(note)),
+                from: node,
+                to: cluster.owner(of: GroupID(try reader.integer()))
+            )
+        case .impairedReplicas: try plane.impairments.receive(note, from: node)
         case .supportedLevel, .finalizeLevel: try plane.upgrade.receive(note, from: node)
         case .controlVoters: try plane.voters.receive(note)
         case .groupLoads: plane.loads.receive(try LoadReport(decoding: note), from: node)

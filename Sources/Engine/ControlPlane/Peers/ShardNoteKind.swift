@@ -4,6 +4,13 @@ internal import MartletBytes
 ///
 /// Nodes ignore notes that they do not know, so notes extend the peer protocol without a new version.
 enum ShardNoteKind: UInt8 {
+    /// See `GroupNote`.
+    case snapshotRequest = 0x50
+    case recordCopy = 0x51
+
+    /// The replicas of one shard that cannot vote or lack records.
+    case impairedReplicas = 0x52
+
     case diskPressure = 0xd5
 
     /// The watermarks of the sender's journals other than the home shard's.

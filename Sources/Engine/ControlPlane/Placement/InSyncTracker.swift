@@ -54,11 +54,10 @@ public final class InSyncTracker {
         return record.holders.filter { inSync.contains($0) && !monitor.isDown($0) }
     }
 
-    /// The voters that are not lagging behind this leader.
+    /// The voters that are neither lagging behind this leader nor being repaired.
     public func votersInSync(_ replica: Replica) -> [NodeID] {
-        replica.raft.configuration.voters.map { NodeID($0.number) }.filter {
-            followers[replica]?.lag.isLagging($0) != true
-        }
+        replica.raft.configuration.voters.filter { !replica.raft.isRepairing($0) }
+            .map { NodeID($0.number) }.filter { followers[replica]?.lag.isLagging($0) != true }
     }
 
     func reset(_ replica: Replica) { followers[replica] = nil }

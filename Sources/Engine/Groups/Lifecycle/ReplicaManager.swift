@@ -53,12 +53,13 @@ final class ReplicaManager {
             plane.cluster.owner(of: recovered.id) == plane.cluster.shard,
             "another shard's group"
         )
-        let stored = StoredReplica(
+        var stored = StoredReplica(
             recovered.restored,
             snapshotBytes: recovered.snapshotBytes,
             isDamaged: recovered.isDamaged,
             isArriving: isArriving
         )
+        stored.intactLog = recovered.intactLog
         guard let machine = factory.makeMachine(for: recovered.id, from: recovered.source) else {
             engine.context.stop(
                 .storageFailed("the snapshot of group \(recovered.id) has an unknown type")
@@ -66,6 +67,7 @@ final class ReplicaManager {
             return nil
         }
         plane.leaders.noteChange(in: recovered.id)
+        if recovered.isDamaged { plane.impairments.noteChange() }
         return engine.open(recovered.id, machine: machine, from: stored, placement: placement)
     }
 

@@ -23,11 +23,10 @@ extension SnapshotThread {
         hasPeers: Bool,
         didApply: @escaping (GroupID, LogIndex, MartletStreams.Partition) -> Void = { _, _, _ in }
     ) throws(RecoveryError) -> [RecoveredGroup] {
-        do throws(DiskError) {
-            try splicer?.loadReferences(of: found.groups, in: snapshots.directory)
-        } catch {
-            throw .storage(.failed(error))
+        let marks = journal.groups.filter { !$0.isDropped }.map {
+            ($0.group, $0.mark?.index ?? .zero)
         }
+        try settle(found, marks: marks, hasPeers: hasPeers)
         var limit = recordBytes
         while true {
             var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit, didApply)
@@ -35,6 +34,7 @@ extension SnapshotThread {
             found.loaded = found.loaded.map { replay.latestSnapshots[$0.group] ?? $0 }
             guard let unsaved = replay.unsaved else { return replay.groups }
             try Recovery.reload(unsaved, from: snapshots, into: &found, hasPeers: hasPeers)
+            try discardUnlisted(found.loaded.filter { unsaved.contains($0.group) })
             limit = .max
         }
     }
@@ -162,10 +162,12 @@ private struct JournalReplay<Storage: Disk> {
             var partition = replica.partition
             partition.forgetCompacted(before: segments.compaction.end)
             if let end = segments.endOffset { partition.release(before: end, keeping: 0) }
+            var saved = PartitionReplica(partition, segments: segments)
+            saved.flawed = replica.flawed
             latestSnapshots[group] = LoadedSnapshot(
                 group: group,
                 mark: mark,
-                source: .partition(PartitionReplica(partition, segments: segments)),
+                source: .partition(saved),
                 byteCount: byteCount
             )
             logs[group]?.removeAll { $0.index <= mark.index }

@@ -3,12 +3,13 @@ public import MartletEnvironment
 public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletSegments
 
 /// A group's newest snapshot that is whole, loaded.
 public struct LoadedSnapshot: Sendable {
     let group: GroupID
     let mark: SnapshotMark
-    let source: SnapshotSource
+    var source: SnapshotSource
     let byteCount: Int
 }
 
@@ -77,20 +78,18 @@ extension Recovery {
         for file in try attempt({ () throws(StorageError) in try store.snapshots(of: group) }) {
             do throws(RecoveryError) {
                 let descriptor = try attempt { () throws(StorageError) in try file.get() }
-                let snapshot = try SnapshotCodec.load(descriptor, of: group, from: store)
-                if case .partition(let replica) = snapshot.source {
-                    try attempt { () throws(StorageError) in
-                        // There may have been a newer snapshot, which knew of more: the journal will say.
-                        try store.torn.contains(group)
-                            ? partitions.check(group, replica.segments)
-                            : partitions.settle(group, on: replica.segments)
+                var snapshot = try SnapshotCodec.load(descriptor, of: group, from: store)
+                if case .partition(var replica) = snapshot.source {
+                    let (manifest, isTorn) = (replica.segments, store.torn.contains(group))
+                    replica.flawed = try attempt { () throws(StorageError) in
+                        try partitions.check(group, manifest, isTorn: isTorn)
                     }
+                    snapshot.source = .partition(replica)
                 }
                 found.loaded.append(snapshot)
                 return
             } catch .storage(.damaged(let path, let offset, let reason)) where isRepairable {
                 found.damages.append(.damaged(path: path, offset: offset, reason: reason))
-                // A snapshot without its segments is as good as none.
                 let snapshot = (try? file.get())?.path ?? path
                 try attempt { () throws(StorageError) in try store.setAside(snapshot, of: group) }
             }

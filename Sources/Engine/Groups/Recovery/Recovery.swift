@@ -60,6 +60,9 @@ public struct RecoveredReplica: Sendable {
     /// Whether more was on the disk once: it follows without a voice until it is repaired.
     public let isDamaged: Bool
 
+    /// Set if the damage is only a lost snapshot; `restored` then lacks the log that follows it.
+    public internal(set) var intactLog: IntactLog?
+
     init(
         id: GroupID,
         source: SnapshotSource,
@@ -193,13 +196,22 @@ public enum Recovery {
         }
         hardState.commitIndex = max(hardState.commitIndex, mark.index)
         hardState.term = max(hardState.term, mark.term)
-        return RecoveredReplica(
+        var replica = RecoveredReplica(
             id: seed.id,
             source: snapshot?.source ?? seed.source,
             restored: RestoredReplica(hardState: hardState, snapshot: mark, entries: entries),
             snapshotBytes: snapshot?.byteCount ?? 0,
             isDamaged: isDamaged
         )
+        if isDamaged, let logged, !logged.isDamaged, let marked = logged.mark, !logged.isDropped {
+            let lost = SnapshotMark(index: marked.index, term: marked.term, configuration: .unknown)
+            replica.intactLog = IntactLog(
+                snapshot: lost,
+                entries: try suffix(of: log, after: lost, in: seed.id),
+                hardState: hardState
+            )
+        }
+        return replica
     }
 
     /// Whether more was durable than this disk has; an error for a node without peers.

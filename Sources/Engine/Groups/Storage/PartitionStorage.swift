@@ -55,6 +55,20 @@ final class PartitionStorage<Storage: Disk> {
             .compact(partition, byteCount: settings.bytesCompactedAtOnce)
     }
 
+    /// Rewrites a damaged segment, once all of the copy is durable.
+    ///
+    /// A repair that fails for lack of space or of a copy leaves the segment as it is, and the shard
+    /// tries again. The snapshot must not fail with it, because it frees memory and journal files.
+    func repair(_ repair: SegmentRepair, of group: GroupID) throws(StorageError) {
+        do throws(StorageError) {
+            try segments[group]?.repair(repair)
+        } catch .full {
+            return
+        } catch .damaged {
+            return
+        }
+    }
+
     /// Makes durable what was written of these groups.
     func sync(_ groups: [GroupID]) throws(StorageError) {
         let unsynced = groups.compactMap { segments[$0]?.unsynced }
@@ -77,9 +91,32 @@ final class PartitionStorage<Storage: Disk> {
         try found(group, manifest).verify(number)
     }
 
-    /// What a snapshot names is there; what it does not name stays.
-    func check(_ group: GroupID, _ manifest: SegmentManifest) throws(StorageError) {
-        try found(group, manifest).check()
+    /// Returns the flawed segments of a snapshot that was loaded, and changes nothing.
+    ///
+    /// If the snapshot file `isTorn`, a newer snapshot may have replaced some of them, so a missing
+    /// file throws `StorageError.damaged`.
+    func check(
+        _ group: GroupID,
+        _ manifest: SegmentManifest,
+        isTorn: Bool
+    ) throws(StorageError) -> [SegmentState] {
+        let found = found(group, manifest)
+        let flawed = try found.findFlawed()
+        for state in flawed where isTorn { try found.requireFile(of: state) }
+        return flawed
+    }
+
+    /// Describes the group's segment files without a snapshot.
+    func discover(_ group: GroupID) throws(StorageError) -> SegmentManifest {
+        try found(group, SegmentManifest()).reader.discover()
+    }
+
+    /// Attributes damage to one of the group's segments; nil if it is in another file.
+    func finding(_ damage: StorageError, in group: GroupID) -> ScrubFinding? {
+        manifest(of: group).flatMap {
+            SegmentFiles(in: directory, of: group).segment(of: damage, in: $0)
+        }
+        .map { .segment(group, $0.baseOffset, damage) }
     }
 
     private func found(_ group: GroupID, _ manifest: SegmentManifest) -> Segments<Storage> {
@@ -97,7 +134,7 @@ final class PartitionStorage<Storage: Disk> {
         if awake.remove(group) != nil { awakeInOrder.removeAll { $0 == group } }
     }
 
-    /// What a durable snapshot names is there, and what it does not name goes.
+    /// Deletes the files and bytes that the group's newest snapshot does not list.
     func settle(_ group: GroupID, on manifest: SegmentManifest) throws(StorageError) {
         try close(group)
         segments[group] = try Segments(
@@ -138,9 +175,6 @@ extension PartitionStorage {
     private func folder(_ group: GroupID) -> String {
         SegmentFiles(in: directory, of: group).folder
     }
-
-    /// Whether a file is one of the group's segments, or their indexes.
-    func isOwner(_ group: GroupID, of path: String) -> Bool { path.hasPrefix("\(folder(group))/") }
 
     func isDropping(_ group: GroupID) throws(StorageError) -> Bool {
         try onDisk { (disk) throws(DiskError) in

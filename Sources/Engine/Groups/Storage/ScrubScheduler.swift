@@ -2,10 +2,12 @@ internal import MartletJournal
 internal import MartletModel
 internal import MartletPartitionService
 internal import MartletReplication
+internal import MartletSegments
 
 /// Has a shard's cold data verified at a bounded rate, and replaces what is corrupt.
 ///
 /// A running node has the correct state in memory, so it writes a snapshot and the corrupt file is deleted.
+/// Records that have left memory are for `RecordRepair`.
 final class ScrubScheduler {
     private enum State {
         case betweenPasses(until: Tick)
@@ -75,7 +77,11 @@ final class ScrubScheduler {
         switch finding {
         case .snapshot(let group, _): engine.replicas[group].map(engine.snapshots.request)
         case .journal: replaceJournalFiles()
-        case .segment(let group, _): partitions.repair(group)
+        case .segment(let group, let offset, _):
+            guard let segment = partitions.segments(of: group)?.segment(holding: offset) else {
+                return
+            }
+            partitions.repairs.suspect(segment, of: group)
         }
     }
 

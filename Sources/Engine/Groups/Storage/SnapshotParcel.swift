@@ -46,7 +46,8 @@ struct SnapshotParcel {
     func bytes<Storage: Disk>(
         from offset: Int,
         count: Int,
-        of store: SnapshotStore<Storage>
+        of store: SnapshotStore<Storage>,
+        _ indexes: SegmentIndexCache
     ) throws(StorageError) -> ByteSlice {
         guard !isBare else { return try store.read(snapshot, at: offset, count: count) }
         guard offset >= Self.headByteCount else {
@@ -57,24 +58,28 @@ struct SnapshotParcel {
             let bytes = writer.slice
             return bytes[offset..<bytes.count]
         }
-        var position = offset - Self.headByteCount
-        guard position >= snapshot.byteCount else {
-            return try store.read(snapshot, at: position, count: count)
+        guard offset >= Self.headByteCount + snapshot.byteCount else {
+            return try store.read(snapshot, at: offset - Self.headByteCount, count: count)
         }
-        position -= snapshot.byteCount
-        var number = 0
-        while number < segments.segments.count, position >= segments.segments[number].byteCount {
-            position -= segments.segments[number].byteCount
-            number += 1
-        }
-        guard number < segments.segments.count else { return .empty }
+        guard let (number, position) = place(of: offset) else { return .empty }
         let reader = SegmentReader(
             on: store.disk,
             in: store.directory,
             of: snapshot.group,
-            manifest: segments
+            manifest: segments,
+            cache: indexes
         )
         return try reader.file(of: number, at: position, count: count)
+    }
+
+    /// The segment that has the parcel's byte at `offset`, and the position in its file; nil if none.
+    func place(of offset: Int) -> (segment: Int, position: Int)? {
+        var position = offset - Self.headByteCount - snapshot.byteCount
+        for (number, segment) in segments.segments.enumerated() where position >= 0 {
+            if position < segment.byteCount { return (number, position) }
+            position -= segment.byteCount
+        }
+        return nil
     }
 }
 
@@ -106,7 +111,7 @@ final class ParcelIntake<Storage: Disk> {
     /// No checksum covers the head. With a wrong length that file would never be whole, and all
     /// segments would be taken for a part of it.
     func fits(_ byteCount: Int, at offset: UInt64, of totalBytes: UInt64) -> Bool {
-        !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd < totalBytes
+        !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd <= totalBytes
     }
 
     private var snapshotEnd: UInt64 { UInt64(SnapshotParcel.headByteCount + snapshotBytes) }

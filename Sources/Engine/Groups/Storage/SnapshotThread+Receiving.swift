@@ -84,6 +84,7 @@ extension SnapshotThread {
         forgetParcels(of: group)
         flushed[group] = nil
         if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
+        didAccountForFiles(of: group)
         return .snapshotReceived(group, mark, source)
     }
 }
@@ -109,7 +110,7 @@ extension SnapshotThread {
             do throws(StorageError) {
                 try parcel.append(bytes)
             } catch {
-                if case .damaged = error { mistrusted.insert(group) }
+                if case .damaged = error { suspects.insert(group) }
                 throw error
             }
         }
@@ -137,16 +138,17 @@ extension SnapshotThread {
                 reason: "segments in a snapshot that is not a partition's"
             )
         }
-        let saved = mistrusted.contains(group) ? nil : savedSegments(of: group)
-        let held = saved ?? SegmentManifest()
-        if snapshots.torn.contains(group) { try partitions.settle(group, on: held) }
         try partitions.close(group)
+        // After a lost snapshot, the files may have records that no older one lists.
+        let saved = mayHaveLostSnapshot(group) ? nil : savedSegments(of: group)
+        let held = if let saved { saved } else { try partitions.discover(group) }
         let intake = try SegmentIntake(
             on: snapshots.disk,
             in: snapshots.directory,
             of: group,
             wanted: replica.segments,
-            held: held
+            held: held,
+            origin: saved == nil ? .discovery : suspects.contains(group) ? .suspect : .snapshot
         )
         parcel.expect(intake, of: replica)
     }
@@ -172,6 +174,7 @@ extension SnapshotThread {
             return .snapshotChunkRefused(group, receiving.mark, reason)
         }
         forgetParcels(of: group)
+        suspects.remove(group)
         try partitions.settle(group, on: replica.segments)
         return .snapshotReceived(group, receiving.mark, .partition(replica))
     }

@@ -45,8 +45,8 @@ extension SnapshotThread {
         } catch .damaged(let path, let offset, let reason) {
             // A compaction has read it. The scrubber may be days away from there, or off.
             let damage = StorageError.damaged(path: path, offset: offset, reason: reason)
-            let owners = saves.map(\.group).filter { partitions.isOwner($0, of: path) }
-            return refuse(saves, damage) + owners.map { .rotFound(.segment($0, damage)) }
+            let findings = saves.compactMap { partitions.finding(damage, in: $0.group) }
+            return refuse(saves, damage) + findings.map { .rotFound($0) }
         } catch {
             return [.failed("\(error)")]
         }
@@ -73,21 +73,22 @@ extension SnapshotThread {
         guard !replicas.isEmpty else { return saves }
         for (group, replica) in replicas {
             receivers.removeValue(forKey: group)?.abandon()
-            if snapshots.torn.contains(group) {
+            if mayHaveLostSnapshot(group) {
                 try partitions.settle(group, on: replica.segments)
             }
             // The start had no snapshot to go by, or has set it aside: files of before may be left.
             if replica.segments.isEmpty, partitions.manifest(of: group) == nil {
-                mistrusted.insert(group)
+                untidy.insert(group)
             }
         }
         try partitions.write(replicas)
         try partitions.sync(replicas.map(\.group))
         for save in saves {
-            guard case .partition(let replica) = save.source, replica.isBeingCompacted else {
-                continue
+            guard case .partition(let replica) = save.source else { continue }
+            if let repair = replica.repair { try partitions.repair(repair, of: save.group) }
+            if replica.isBeingCompacted {
+                try partitions.compact(replica.partition, of: save.group)
             }
-            try partitions.compact(replica.partition, of: save.group)
         }
         return saves.map { save in
             guard case .partition(var replica) = save.source else { return save }
@@ -130,9 +131,10 @@ extension SnapshotThread {
     ) throws(StorageError) -> StorageCompletion {
         flushed[save.group] = nil
         try snapshots.removeOlder(than: snapshot)
-        if case .partition(let replica) = save.source, mistrusted.remove(save.group) != nil {
+        if case .partition(let replica) = save.source, untidy.remove(save.group) != nil {
             try partitions.settle(save.group, on: replica.segments)
         }
+        didAccountForFiles(of: save.group)
         return .snapshotSaved(
             save.group,
             save.mark,
@@ -175,7 +177,7 @@ extension SnapshotJob {
             SnapshotToSave(group: group, mark: mark, source: source)
         case .flush(let group, let mark, let replica):
             SnapshotToSave(group: group, mark: mark, source: .partition(replica), isPutOff: true)
-        case .sweep, .scrub, .read, .receive, .drop, .distrust, .reclaim: nil
+        case .sweep, .scrub, .read, .receive, .drop, .examine, .reclaim: nil
         }
     }
 

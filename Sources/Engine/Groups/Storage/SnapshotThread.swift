@@ -23,9 +23,16 @@ public final class SnapshotThread<Storage: Disk> {
 
     var receivers: [GroupID: Receiving] = [:]
 
-    /// Partitions whose own segments may not be what they seem: all of a peer's are taken, and what the next
-    /// snapshot does not name goes.
-    var mistrusted: Set<GroupID> = []
+    /// Partitions that may have files which no snapshot lists; those are deleted after the next one.
+    var untidy: Set<GroupID> = []
+
+    /// Partitions whose newest snapshot is lost, and whose files the one that was loaded may not list.
+    var outdated: Set<GroupID> = []
+
+    /// Partitions whose last transfer ended with a corrupt segment, which may have been their own.
+    var suspects: Set<GroupID> = []
+
+    private let indexes = SegmentIndexCache()
 
     /// What partitions have in segments that were flushed since their last snapshots: readers go by it.
     var flushed: [GroupID: SegmentManifest] = [:]
@@ -68,13 +75,24 @@ public final class SnapshotThread<Storage: Disk> {
         case .receive(let group, let mark, let offset, let totalBytes, let bytes):
             receive(group, mark, offset: offset, totalBytes: totalBytes, bytes: bytes)
         case .drop(let group): drop([group])[0]
-        case .distrust(let group): distrust(group)
+        case .examine(let read): .examined(read.run(on: snapshots.disk, in: snapshots.directory))
         case .reclaim: reclaim()
         }
     }
 
     /// Nil if segments cannot refer to journal files on this disk.
     var splicer: (any SplicingDisk)? { snapshots.disk as? any SplicingDisk }
+
+    /// The group's snapshot lists all of its segments again, or it has none any more.
+    func didAccountForFiles(of group: GroupID) {
+        outdated.remove(group)
+        splicer?.didAccount(for: SegmentFiles(in: snapshots.directory, of: group).folder)
+    }
+
+    /// Whether the group may have had a newer snapshot than its latest.
+    func mayHaveLostSnapshot(_ group: GroupID) -> Bool {
+        snapshots.torn.contains(group) || outdated.contains(group)
+    }
 
     private func reclaim() -> StorageCompletion {
         do throws(DiskError) {
@@ -111,14 +129,14 @@ public final class SnapshotThread<Storage: Disk> {
                 // An index was to be made anew: the records are well, and the rest has time.
                 continue
             } catch .failed where failedReads < Limits.failedReadsRepeatedMax {
-                // Records are in no memory, so their replica would begin anew: a disk that has only
-                // failed to read may do better at the next step.
+                // A disk that has only failed to read may do better at the next step.
                 failedReads += 1
                 unscrubbed.append((group, number))
                 break
             } catch {
                 failedReads = 0
-                report.finding = .segment(group, error)
+                report.finding = .segment(group, manifest.segments[number].baseOffset, error)
+                unscrubbed.append((group, number + 1))
             }
         }
         report.isPassDone = unscrubbed.isEmpty
@@ -155,29 +173,14 @@ public final class SnapshotThread<Storage: Disk> {
             receivers.removeValue(forKey: group)?.abandon()
             forgetParcels(of: group)
             flushed[group] = nil
+            suspects.remove(group)
         }
         do throws(StorageError) {
             try partitions.drop(groups, with: snapshots)
+            groups.forEach(didAccountForFiles)
             return groups.map { .snapshotsDropped($0) }
         } catch {
             return [.failed("\(error)")]
-        }
-    }
-
-    private func distrust(_ group: GroupID) -> StorageCompletion {
-        receivers.removeValue(forKey: group)?.abandon()
-        forgetParcels(of: group)
-        flushed[group] = nil
-        mistrusted.insert(group)
-        do throws(StorageError) {
-            try partitions.close(group)
-            for file in try snapshots.snapshots(of: group) {
-                guard case .success(let snapshot) = file else { continue }
-                try snapshots.setAside(snapshot.path, of: group)
-            }
-            return .snapshotsDistrusted(group)
-        } catch {
-            return .failed("\(error)")
         }
     }
 
@@ -196,6 +199,7 @@ public final class SnapshotThread<Storage: Disk> {
         offset: UInt64,
         target: ReplicaID
     ) -> StorageCompletion {
+        var segment: SegmentState?
         do throws(StorageError) {
             let offset = Int(clamping: offset)
             guard let parcel = try parcel(of: group, to: target, from: offset),
@@ -208,16 +212,17 @@ public final class SnapshotThread<Storage: Disk> {
                     "superseded by a newer snapshot"
                 )
             }
+            segment = parcel.place(of: offset).map { parcel.segments.segments[$0.segment] }
             return .snapshotRead(
                 group,
                 mark,
                 offset: UInt64(offset),
                 totalBytes: UInt64(parcel.totalBytes),
-                bytes: try parcel.bytes(from: offset, count: chunkBytes, of: snapshots),
+                bytes: try parcel.bytes(from: offset, count: chunkBytes, of: snapshots, indexes),
                 target: target
             )
         } catch {
-            return .snapshotUnreadable(group, mark, target: target, "\(error)")
+            return .snapshotUnreadable(group, mark, target: target, "\(error)", segment: segment)
         }
     }
 

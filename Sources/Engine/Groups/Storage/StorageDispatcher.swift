@@ -31,7 +31,8 @@ struct StorageDispatcher {
         case .scrubbed(let report): scrubber.didRead(report)
         case .rotFound(let finding): scrubber.repair(finding)
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
-        case .segmentsSwept, .snapshotsDistrusted: break
+        case .examined(let outcome): partitions.repairs.completed(outcome)
+        case .segmentsSwept: break
         case .snapshotSaved(let group, let mark, let byteCount, let segments):
             didSave(mark, of: group, byteCount: byteCount, segments: segments)
         case .recordsFlushed(let group, let mark, let segments):
@@ -46,8 +47,9 @@ struct StorageDispatcher {
         case .snapshotRead(let group, let mark, let offset, let totalBytes, let bytes, let target):
             let range = SnapshotChunkRange(mark: mark, offset: offset, totalBytes: totalBytes)
             with(group) { engine.snapshotSender.didRead(range, bytes: bytes, for: target, in: $0) }
-        case .snapshotUnreadable(let group, let mark, let target, let reason):
+        case .snapshotUnreadable(let group, let mark, let target, let reason, let segment):
             with(group) { engine.snapshotSender.didFailToRead(mark, for: target, in: $0) }
+            if let segment { partitions.repairs.suspect(segment, of: group, blocksTransfer: true) }
             engine.context.report(.snapshotFailed(group, reason))
         case .snapshotChunkReceived(let group, let mark, let received):
             with(group) { engine.snapshotInstaller.didWrite(mark, received: received, in: $0) }

@@ -31,9 +31,8 @@ public enum SnapshotJob: Sendable {
     /// The group is no more: its files go.
     case drop(GroupID)
 
-    /// The partition's segments are not what was written: its snapshots count no more, and all of its
-    /// segments are to come anew.
-    case distrust(GroupID)
+    /// Read a partition's segments for a repair, of this replica or of a peer's.
+    case examine(RepairRead)
 
     /// Frees the parts of released journal files that no segment refers to.
     case reclaim
@@ -119,12 +118,20 @@ public enum StorageCompletion: Sendable {
         bytes: ByteSlice,
         target: ReplicaID
     )
-    case snapshotUnreadable(GroupID, SnapshotMark, target: ReplicaID, String)
+
+    /// `segment` is set if one of a partition's segments is the cause.
+    case snapshotUnreadable(
+        GroupID,
+        SnapshotMark,
+        target: ReplicaID,
+        String,
+        segment: SegmentState? = nil
+    )
     case snapshotChunkReceived(GroupID, SnapshotMark, received: UInt64)
     case snapshotReceived(GroupID, SnapshotMark, SnapshotSource)
     case snapshotChunkRefused(GroupID, SnapshotMark, String)
     case snapshotsDropped(GroupID)
-    case snapshotsDistrusted(GroupID)
+    case examined(RepairReadOutcome)
 
     /// The journal knows that the groups are no more: their snapshots may go. Or it has no space to say so.
     case groupsDropped([GroupID])

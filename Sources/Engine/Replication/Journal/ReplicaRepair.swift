@@ -11,6 +11,9 @@ struct RepairState {
     var isArriving = false
 
     var ticksWithoutLeader = 0
+
+    /// Set while the replica waits for a peer's snapshot in place of its own.
+    var restoration: SnapshotRestoration?
 }
 
 /// Keeps the journal's record of damaged replicas, while Raft fetches what they lost from the leader.
@@ -75,6 +78,28 @@ public final class ReplicaRepair {
         )
         journal.add(cut, state)
         if !replica.isArriving { context.report(.damaged(replica.id, raft.lastIndex)) }
+    }
+
+    /// Gives up waiting for a snapshot, and has the leader repair the replica as if its log were lost too.
+    public func abandonRestoration(_ replica: Replica) {
+        guard replica.repair.restoration.take() != nil else { return }
+        replica.snapshots.incoming = nil
+        begin(replica)
+        context.replicas.touch(replica)
+    }
+
+    /// Continues the intact log from a peer's snapshot, which the machine and the disk already have.
+    func finishRestoration(of replica: Replica, at mark: SnapshotMark) {
+        guard let log = replica.repair.restoration.take()?.log else {
+            preconditionFailure("group \(replica.id) has lost no snapshot")
+        }
+        replica.raft = replica.raft.restarted(from: log.continued(from: mark))
+        replica.recordedCommit = replica.raft.commitIndex
+        replica.repair.isArriving = false
+        journal.add(mark, replacesLog: replica.raft.lastIndex == mark.index, of: replica)
+        context.cluster.didRepair(replica)
+        context.counters.groupsRepaired += 1
+        context.report(.snapshotRestored(replica.id, mark.index))
     }
 
     /// Clears the mark once Raft has fetched and synced everything that was lost.

@@ -19,9 +19,6 @@ public struct ShardCounters: Sendable, Equatable {
     public var recordReads: UInt64 = 0
     public var recordBytesRead: UInt64 = 0
 
-    /// Corruptions of records that no other node has.
-    public var recordsLost: UInt64 = 0
-
     /// Appends from leaders that were dropped for lack of memory.
     public var appendsDeclined: UInt64 = 0
 

@@ -20,6 +20,15 @@ public enum ShardEvent: Sendable, Equatable {
     /// A partition's segments could not be read as they were written.
     case recordsUnreadable(GroupID, String)
 
+    /// Damaged records of a partition were found, repaired or given up. The replica keeps voting.
+    case recordRepair(GroupID, DamagedRecords, RecordRepairStep)
+
+    /// The replica has lost its snapshot at the index and nothing else, and asks its peers for one.
+    case snapshotLost(GroupID, LogIndex)
+
+    /// A peer's snapshot at the index has replaced the lost one.
+    case snapshotRestored(GroupID, LogIndex)
+
     /// The replica has lost its log after the index. It neither leads nor votes until it is repaired.
     case damaged(GroupID, LogIndex)
 

@@ -12,17 +12,20 @@ public final class SnapshotInstaller {
     private let journal: JournalWriter
     private let peers: PeerMessenger
     private let scheduler: SnapshotScheduler
+    private let repair: ReplicaRepair
 
     init(
         _ context: ReplicationContext,
         journal: JournalWriter,
         peers: PeerMessenger,
-        scheduler: SnapshotScheduler
+        scheduler: SnapshotScheduler,
+        repair: ReplicaRepair
     ) {
         self.context = context
         self.journal = journal
         self.peers = peers
         self.scheduler = scheduler
+        self.repair = repair
     }
 
     /// A chunk was written.
@@ -54,10 +57,6 @@ public final class SnapshotInstaller {
             return reply(.refused, to: incoming, in: replica)
         }
         replica.proposals.noteSnapshot()
-        // As in Raft, a log that agrees with the snapshot at its index keeps its later entries.
-        let isInLog = replica.raft.term(at: mark.index) == mark.term
-        journal.dropEntries(of: replica.id, upTo: isInLog ? mark.index : LogIndex(.max))
-        replica.raft.snapshotReceived(mark, from: incoming.leader, term: incoming.term)
         replica.snapshots.entriesSince = 0
         replica.snapshots.bytesSince = 0
         replica.snapshots.savedIndex = mark.index
@@ -65,15 +64,31 @@ public final class SnapshotInstaller {
         // A bulk machine's next snapshot does not rewrite the files that came with this one.
         replica.snapshots.lastBytes =
             replica.bulkMachine == nil ? Int(clamping: incoming.received) : 0
+        guard !replica.isRestoring else {
+            repair.finishRestoration(of: replica, at: mark)
+            return reply(.done, to: incoming, in: replica)
+        }
+        // As in Raft, a log that agrees with the snapshot at its index keeps its later entries.
+        let isInLog = replica.raft.term(at: mark.index) == mark.term
+        journal.dropEntries(of: replica.id, upTo: isInLog ? mark.index : LogIndex(.max))
+        replica.raft.snapshotReceived(mark, from: incoming.leader, term: incoming.term)
         journal.add(mark, replacesLog: !isInLog, of: replica)
         reply(.done, to: incoming, in: replica)
         context.report(.snapshotInstalled(replica.id, mark.index))
     }
 
     func receive(_ chunk: SnapshotChunk, from node: NodeID, in replica: Replica) {
-        guard chunk.leader == ReplicaID(node.number), chunk.term >= replica.raft.term,
-            chunk.mark.index > replica.raft.commitIndex
-        else { return reply(.done, chunk.mark, received: chunk.totalBytes, to: node, in: replica) }
+        if let restoration = replica.restoration {
+            guard node == restoration.request?.source, chunk.leader == ReplicaID(node.number),
+                chunk.mark.index >= restoration.mark.index
+            else { return reply(.refused, chunk.mark, received: 0, to: node, in: replica) }
+            replica.restoration?.request = (node, context.tick)
+            replica.restoration?.ignoredCount = 0
+        } else if chunk.leader != ReplicaID(node.number) || chunk.term < replica.raft.term
+            || chunk.mark.index <= replica.raft.commitIndex
+        {
+            return reply(.done, chunk.mark, received: chunk.totalBytes, to: node, in: replica)
+        }
         guard replica.snapshots.incoming?.isWriting != true else { return }
         if chunk.offset == 0, !begin(chunk, in: replica) {
             return reply(.refused, chunk.mark, received: 0, to: node, in: replica)

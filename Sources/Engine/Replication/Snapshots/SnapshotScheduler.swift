@@ -89,7 +89,8 @@ public final class SnapshotScheduler {
     /// Starts a snapshot or flush if one is due or was requested.
     func saveIfNeeded(_ replica: Replica) {
         guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
-            !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty
+            !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty,
+            !replica.isRestoring
         else { return }
         let isRequired =
             replica.snapshots.isSnapshotRequested || isDue(replica) || needsFirstSnapshot(replica)

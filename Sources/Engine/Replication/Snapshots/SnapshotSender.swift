@@ -91,6 +91,27 @@ public final class SnapshotSender {
         if replica.hasUnsavedEntries { scheduler.request(replica) }
     }
 
+    /// Sends a snapshot to a peer that has lost its own at `mark`; this replica need not lead.
+    ///
+    /// The peer asks again, so this may only prepare a snapshot that is recent enough.
+    public func replace(_ mark: SnapshotMark, on node: NodeID, from replica: Replica) {
+        let target = ReplicaID(node.number)
+        guard !replica.raft.isDamaged else { return }
+        replica.raft.learnCommit(mark.index, term: mark.term)
+        context.replicas.touch(replica)
+        guard replica.snapshots.savedIndex >= mark.index else {
+            if replica.raft.commitIndex >= mark.index, !replica.snapshots.isSaving {
+                scheduler.request(replica)
+            }
+            return
+        }
+        // A queued transfer keeps its place.
+        let isQueued = replica.snapshots.outgoing.contains {
+            if case .queued = $0.stage { $0.target == target } else { false }
+        }
+        if !isQueued { begin(replica.raft.snapshot, to: target, in: replica) }
+    }
+
     func begin(_ mark: SnapshotMark, to target: ReplicaID, in replica: Replica) {
         replica.snapshots.outgoing.removeAll { $0.target == target }
         replica.snapshots.outgoing.append(

@@ -39,6 +39,9 @@ public struct SnapshotState {
 
     public var isReceiving: Bool { incoming != nil }
 
+    /// Whether a chunk that has arrived is being written.
+    public var isWriting: Bool { incoming?.isWriting == true }
+
     /// Whether a follower needs a snapshot, even if its transfer is queued or paused.
     public var hasOutgoing: Bool { !outgoing.isEmpty }
 

@@ -19,7 +19,14 @@ public protocol SplicingDisk: Disk {
     func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError?
 
     /// Reads the references of all stored `groups`, after the journal's recovery and before any flush.
-    func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError)
+    func loadReferences(
+        of groups: [GroupID],
+        in directory: String,
+        expecting expected: ExpectedReferences
+    ) throws(DiskError)
+
+    /// Ends the protection of an `ExpectedReferences.incomplete` folder.
+    func didAccount(for folder: String)
 
     /// Prevents new references to a corrupt journal file.
     func distrustJournalFile(at path: String)
@@ -31,13 +38,19 @@ public protocol SplicingDisk: Disk {
     func reclaim() throws(DiskError) -> Bool
 }
 
-/// Damage that costs a segment only some of its batches.
-public enum ReferenceLoss: Sendable {
-    /// A referenced journal file is missing or truncated.
-    case journalFile
+/// What durable state says about the references that must exist.
+///
+/// Journal files are freed for lack of references, so a listing alone must not decide that.
+public struct ExpectedReferences: Sendable {
+    /// The `.refs` files of all segments that the snapshots list.
+    public var listed: [String] = []
 
-    /// The last reference is corrupt, so the segment's length is unknown.
-    case lastReference
+    /// The `.refs` files or the folders of segments whose references may have been lost.
+    ///
+    /// Each protects all journal files that it might have named.
+    public var incomplete: [String] = []
+
+    public init() {}
 }
 
 /// Presents each segment on another disk as one file, whichever of its bytes are in journal files.
@@ -47,9 +60,6 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     private let base: Base
     private let extents: ExtentFiles<Base>
     private var segments: [FileID: SplicedFile<Base>] = [:]
-
-    /// The losses that `check` ignores, which then show only when their bytes are read or scrubbed.
-    public var toleratedLosses: Set<ReferenceLoss> = []
 
     /// `cipher` and `ledger` are the journal's; a disk that only reads needs no ledger.
     public init(
@@ -73,22 +83,41 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     }
 
     public func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError? {
-        try segments[file]?.check(upTo: byteCount, tolerating: toleratedLosses)
+        try segments[file]?.check(upTo: byteCount)
     }
 
-    public func loadReferences(of groups: [GroupID], in directory: String) throws(DiskError) {
+    public func loadReferences(
+        of groups: [GroupID],
+        in directory: String,
+        expecting expected: ExpectedReferences = ExpectedReferences()
+    ) throws(DiskError) {
         guard let ledger = extents.ledger else { return }
+        let incomplete = Set(expected.incomplete)
+        var paths = incomplete.union(expected.listed)
         for group in groups {
             let folder = SegmentFiles(in: directory, of: group).folder
             for name in try base.list(folder) where name.hasSuffix(SegmentFiles.referencesSuffix) {
-                let path = "\(folder)/\(name)"
-                let table = try? ReferenceTable(at: path, on: base)
-                let found = table?.map { $0?.extent } ?? [nil]
-                ledger.setClaims(found, of: path, cipher: extents.cipher)
+                paths.insert("\(folder)/\(name)")
             }
+        }
+        for path in paths.sorted() {
+            let claims = storedClaims(of: path) + (incomplete.contains(path) ? [nil] : [])
+            if !claims.isEmpty { ledger.setClaims(claims, of: path, cipher: extents.cipher) }
         }
         ledger.finishLoading()
     }
+
+    /// Nil stands for references that cannot be read.
+    private func storedClaims(of path: String) -> [JournalExtent?] {
+        guard path.hasSuffix(SegmentFiles.referencesSuffix) else { return [] }
+        do throws(DiskError) {
+            return try ReferenceTable(at: path, on: base)?.map { $0?.extent } ?? []
+        } catch {
+            return [nil]
+        }
+    }
+
+    public func didAccount(for folder: String) { extents.ledger?.removeOwner(folder) }
 
     public func distrustJournalFile(at path: String) { extents.distrust(path) }
 

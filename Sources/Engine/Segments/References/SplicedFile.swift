@@ -75,13 +75,10 @@ final class SplicedFile<Base: Disk> {
     }
 
     /// Returns the damage if a file that the first `byteCount` bytes need is missing or too short.
-    func check(
-        upTo byteCount: Int,
-        tolerating tolerated: Set<ReferenceLoss>
-    ) throws(DiskError) -> StorageError? {
+    func check(upTo byteCount: Int) throws(DiskError) -> StorageError? {
         let table = try table()
         let (count, last) = table.head(before: byteCount)
-        for case let reference? in table[..<count] where !tolerated.contains(.journalFile) {
+        for case let reference? in table[..<count] {
             if let damage = try extents.check(reference.extent) { return damage }
         }
         let size = try disk.size(of: log) + (last?.omittedBytes ?? 0)
@@ -89,7 +86,6 @@ final class SplicedFile<Base: Disk> {
         guard count < table.count, table[count] == nil else {
             return .damaged(path: logPath, offset: size, reason: "the file is truncated")
         }
-        if tolerated.contains(.lastReference) { return nil }
         let offset = count * SegmentReference.encodedBytes
         return .damaged(path: path, offset: offset, reason: "reference checksum mismatch")
     }

@@ -40,9 +40,15 @@ extension ShardEvent {
         case .recordsUnreadable(let group, let reason):
             LogRecord(
                 .error,
-                "partition records are damaged on disk; fetching them from the leader if"
-                    + " another replica has them",
+                "cannot read a partition's records from disk; inspecting the segment",
                 [.group(group), .text("reason", reason)]
+            )
+        case .recordRepair(let group, let records, let step): step.record(of: records, in: group)
+        case .snapshotLost(let group, let index):
+            LogRecord(
+                .error,
+                "the group's snapshot is damaged on disk; fetching one from another replica",
+                [.group(group), .number("index", index.number)]
             )
         case .damaged(let group, let index):
             LogRecord(
@@ -54,7 +60,7 @@ extension ShardEvent {
         case .rotFound(let what):
             LogRecord(
                 .error,
-                "the scrubber found corrupt data on disk; rewriting it from memory",
+                "the scrubber found corrupt data on disk; rewriting it from memory or a peer",
                 [.text("what", "\(what)")]
             )
         case .halted(let group):
@@ -64,7 +70,7 @@ extension ShardEvent {
                     + " the nodes with intact replicas, or see docs/operations/damaged-data.md",
                 [.group(group)]
             )
-        case .repaired(let group, let index):
+        case .repaired(let group, let index), .snapshotRestored(let group, let index):
             LogRecord(
                 .info,
                 "the group is repaired",
@@ -112,5 +118,30 @@ extension LogRecord.Field {
     /// In the digits that etcdctl shows.
     static func node(_ name: String, _ node: NodeID) -> LogRecord.Field {
         .text(name, String(node.number, radix: 16))
+    }
+}
+
+extension RecordRepairStep {
+    fileprivate func record(of records: DamagedRecords, in group: GroupID) -> LogRecord {
+        let (level, message): (LogLevel, String) =
+            switch self {
+            case .found: (.error, "records are damaged on disk; fetching them from another replica")
+            case .repaired: (.info, "damaged records are repaired")
+            case .lost:
+                (
+                    .error,
+                    "records are lost: no replica has an intact copy; see docs/operations/damaged-data.md"
+                )
+            case .abandoned:
+                (.warn, "the loss of records is accepted; consumers skip their offsets")
+            }
+        return LogRecord(
+            level,
+            message,
+            [
+                .group(group), .text("topic", records.topic),
+                .number("partition", UInt64(records.partition)), .text("offsets", records.span),
+            ]
+        )
     }
 }

@@ -164,7 +164,7 @@ extension Metric {
     public static let scrubDamages = Metric(
         "martlet_scrub_damages_total",
         .counter,
-        "Corruptions that the scrubber has found; the data is then rewritten from memory."
+        "Corruptions that the scrubber has found; the data is then rewritten from memory or a peer."
     )
     public static let groupsRepaired = Metric(
         "martlet_groups_repaired_total",

@@ -68,6 +68,7 @@ public struct ShardMetrics {
         case .becameLeader, .followsLeader, .lostLeadership, .membersChanged, .snapshotTaken,
             .snapshotInstalled, .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
             .snapshotFailed, .recordsUnreadable, .damaged, .rotFound, .halted, .repaired,
+            .recordRepair, .snapshotLost, .snapshotRestored,
             .diskRefused, .outdated, .storageFailed:
             return
         }

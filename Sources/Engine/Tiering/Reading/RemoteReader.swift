@@ -217,14 +217,6 @@ final class RemoteReader {
 }
 
 extension RecordQuery {
-    fileprivate var start: Offset {
-        switch self {
-        case .batches(let offset, _, _, _), .notBefore(_, let offset), .latest(let offset),
-            .extents(let offset, _):
-            offset
-        }
-    }
-
     fileprivate func starting(notBefore offset: Offset) -> RecordQuery {
         switch self {
         case .notBefore(let timestamp, _):

@@ -38,6 +38,7 @@ public struct HealthSurvey: Sendable {
             },
             dead: shard.controlPlane.monitor.observations.dead
         )
+        observed.impaired = shard.controlPlane.impairments.nodesByGroup
         if let control = shard.members(.control) {
             observed.controlVoterSets = [control.voters, control.outgoingVoters].filter {
                 !$0.isEmpty

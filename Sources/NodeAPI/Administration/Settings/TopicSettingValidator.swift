@@ -19,6 +19,7 @@ struct TopicSettingValidator {
         if name == RetentionHandover.setting {
             return RetentionHandover.validate(value ?? "", at: image.level)
         }
+        if name == AcceptedLoss.setting { return validate(acceptedLoss: value) }
         guard let definition = TopicSettingDefinition.named(name) else {
             return .failure(
                 AdminError(
@@ -41,6 +42,14 @@ struct TopicSettingValidator {
             )
         }
         return .success(TopicSetting(name: name, value: value))
+    }
+
+    private func validate(acceptedLoss value: String?) -> Result<TopicSetting, AdminError> {
+        guard let level = image.level, level >= .integrity else { return .failure(.olderNodes) }
+        if let value, AcceptedLoss(value) == nil || value.utf8.count > AdminLimits.settingBytesMax {
+            return .failure(.invalid(AcceptedLoss.setting, value, "expected PARTITION:FIRST-LAST"))
+        }
+        return .success(TopicSetting(name: AcceptedLoss.setting, value: value ?? ""))
     }
 
     /// Checks what depends on more than one value; `kept` are the topic's settings that are not removed.

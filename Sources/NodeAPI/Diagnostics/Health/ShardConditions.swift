@@ -10,6 +10,7 @@ internal import MartletSessions
 /// The conditions of one shard's replicas and connections; reading them wakes no group.
 struct ShardConditions {
     private static let quotaWarningShare = 0.8
+    private static let damagedRangesListedMax = 20
 
     let context: FrontContext
     let image: MetadataImage
@@ -27,6 +28,7 @@ struct ShardConditions {
             let fix = "start the nodes with intact replicas, or see docs/operations/damaged-data.md"
             found.append(Condition(.integrity, .critical, finding, fix: fix))
         }
+        found += shard.partitions.repairs.findings.prefix(Self.damagedRangesListedMax).map(damage)
         if shard.id == .home, shard.isRecordMemoryFull {
             let finding = "the memory for records is full, and producers are rejected"
             let fix = "check the disk's speed, or add memory; see docs/operations/memory.md"
@@ -63,6 +65,27 @@ struct ShardConditions {
         }
         let usage = "uses \(Format.bytes(size)) of its quota of \(Format.bytes(quota))"
         return condition(.warning, usage, "\(compact); \(otherwise)")
+    }
+
+    private func damage(_ records: DamagedRecords, isLost: Bool) -> Condition {
+        let name = TenantName.localName(of: records.topic)
+        let subject = "offsets \(records.span) of partition \(records.partition) of topic \(name)"
+        let page = "see docs/operations/damaged-data.md"
+        guard isLost else {
+            let fix = "start the nodes that are down, and free disk space if it is short; \(page)"
+            return Condition(
+                .integrity,
+                .critical,
+                "\(subject) are damaged and await repair",
+                fix: fix
+            )
+            .about(stored: records.topic)
+        }
+        let command =
+            "martlet topic accept-loss \(name) --partition \(records.partition) --offsets \(records.span)"
+        let finding = "\(subject) are lost: no replica has an intact copy"
+        return Condition(.integrity, .critical, finding, fix: "run '\(command)'; \(page)")
+            .about(stored: records.topic)
     }
 
     private func rejection(_ cause: RejectedConnections.Cause) -> Condition {

@@ -1,6 +1,7 @@
 internal import MartletNodeSettings
 internal import MartletGroups
 internal import MartletJournal
+internal import MartletSegments
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 
@@ -17,6 +18,9 @@ struct DiskLayout: Sendable {
     private static let journalFileShare = 64
     private static let journalFileBytesMin = 1 << 20
 
+    private static let segmentsPerReserve = 4
+    private static let segmentBytesMin = 1 << 20
+
     init(_ configuration: NodeConfiguration, shardCount: Int) {
         let fileBytesMax = JournalSettings().fileBytes
         let total = Int(clamping: DiskStatistics(of: configuration.dataDirectory)?.totalBytes ?? 0)
@@ -31,6 +35,13 @@ struct DiskLayout: Sendable {
             ?? min(total / Self.reserveShare, Self.defaultReserveBytesMax)
         let steps = max(1, total / shardCount / Self.journalFileShare / Self.journalFileBytesMin)
         journalFileBytes = min(fileBytesMax, steps * Self.journalFileBytesMin)
+    }
+
+    /// A repair writes a segment again, which must fit into the reserve above the floor for segments.
+    var segmentBytes: Int {
+        let bytesMax = SegmentSettings().segmentBytes
+        guard reserveBytes > 0 else { return bytesMax }
+        return min(bytesMax, max(Self.segmentBytesMin, reserveBytes / Self.segmentsPerReserve))
     }
 
     var segmentFloor: SystemDisk.SpaceFloor {

@@ -182,14 +182,11 @@ struct RecoveredStorage: Sendable {
             as: .background(plan.scheduler)
         )
         let files = id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger)
-        if !plan.hasPeers {
-            // Nothing can repair these. The operator may accept the loss of any journal but the home shard's.
-            files.toleratedLosses = id == .home ? [.lastReference] : [.lastReference, .journalFile]
-        }
         let store = try SnapshotStore(on: files, in: id.groupsFolder, settings: JournalSettings())
         let folders = try store.groups()
         try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
         var segments = SegmentSettings()
+        segments.segmentBytes = plan.layout.segmentBytes
         segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
         thread = SnapshotThread(store, segments: segments)
         return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)

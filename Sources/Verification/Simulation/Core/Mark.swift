@@ -27,7 +27,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case syncFailed, readsFailed
     case bitRotted, bitWorn, bitFlipped, sectorZeroed, sectorGarbled, sectorMisdirected,
         sectorUnreadable, writeLost
-    case fileTruncated, fileLost, recordsRotted
+    case fileTruncated, fileLost, recordsRotted, allNodesDamaged
     case diskWiped, diskRolledBack, journalRolledBack, diskCopied, journalEndHurt, journalEndLost
     case clockChanged, clockLeapt, clockStopped
 
@@ -42,7 +42,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case snapshotTaken, snapshotInstalled, snapshotFailed, snapshotUnreadable, snapshotTorn
     case snapshotChunkRefused, snapshotsCrossed, snapshotsSavedTogether, snapshotPutOff
     case storageFull, storageFullEnded, stoppedByStorage, damageFound, repaired, rotFound
-    case replicaBegunAnew
+    case recordsRepaired, snapshotRestored
     case diskRefused
     case malformedFrameRefused
     case appendBatched, leftBroken

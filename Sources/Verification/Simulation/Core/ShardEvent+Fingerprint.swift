@@ -23,6 +23,10 @@ extension ShardEvent {
         case .snapshotFailed(let group, _): Self.mixed(10, group, 0)
         case .recordsUnreadable(let group, _): Self.mixed(11, group, 0)
         case .halted(let group): Self.mixed(12, group, 0)
+        case .recordRepair(let group, let records, _):
+            Self.mixed(30, group, UInt64(records.offsets.lowerBound.number))
+        case .snapshotLost(let group, let index): Self.mixed(31, group, index.number)
+        case .snapshotRestored(let group, let index): Self.mixed(32, group, index.number)
         case .malformedFrame(let node, _): 13 << 32 | node.number
         case .storageIsFull: 14
         case .storageHasSpaceAgain: 15
@@ -45,6 +49,8 @@ extension ShardEvent {
         case .lostLeadership: .leaderSteppedDown
         case .snapshotInstalled: .snapshotInstalled
         case .repaired: .repaired
+        case .recordRepair(_, _, .repaired): .recordsRepaired
+        case .snapshotRestored: .snapshotRestored
         case .snapshotTaken: .snapshotTaken
         case .snapshotFailed: .snapshotFailed
         case .storageIsFull: .storageFull

@@ -16,6 +16,8 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
     private(set) var elections: [(group: GroupID, time: UInt64)] = []
     /// How many configuration entries were handed to journals.
     private(set) var configurationCount = 0
+    /// The replicas that wait for a peer's snapshot.
+    private var restoring: [(node: NodeID, replica: RecoveredReplica)] = []
 
     init(_ catalog: GroupCatalog) {
         context = catalog.context
@@ -50,19 +52,29 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
         for recovery in process.shards.map(\.recovery) {
             // A replica that started over may have crashed before it was repaired.
             for replica in recovery.dynamic
-            where replica.isDamaged && catalog.isFollowed(replica.id)
+            where replica.isDamaged && replica.intactLog == nil && catalog.isFollowed(replica.id)
                 && observer.lacksSomething(replica.id, on: node.id)
             {
                 observer.diskLost(replica.id, on: node.id)
             }
             for replica in recovery.fixed + recovery.dynamic where catalog.isFollowed(replica.id) {
-                try recovered(replica, on: node.id)
+                try recovered(replica, on: node.id, keepsLog: true)
             }
         }
     }
 
-    private func recovered(_ replica: RecoveredReplica, on node: NodeID) throws(Violation) {
-        let restored = replica.restored
+    /// A replica that has lost only its snapshot must keep every promise, unless it gives up its log.
+    private func recovered(
+        _ replica: RecoveredReplica,
+        on node: NodeID,
+        keepsLog: Bool
+    ) throws(Violation) {
+        var restored = replica.restored
+        let log = keepsLog ? replica.intactLog : nil
+        if let log {
+            (restored.snapshot, restored.entries) = (log.snapshot, log.entries)
+            restoring.append((node, replica))
+        }
         try observer.recovered(
             restored.entries.map {
                 ObservedEntry(term: $0.term, payload: $0.payload, kind: $0.kind.rawValue)
@@ -72,7 +84,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             in: replica.id,
             on: node
         )
-        if !replica.isDamaged { observer.foundWhole(replica.id, on: node) }
+        if !replica.isDamaged || log != nil { observer.foundWhole(replica.id, on: node) }
         try observer.recoveredVote(
             restored.hardState.votedFor?.number ?? 0,
             in: restored.hardState.term,
@@ -81,7 +93,13 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
         )
     }
 
+    private func endRestoration(of group: GroupID, on node: NodeID) -> RecoveredReplica? {
+        restoring.firstIndex { $0.node == node && $0.replica.id == group }
+            .map { restoring.remove(at: $0).replica }
+    }
+
     func nodeStopped(_ node: SimulatedNode) {
+        restoring.removeAll { $0.node == node.id }
         for group in catalog.fixedGroups + catalog.followedDynamicGroups {
             observer.lostLeadership(node.id, of: group)
         }
@@ -112,11 +130,13 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             try observer.installed(index, in: group, on: node)
         case .repaired(let group, _) where catalog.isFollowed(group):
             try observer.repaired(group, on: node)
-        case .damaged(let group, .zero)
-        where catalog.isStream(group) && host.observed.comparedIndexes[group] != nil:
-            // A running replica starts over only because its records are damaged.
-            mark(.replicaBegunAnew)
-            if catalog.isFollowed(group) { observer.beganAnew(group, on: node) }
+        case .snapshotRestored(let group, let index) where catalog.isFollowed(group):
+            let lost = endRestoration(of: group, on: node)?.intactLog?.snapshot.index
+            if index != lost { try observer.installed(index, in: group, on: node) }
+        case .damaged(let group, _) where catalog.isFollowed(group):
+            guard let replica = endRestoration(of: group, on: node) else { return }
+            observer.diskLost(group, on: node)
+            try recovered(replica, on: node, keepsLog: false)
         case .malformedFrame(let source, let reason) where options.network.garbledPermille == 0:
             throw Violation(.orderlyStop, "\(host) cannot read a frame of \(source): \(reason)")
         case .outdated(let group, let index):
@@ -138,6 +158,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
         host.observed.isStorageChanged = false
         for group in catalog.fixedGroups + catalog.followedDynamicGroups where host.owns(group) {
             guard let status = host.shard.status(group),
+                host.shard.engine.replicas[group]?.isRestoring == false,
                 host.observed.statuses.updateValue(status, forKey: group) != status
                     || isStorageChanged
             else { continue }

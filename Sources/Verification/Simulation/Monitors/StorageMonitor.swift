@@ -23,7 +23,8 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
             guard let damage = recovery.damages.first, !node.mayStop else { continue }
             throw Violation(.recovery, "node \(node.id) finds damage on a good disk: \(damage)")
         }
-        let damaged = recoveries.flatMap(\.fixed).filter(\.isDamaged).map(\.id)
+        let fixed = recoveries.flatMap(\.fixed).filter(\.isDamaged)
+        let damaged = fixed.map(\.id)
         guard !damaged.isEmpty else {
             // A dynamic group may have lost entries too. A second damaged node could then leave
             // it without a leader, so the node still counts against the fault budget.
@@ -35,12 +36,13 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
             node.isDamaged = node.hasReplacedDisk || node.isDamaged && mayLackData
             return
         }
-        guard node.isDamaged else {
+        let lost = fixed.filter { $0.intactLog == nil }.map(\.id)
+        guard node.isDamaged || options.damagesAllNodes && lost.isEmpty else {
             throw Violation(.recovery, "node \(node.id) finds damage on a good disk: \(damaged)")
         }
         mark(.damageFound)
         log("node \(node.id) has damaged groups: \(damaged)")
-        for group in damaged { raft.lostEntries(of: group, on: node.id) }
+        for group in lost { raft.lostEntries(of: group, on: node.id) }
     }
 
     private func markCoverage(of recovery: ShardRecovery, boots: UInt64) {
@@ -59,6 +61,14 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
         for case .recordsUnreadable(_, let reason) in effects.events
         where !host.node.mayStop && host.volume.corruptedPaths.isEmpty {
             throw Violation(.scrubbing, "\(host) cannot read records on a good disk: \(reason)")
+        }
+        for case .recordRepair(_, let records, let step) in effects.events where !host.node.mayStop
+        {
+            // A replica that is sent a snapshot inherits its sender's missing segments.
+            let volumes = host.nodeHost.cluster.nodes.flatMap(\.volumes)
+            guard step == .found || step == .repaired,
+                volumes.contains(where: { !$0.corruptedPaths.isEmpty })
+            else { throw Violation(.scrubbing, "\(host) reports \(step) \(records)") }
         }
         for case .rotFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {

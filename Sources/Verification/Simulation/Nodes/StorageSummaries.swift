@@ -20,7 +20,7 @@ extension SnapshotJob {
         case .sweep(let group, _): "sweeps old segments of group \(group)"
         case .reclaim: "frees unreferenced space"
         case .drop(let group): "drops group \(group)"
-        case .distrust(let group): "sets the snapshots of group \(group) aside"
+        case .examine(let read): "examines the segments of group \(read.group)"
         }
     }
 }
@@ -28,13 +28,13 @@ extension SnapshotJob {
 extension StorageCompletion {
     var summary: String {
         switch self {
-        case .snapshotNotSaved(_, _, let reason), .snapshotUnreadable(_, _, _, let reason),
+        case .snapshotNotSaved(_, _, let reason), .snapshotUnreadable(_, _, _, let reason, _),
             .snapshotChunkRefused(_, _, let reason), .failed(let reason):
             reason
         case .full, .groupsNotDropped: "no space"
         case .snapshotReceived: "whole"
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
-            .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept,
+            .snapshotsDropped, .examined, .groupsDropped, .segmentsSwept,
             .recordsFlushed, .reclaimed:
             "ok"
         case .rotFound(let finding): "\(finding.damage)"

@@ -99,6 +99,9 @@ public struct SimulationOptions: Sendable {
     /// How long between faults, in nanoseconds.
     var faultPause: UInt64
 
+    /// Whether `DamageSweep` runs.
+    var damagesAllNodes = false
+
     public init(seed: UInt64) {
         self.init(seed: seed, exchangesDisks: Self.exchangesDisks(in: seed))
     }

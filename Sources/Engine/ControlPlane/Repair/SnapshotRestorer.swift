@@ -1,0 +1,59 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+internal import MartletReplication
+
+/// Asks peers for a snapshot on behalf of replicas that have lost their own, and answers such requests.
+///
+/// Any replica will do, so a restoration needs neither a leader nor a quorum (ADR 83).
+final class SnapshotRestorer {
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let monitor: PeerMonitor
+
+    init(_ engine: ReplicationEngine, cluster: ClusterState, monitor: PeerMonitor) {
+        self.engine = engine
+        self.cluster = cluster
+        self.monitor = monitor
+    }
+
+    /// Asks the next peer once the last one has sent nothing for a while.
+    func tick(_ replica: Replica) {
+        guard var restoration = replica.restoration, engine.peers.isEnabled,
+            !replica.snapshots.isWriting
+        else { return }
+        let (tick, settings) = (engine.context.tick, engine.context.settings)
+        let timeout =
+            replica.snapshots.isReceiving
+            ? settings.snapshotStallTicks : settings.raft.electionTicks
+        if let request = restoration.request, tick < request.at + timeout { return }
+        let holders = replica.placement.replicas.map { $0 + replica.placement.leaving }
+        let peers = (holders ?? cluster.peers).filter { $0 != engine.context.node }.sorted()
+        let live = peers.filter { !monitor.isSilent($0) }
+        let last = restoration.request?.source ?? engine.context.node
+        guard let source = live.first(where: { $0 > last }) ?? live.first else { return }
+        // Older versions ignore the request, but their leader can repair the replica.
+        let mayBeIgnored = cluster.commonLevel < .integrity && live == peers
+        restoration.ignoredCount = mayBeIgnored ? restoration.ignoredCount + 1 : 0
+        guard restoration.ignoredCount <= Limits.snapshotRequestsIgnoredMax else {
+            return engine.repair.abandonRestoration(replica)
+        }
+        restoration.request = (source, tick)
+        replica.restoration = restoration
+        var note = GroupNote.snapshotRequest.writer(for: replica.id)
+        note.integer(restoration.mark.index.number)
+        note.integer(restoration.mark.term.number)
+        engine.peers.send(.note(note.slice), to: source)
+    }
+
+    func receive(_ note: ByteSlice, from node: NodeID) throws(DecodeError) {
+        var reader = ByteReader(note)
+        let group = try GroupNote.snapshotRequest.group(from: &reader)
+        let (index, term) = (LogIndex(try reader.integer()), Term(try reader.integer()))
+        guard let replica = engine.replicas[group] else { return }
+        let mark = SnapshotMark(index: index, term: term, configuration: .unknown)
+        engine.snapshotSender.replace(mark, on: node, from: replica)
+    }
+}

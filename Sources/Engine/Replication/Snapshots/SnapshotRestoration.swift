@@ -1,0 +1,55 @@
+public import MartletModel
+public import MartletRaftCore
+
+/// All that a replica has promised, when the snapshot in front of its log is lost.
+///
+/// A snapshot holds only committed state, so that of any replica can take its place (ADR 83).
+public struct IntactLog: Sendable {
+    /// The lost snapshot, as the journal records it; its configuration is unknown.
+    public let snapshot: SnapshotMark
+    public let entries: [Entry]
+    public let hardState: HardState
+
+    /// `entries` must follow `snapshot` without a gap.
+    public init(snapshot: SnapshotMark, entries: [Entry], hardState: HardState) {
+        self.snapshot = snapshot
+        self.entries = entries
+        self.hardState = hardState
+    }
+
+    /// The replica as a restart would find it with a snapshot at `mark`, which must not be older.
+    ///
+    /// The later entries are kept only if the log agrees with the snapshot (Raft thesis, section 5.1).
+    func continued(from mark: SnapshotMark) -> RestoredReplica {
+        precondition(mark.index >= snapshot.index, "the log does not reach back to \(mark.index)")
+        let covered = entries.prefix { $0.index <= mark.index }
+        let isAgreed = (covered.last?.term ?? snapshot.term) == mark.term
+        let kept = isAgreed ? Array(entries.dropFirst(covered.count)) : []
+        return RestoredReplica(hardState: hardState, snapshot: mark, entries: kept)
+    }
+}
+
+/// A replica's wait for a snapshot in place of the one that it lost.
+public struct SnapshotRestoration {
+    let log: IntactLog
+
+    /// The peer that was asked last, and when; chunks from any other are ignored.
+    public var request: (source: NodeID, at: Tick)?
+
+    /// The number of requests in a row that brought no chunk although all peers were up.
+    public var ignoredCount = 0
+
+    /// The snapshot that was lost.
+    public var mark: SnapshotMark { log.snapshot }
+}
+
+extension Replica {
+    /// Nil unless the replica `isRestoring`.
+    public var restoration: SnapshotRestoration? {
+        get { repair.restoration }
+        set {
+            precondition(isRestoring == (newValue != nil), "only recovery begins a restoration")
+            repair.restoration = newValue
+        }
+    }
+}
