@@ -1,0 +1,211 @@
+"""Damage to flushed data costs no vote, and only the damaged records are fetched or given up."""
+
+import json
+import os
+import shutil
+
+import pytest
+from confluent_kafka import KafkaException, Producer
+
+from harness import consume, create_topic, find_paths, produce, wait_until
+from harness.damage import flip_byte, flip_record, holds_record
+from harness.diagnosis import doctor, wait_for_check
+from harness.mounts import small_disk, use_small_disk
+
+FLAGS = ["--record-memory-bytes", "8MiB"]
+
+# A batch of 48 KiB or more stays in a journal file, and a smaller one is copied to its segment.
+REFERENCED, COPIED = 100_000, 20_000
+
+
+def marker(number):
+    return b"order-%04d:" % number
+
+
+def fill(cluster, topic, size=REFERENCED, config=None):
+    """Write 16 MB with one record per batch, and wait until the oldest are in files on every node."""
+    create_topic(cluster, topic, config=config)
+    records = [marker(number) + os.urandom(size) for number in range(16_000_000 // size)]
+    produce(cluster, topic, records, {"batch.num.messages": 1})
+    for node in cluster.running:
+        root = small_disk(node) if node.wrapper else None
+        wait_until(lambda node=node, root=root: holds_record(node, marker(40), root), f"{node} to flush")
+    return records
+
+
+def values(cluster, topic):
+    return [message.value() for message in consume(cluster, topic)]
+
+
+def wait_for_repair(node):
+    def is_repaired():
+        return node.metric("martlet_groups_repaired_total") and not node.metric("martlet_groups_damaged")
+
+    wait_until(is_repaired, f"{node} to be repaired", 180, ignore=(OSError, KeyError))
+
+
+def is_safe_to_stop(cluster, node):
+    return cluster.cli("cluster", "health", "--node", node.name, check=False).returncode == 0
+
+
+@pytest.mark.parametrize("size", [REFERENCED, pytest.param(COPIED, marks=pytest.mark.long)])
+def test_two_damaged_replicas_repair_each_other_without_the_third(make_cluster, size):
+    cluster = make_cluster(3, flags=FLAGS)
+    first, second, lost = cluster.nodes
+    records = fill(cluster, "orders", size)
+    lost.kill()
+    flip_record(first, marker(20))
+    flip_record(second, marker(21))
+    produce(cluster, "orders", [b"new"])
+    for node in (first, second):
+        wait_for_repair(node)
+        assert "will not lead or vote" not in node.log
+    assert "topic=orders partition=0 offsets=20-20" in first.log
+    assert values(cluster, "orders") == [*records, b"new"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("pattern", ["*.log", "*.refs", "records-*", "*.snap"])
+@pytest.mark.parametrize("damage", ["flipped", "deleted"])
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_node_that_starts_with_damage_is_needed_for_the_quorum(make_cluster, pattern, damage, is_encrypted):
+    cluster = make_cluster(3, flags=FLAGS, start=False)
+    key = cluster.folder / "wrapping.key"
+    key.write_text(os.urandom(32).hex())
+    for node in cluster.nodes:
+        node.flags += ["--encryption-key-file", key] if is_encrypted else []
+    cluster.start()
+    node, _, lost = cluster.nodes
+    create_topic(cluster, "orders")
+    records = [marker(number) + os.urandom(REFERENCED) for number in range(300)]
+    produce(cluster, "orders", records, {"batch.num.messages": 1})
+    wait_until(lambda: find_paths(node.data, "records-*"), "a released journal file")
+    lost.kill()
+    node.stop()
+    (references, *_) = sorted(find_paths(node.data, "*.refs"))
+    folder = node.data if pattern == "records-*" else references.parent.parent
+    path = max(find_paths(folder, pattern), key=lambda path: path.stat().st_blocks)
+    if damage == "deleted":
+        path.unlink()
+    else:
+        flip_byte(path, 500_000 if pattern == "records-*" else 100)
+    node.start()
+    produce(cluster, "orders", [b"new"])
+    wait_for_repair(node)
+    assert "will not lead or vote" not in node.log
+    assert values(cluster, "orders") == [*records, b"new"]
+
+
+def test_lost_snapshots_are_fetched_without_a_quorum(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS)
+    node, _, lost = cluster.nodes
+    cluster.etcd().put(b"key", b"value")
+    records = fill(cluster, "orders")
+    wait_until(lambda: find_paths(node.data, "records-*"), "a released journal file")
+    lost.kill()
+    node.stop()
+    for path in find_paths(node.data, "*.snap"):
+        path.write_bytes(b"x" * path.stat().st_size)
+    node.start()
+    produce(cluster, "orders", [b"new"])
+    wait_for_repair(node)
+    assert "fetching one from another replica" in node.log and "will not lead or vote" not in node.log
+    assert cluster.etcd(node).get(b"key") == b"value"
+    assert values(cluster, "orders") == [*records, b"new"]
+
+
+def test_no_node_is_safe_to_stop_while_another_needs_its_records(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS)
+    damaged, other, _ = cluster.nodes
+    fill(cluster, "orders")
+    cluster.cli("cluster", "config", "set", "leader.replication.throttled.rate=10000")
+    flip_record(damaged, marker(20))
+    wait_until(lambda: damaged.metric("martlet_groups_damaged"), "the damage to be found", 120)
+    wait_until(lambda: not is_safe_to_stop(cluster, other), "the check to fail", 8)
+    assert is_safe_to_stop(cluster, damaged)
+    wait_for_repair(damaged)
+    wait_until(lambda: is_safe_to_stop(cluster, other), "the check to pass")
+
+
+@pytest.mark.long
+def test_a_repair_fits_on_a_disk_that_is_more_than_half_full(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS, start=False)
+    node = cluster.nodes[0]
+    use_small_disk(node, 80)
+    cluster.start()
+    records = fill(cluster, "orders", COPIED)
+    for _ in range(2):
+        produce(cluster, "orders", records[100:], {"batch.num.messages": 1})
+    assert shutil.disk_usage(small_disk(node)).free < 40 << 20
+    flip_record(node, marker(20), small_disk(node))
+    wait_for_repair(node)
+
+
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_records_without_a_good_copy_are_named_and_given_up_on_request(make_cluster, size):
+    cluster = make_cluster(size, flags=FLAGS)
+    records = fill(cluster, "orders", COPIED)
+    for node in cluster.nodes:
+        node.stop()
+        flip_record(node, marker(20))
+    cluster.start()
+    check = wait_for_check(
+        cluster, "integrity", "critical", "offsets 20-20 of partition 0 of topic orders are lost"
+    )
+    command = ["topic", "accept-loss", "orders", "--partition", "0", "--offsets"]
+    assert f"martlet {' '.join(command)} 20-20" in check["integrity"]["fix"]
+    produce(cluster, "orders", [b"new"])
+    after = cluster.cli("consume", "orders", "--from", "21", "--count", "1", "-o", "json")
+    assert json.loads(after.stdout)["offset"] == 21
+
+    assert "is not lost" in cluster.cli(*command, "19-20", check=False).stderr
+    assert "would give up" in cluster.cli(*command, "20-20", "--dry-run").stdout
+    if size == 3:
+        # A new replica gets the rest, but one that is down may have the record.
+        cluster.replace(cluster.nodes[0])
+        down = cluster.running[0]
+        down.kill()
+        assert "is still unreadable" in cluster.cli(*command, "20-20", "--wait", "8", check=False).stderr
+        down.start()
+    cluster.cli(*command, "20-25")
+    for node in cluster.running:
+        wait_for_repair(node)
+    assert values(cluster, "orders") == [*records[:20], *records[21:], b"new"]
+    assert "are lost" not in doctor(cluster)["integrity"]["finding"]
+
+
+@pytest.mark.long
+def test_a_lost_abort_marker_hides_no_later_transaction(make_cluster):
+    cluster = make_cluster(1, flags=FLAGS)
+    (node,) = cluster.nodes
+    create_topic(cluster, "orders")
+    producer = Producer(cluster.kafka_config({"transactional.id": "writer"}))
+    producer.init_transactions()
+    for value, end in [(b"aborted", producer.abort_transaction), (b"committed", producer.commit_transaction)]:
+        producer.begin_transaction()
+        producer.produce("orders", value)
+        producer.flush()
+        end()
+    filler = [os.urandom(COPIED) for _ in range(800)]
+    produce(cluster, "orders", filler, {"batch.num.messages": 1})
+    wait_until(lambda: holds_record(node, filler[100]), "a flush")
+    node.stop()
+    path = min(find_paths(node.data, "segments/*.log"))
+    flip_byte(path, path.read_bytes().index(b"aborted") + 75)
+    node.start()
+    wait_for_check(cluster, "integrity", "critical", "offsets 1-1 of partition 0")
+    cluster.cli("topic", "accept-loss", "orders", "-p", "0", "--offsets", "1-1")
+    assert values(cluster, "orders") == [b"committed", *filler]
+
+
+@pytest.mark.long
+def test_the_object_store_repairs_an_only_replica(make_cluster):
+    cluster = make_cluster(1, flags=FLAGS)
+    (node,) = cluster.nodes
+    config = {"remote.storage.enable": "true", "segment.bytes": "1048576"}
+    wait_until(lambda: create_topic(cluster, "first", config=config), "tiering", ignore=KafkaException)
+    records = fill(cluster, "orders", COPIED, config)
+    wait_until(lambda: node.metric("martlet_tiered_bytes") > 4 << 20, "uploads", 120)
+    flip_record(node, marker(20))
+    wait_for_repair(node)
+    assert values(cluster, "orders") == records
