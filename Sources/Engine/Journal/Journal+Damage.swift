@@ -71,7 +71,8 @@ extension Journal {
                 continue
             }
             // The damage is either where reading stopped or at the start of a later file.
-            let isInNext = end.map { $0.place < place && isBlank(at: $0) } ?? false
+            var isInNext = false
+            if let end, end.place < place { isInNext = try isBlank(at: end) }
             let (damaged, position) = isInNext ? (place, start) : end ?? (place, start)
             return damage(
                 damaged,
@@ -162,10 +163,12 @@ extension Journal {
     }
 
     /// Whether `end` looks unwritten: it is at the end of the file, or its next 8 bytes are zero.
-    private func isBlank(at end: (place: Int, position: Int)) -> Bool {
+    private func isBlank(at end: (place: Int, position: Int)) throws(StorageError) -> Bool {
         let file = files[end.place]
         guard end.position < file.size else { return true }
-        guard let bytes = try? disk.read(file.id, at: end.position, count: 8) else { return false }
+        let bytes = try mortal { (disk) throws(DiskError) in
+            try disk.read(file.id, at: end.position, count: 8)
+        }
         return bytes.allSatisfy { $0 == 0 }
     }
 

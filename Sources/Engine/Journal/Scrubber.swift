@@ -65,11 +65,13 @@ public final class Scrubber<Storage: Disk> {
 
     /// Starts a pass over `files` and all snapshots.
     ///
-    /// If the snapshots cannot be listed, this pass skips them.
-    public func begin(_ files: [ColdJournalFile]) {
-        let found = (try? snapshots.paths()) ?? []
+    /// Returns false, and starts nothing, if the snapshots cannot be listed.
+    @discardableResult
+    public func begin(_ files: [ColdJournalFile]) -> Bool {
+        guard let found = try? snapshots.paths() else { return false }
         targets = found.map { .snapshot($0.group, SnapshotScan(path: $0.path)) }
         targets += files.map { .journal(JournalFileScan($0)) }
+        return true
     }
 
     /// Verifies about `byteCount` bytes, exceeding that by at most one batch or chunk.

@@ -140,7 +140,7 @@ extension SnapshotThread {
         }
         try partitions.close(group)
         // After a lost snapshot, the files may have records that no older one lists.
-        let saved = mayHaveLostSnapshot(group) ? nil : savedSegments(of: group)
+        let saved = mayHaveLostSnapshot(group) ? nil : try savedSegments(of: group)
         let held = if let saved { saved } else { try partitions.discover(group) }
         let intake = try SegmentIntake(
             on: snapshots.disk,

@@ -15,6 +15,9 @@ public final class SnapshotThread<Storage: Disk> {
     /// Of this pass: groups, and which of their segments is next; the last comes first.
     private var unscrubbed: [(group: GroupID, number: Int)] = []
 
+    /// The journal files of a pass that has not begun, because its listings have failed so far.
+    private var waitingPass: [ColdJournalFile]?
+
     /// How often in a row the next of them could not be read.
     private var failedReads = 0
 
@@ -104,9 +107,12 @@ public final class SnapshotThread<Storage: Disk> {
 
     /// Journal and snapshots first, then segments, each of which is read in one piece.
     private func scrub(_ byteCount: Int, _ files: [ColdJournalFile]?) -> StorageCompletion {
-        if let files {
-            scrubber.begin(files)
-            unscrubbed = ((try? snapshots.groups()) ?? []).reversed().map { ($0, 0) }
+        if let files = files ?? waitingPass {
+            waitingPass = files
+            guard let groups = try? snapshots.groups(), scrubber.begin(files) else {
+                return .scrubbed(ScrubReport())
+            }
+            (waitingPass, unscrubbed) = (nil, groups.reversed().map { ($0, 0) })
         }
         var report = scrubber.advance(byteCount: byteCount)
         if case .journal(.damaged(let path, _, _))? = report.finding {
@@ -116,9 +122,11 @@ public final class SnapshotThread<Storage: Disk> {
         scrubSuspectsFirst()
         while report.hasRoom(within: byteCount), let (group, number) = unscrubbed.popLast() {
             let known = partitions.manifest(of: group)
-            guard let manifest = known ?? savedSegments(of: group) else { continue }
-            if known == nil { report.fileCount += 1 }
             do throws(StorageError) {
+                guard let manifest = known == nil ? try savedSegments(of: group) : known else {
+                    continue
+                }
+                if known == nil { report.fileCount += 1 }
                 let count = try partitions.verify(number, of: group, manifest)
                 failedReads = 0
                 guard let count else { continue }
@@ -149,7 +157,7 @@ public final class SnapshotThread<Storage: Disk> {
         let suspects = Set(paths)
         for group in (try? snapshots.groups()) ?? [] {
             let files = SegmentFiles(in: snapshots.directory, of: group)
-            let manifest = partitions.manifest(of: group) ?? savedSegments(of: group)
+            let manifest = partitions.manifest(of: group) ?? (try? savedSegments(of: group))
             let number = manifest?.segments.firstIndex {
                 suspects.contains(files.referencesPath(of: $0))
             }
@@ -158,9 +166,17 @@ public final class SnapshotThread<Storage: Disk> {
     }
 
     /// What this disk's own last snapshot names, and flushes have added since; nil if neither is known.
-    func savedSegments(of group: GroupID) -> SegmentManifest? {
-        guard let latest = try? snapshots.latest(of: group) else { return flushed[group] }
-        let named = (try? segments(in: latest)) ?? SegmentManifest()
+    ///
+    /// A damaged snapshot names nothing, but a failed read is an error: the caller may delete the rest.
+    func savedSegments(of group: GroupID) throws(StorageError) -> SegmentManifest? {
+        let named: SegmentManifest
+        do throws(StorageError) {
+            guard let latest = try snapshots.latest(of: group) else { return flushed[group] }
+            named = try segments(in: latest)
+        } catch {
+            guard case .damaged = error else { throw error }
+            return flushed[group]
+        }
         // A save that failed after its file had its name is the newer.
         guard let added = flushed[group], added.endOffset ?? .zero > named.endOffset ?? .zero else {
             return named
