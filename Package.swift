@@ -50,17 +50,18 @@ let table = """
     CCrash
     CPosix
     CResolver
+    Files               |
     GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
-    ObjectStorage       Bytes Digests |
+    ObjectStorage       Bytes Digests Files |
     OutboundHTTP        Bytes Sockets UserInput AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL
     PKI                 Crypto CryptoExtras SwiftASN1 X509
     S3Storage           Bytes Digests JSON ObjectStorage OutboundHTTP UserInput XML Crypto NIOHTTP1
                         NIOSSL | NIOCore NIOPosix
-    Sockets             Bytes NIOCore NIOPosix NIOSSL
-    SystemEnvironment   Bytes CPosix Environment JSON Model DequeModule |
+    Sockets             Bytes Files NIOCore NIOPosix NIOSSL
+    SystemEnvironment   Bytes CPosix Environment Files JSON Model DequeModule |
     Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
                         |
-    UserInput           Model
+    UserInput           Files Model
 
     [SDK]
     CPCRE2
@@ -101,11 +102,11 @@ let table = """
                         Replication Segments Streams
     Replication         Bytes Environment Journal Model PeerWire RaftCore DequeModule |
     Segments            Bytes Compression Environment Journal Model Streams | SystemEnvironment
-    Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
-                        TraceWire DequeModule |
+    Sessions            Bytes Controller Credentials Digests Environment Files Groups Model
+                        Telemetry TraceWire DequeModule |
     SessionsNIO         Bytes Controller Environment Model Sessions Transport DequeModule HeapModule
                         NIOCore NIOSSL | NIOEmbedded
-    Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
+    Telemetry           Controller Files Groups JSON Keyspace Model PeerWire Logging |
     Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
                         Streams Telemetry Crypto |
 
@@ -128,8 +129,8 @@ let table = """
     NodeClient          Administration ClientCore Controller Groups KafkaWire KeyspaceModel Model
                         NodeRuntime Sessions NIOCore
     NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                Bytes Controller JSON NodeSettings OutboundHTTP Sessions Telemetry JWTKit
-                        NIOHTTP1 NIOSSL |
+    OIDC                Bytes Controller Files JSON NodeSettings OutboundHTTP Sessions Telemetry
+                        JWTKit NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
                         UserInput NIOHTTP1 NIOSSL |
     Resources           ClientCore Controller KafkaWire KeyspaceModel UserInput |
@@ -137,8 +138,8 @@ let table = """
                         Model NodeClient Sessions
 
     [Features]
-    Backup              Bytes ClientCore Controller Digests EtcdWire JSON KafkaWire KeyspaceModel
-                        KeyspaceWire Model ObjectStorage Streams Crypto |
+    Backup              Bytes ClientCore Controller Digests EtcdWire Files JSON KafkaWire
+                        KeyspaceModel KeyspaceWire Model ObjectStorage Streams Crypto |
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
                         Credentials DiagnosticReports EtcdWire Groups KafkaWire KeyspaceModel
                         KeyspaceWire Model NodeClient NodeRuntime ObjectStorage ServiceModel
@@ -192,13 +193,13 @@ let table = """
     Node                APIKit AdminAPI Administration Backup BackupService Bytes CResolver
                         CacheFront CacheStore ClientCore ClusterMetrics Controller Coordinators
                         DiagnosticReports Diagnostics Discovery Encryption Environment EtcdFront
-                        EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront JSON Journal KafkaFront
-                        KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient NodeRuntime
-                        NodeSettings OIDC OTLP ObjectStorage OutboundHTTP PKI PeerWire QueryAPI
-                        RaftCore S3Storage SchemaRegistry Segments Sessions SessionsNIO Sockets
-                        SystemEnvironment SystemKeyspaces Telemetry Tiering Transport XDSFront
-                        HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
-    Testing             Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model Node
+                        EtcdHTTP EtcdWire FeatureFlags Files Groups HTTPFront JSON Journal
+                        KafkaFront KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient
+                        NodeRuntime NodeSettings OIDC OTLP ObjectStorage OutboundHTTP PKI PeerWire
+                        QueryAPI RaftCore S3Storage SchemaRegistry Segments Sessions SessionsNIO
+                        Sockets SystemEnvironment SystemKeyspaces Telemetry Tiering Transport
+                        XDSFront HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Testing             Bytes Client ClientCore EtcdWire Files KafkaWire KeyspaceModel Model Node
                         NodeSettings PKI NIOSSL | Logging
 
     [Verification]
@@ -212,8 +213,8 @@ let table = """
     [Tooling]
     AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
                         NIOCore NIOHTTP1 NIOPosix NIOSSL |
-    Kubernetes          JSON OutboundHTTP Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1
-                        NIOSSL |
+    Kubernetes          Files JSON OutboundHTTP Resilience YAML AsyncHTTPClient Logging NIOCore
+                        NIOHTTP1 NIOSSL |
     OperatorCore        JSON Kubernetes Resources Crypto |
     Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Mirroring Model
                         NodeSettings Streams |
@@ -221,20 +222,20 @@ let table = """
     [CLI]
     BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
                         Workloads ArgumentParser AsyncHTTPClient NIOCore NIOHTTP1 NIOPosix NIOSSL
-    CLISupport          AdminClient Bytes Client ClientCore Controller EtcdFront JSON KafkaWire
-                        KeyspaceModel Node PKI Resilience Sockets UserInput YAML ArgumentParser
-                        NIOSSL
+    CLISupport          AdminClient Bytes Client ClientCore Controller EtcdFront Files JSON
+                        KafkaWire KeyspaceModel Node PKI Resilience Sockets UserInput YAML
+                        ArgumentParser NIOSSL
     ClusterCommands     AdminClient Bytes CLISupport Client ClientCore Controller Credentials
-                        DiagnosticReports Diagnostics Doctor Environment EtcdWire JSON KafkaWire
-                        KeyspaceModel Metering Model Node NodeSettings PKI Resources Sockets Streams
-                        SystemEnvironment Telemetry Transport UserInput ArgumentParser NIOCore
-                        NIOPosix NIOSSL
-    ServerCommands      CCrash CLISupport ClientCore Groups Node NodeSettings SystemEnvironment
-                        Telemetry Workloads ArgumentParser NIOCore
-    ServiceCommands     Bytes CLISupport Client ClientCore FlagModel JSON NodeSettings ServiceModel
-                        UserInput XDSProtocol YAML ArgumentParser NIOCore NIOPosix
+                        DiagnosticReports Diagnostics Doctor Environment EtcdWire Files JSON
+                        KafkaWire KeyspaceModel Metering Model Node NodeSettings PKI Resources
+                        Sockets Streams SystemEnvironment Telemetry Transport UserInput
+                        ArgumentParser NIOCore NIOPosix NIOSSL
+    ServerCommands      CCrash CLISupport ClientCore Files Groups Node NodeSettings
+                        SystemEnvironment Telemetry Workloads ArgumentParser NIOCore
+    ServiceCommands     Bytes CLISupport Client ClientCore Files FlagModel JSON NodeSettings
+                        ServiceModel UserInput XDSProtocol YAML ArgumentParser NIOCore NIOPosix
     StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
-                        Controller Digests Encryption Environment EtcdSnapshot EtcdWire Groups
+                        Controller Digests Encryption Environment EtcdSnapshot EtcdWire Files Groups
                         Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
                         ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering UserInput
                         ArgumentParser
@@ -244,15 +245,15 @@ let table = """
                         NIOCore
 
     [Programs]
-    HistoryCheck        Bytes Checkers EtcdWire JSON KeyspaceModel ArgumentParser |
+    HistoryCheck        Bytes Checkers EtcdWire Files JSON KeyspaceModel ArgumentParser |
     Martlet             BenchCommands CLISupport ClusterCommands EtcdFront JSON Node ServerCommands
                         ServiceCommands StorageCommands StreamCommands UserInput ArgumentParser |
     Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
                         UserInput ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
     SDKBenchmark        Client Resilience ArgumentParser
     Simulator           Controller Model Simulation ArgumentParser
-    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire JSON
-                        PKI Resources Sockets NIOCore NIOPosix NIOSSL |
+    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire Files GRPCServer HTTP2Wire
+                        JSON PKI Resources Sockets NIOCore NIOPosix NIOSSL |
     """
 
 /// The other layers that a layer's modules may import; without a row, all lower ones.

@@ -9,7 +9,7 @@ struct SDKTests {
         let modules = clientModules
         #expect(Set(modules.map(\.name)).isSuperset(of: ["ClientCore", "Resilience", "Bytes"]))
         let server = modules.filter {
-            !["Base", "Wire", "SDK"].contains($0.layer) && $0.name != "Sockets"
+            !["Base", "Wire", "SDK"].contains($0.layer) && !["Files", "Sockets"].contains($0.name)
         }
         #expect(server.map(\.name) == [])
     }

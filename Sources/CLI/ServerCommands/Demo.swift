@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletFiles
 import MartletNode
 import MartletNodeSettings
 import ArgumentParser
@@ -111,10 +112,10 @@ struct Demo: AsyncParsableCommand {
     }
 
     /// Limits key history and record memory, which would otherwise grow for days under `--load`.
-    private static func bounded(_ configuration: NodeConfiguration) -> NodeConfiguration {
+    private static func bounded(_ configuration: NodeConfiguration) throws -> NodeConfiguration {
         var configuration = configuration
         configuration.historyRetention = .revisions(10_000)
-        configuration.memory = MemoryBudget(.ofThisProcess, recordBytes: 16 << 20)
+        configuration.memory = MemoryBudget(try .ofThisProcess(), recordBytes: 16 << 20)
         return configuration
     }
 
@@ -170,36 +171,17 @@ struct TemporaryDirectory {
 
     static func make() throws(CLIError) -> TemporaryDirectory {
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        var template = Array("\(parent)/martlet-demo-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else {
-            let reason = String(cString: strerror(errno))
+        do throws(FileError) {
+            let path = try FileSystem.createPrivateDirectory(prefix: "\(parent)/martlet-demo-")
+            return TemporaryDirectory(path: path)
+        } catch {
             throw CLIError(
                 failure: "cannot create a directory in \(parent)",
-                cause: reason,
+                cause: error.reason,
                 fix: "TMPDIR=/somewhere/writable martlet demo"
             )
         }
-        return TemporaryDirectory(
-            path: String(
-                decoding: template.dropLast().map { UInt8(bitPattern: $0) },
-                as: UTF8.self
-            )
-        )
     }
 
-    func remove() { Self.remove(path) }
-
-    /// Depth first; entries that cannot be deleted are left behind.
-    private static func remove(_ path: String) {
-        if let stream = opendir(path) {
-            while let entry = readdir(stream) {
-                let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-                    String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-                }
-                if name != ".", name != ".." { remove("\(path)/\(name)") }
-            }
-            closedir(stream)
-        }
-        _ = Glibc.remove(path)
-    }
+    func remove() { FileSystem.discardTree(path) }
 }

@@ -1,6 +1,6 @@
 internal import MartletBytes
 public import MartletEnvironment
-internal import Glibc
+internal import MartletFiles
 
 /// A ``SessionChannel`` without a socket, for tunnels, tests and the simulator.
 ///
@@ -101,10 +101,11 @@ public final class MemoryChannel: SessionChannel {
     public func write(_ region: FileBytes) {
         guard let file = region.file else { return write(region.bytes) }
         fileByteCount += region.bytes.count
-        write(capacity: region.bytes.count) {
-            guard let base = $0.baseAddress else { return 0 }
-            return max(0, pread(file.descriptor, base, $0.count, region.position))
-        }
+        let handle = OpenFile(borrowing: file.descriptor, name: "a segment")
+        let bytes = try? handle.read(at: region.position, count: region.bytes.count)
+        // The frame's length is already written, so the stream cannot continue without these bytes.
+        guard let bytes, bytes.count == region.bytes.count else { return closeOutput() }
+        write(ByteSlice(bytes))
     }
 
     public func flush() {

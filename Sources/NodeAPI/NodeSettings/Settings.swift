@@ -1,5 +1,3 @@
-internal import Glibc
-
 /// A node's settings, merged from all sources but not yet validated.
 ///
 /// Priority, highest first: flags, `MARTLET_*` variables, `ETCD_*` variables, the file, defaults.
@@ -28,7 +26,7 @@ public struct Settings {
         let home = environment["HOME"]
         func file(namedBy layer: SettingsLayer) throws(CLIError) -> SettingsLayer {
             guard let name = layer.values[.config]?.first else { return SettingsLayer() }
-            let path = Self.expand(name.text, home: home)
+            let path = try Self.expand(name.text, home: home)
             return try FileSource.read(try readFile(path), path: path)
         }
         let explicit = try FlagSource.read(words).over(EnvironmentSource.martlet.read(environment))
@@ -113,15 +111,15 @@ public struct Settings {
                 fix: "give a path, or remove the setting"
             )
         }
-        if let released = value.releasedText, access(released + "/node.json", F_OK) == 0 {
+        if let released = value.releasedText, try TextFile.isReachable(released + "/node.json") {
             return released
         }
-        return Self.expand(value.text, home: home)
+        return try Self.expand(value.text, home: home)
     }
 
     /// Expands `~/`, which the shell leaves alone in files and after `--flag=`.
-    private static func expand(_ path: String, home: String?) -> String {
-        guard let home, path.hasPrefix("~/"), access(path, F_OK) != 0 else { return path }
+    private static func expand(_ path: String, home: String?) throws(CLIError) -> String {
+        guard let home, path.hasPrefix("~/"), try !TextFile.isReachable(path) else { return path }
         return home + path.dropFirst()
     }
 

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import Glibc
 internal import MartletBytes
+internal import MartletFiles
 internal import MartletNodeSettings
 internal import MartletOutboundHTTP
 internal import NIOHTTP1
@@ -39,12 +39,15 @@ enum KeySetSource: Sendable {
     }
 
     private static func read(file path: String) throws(KeySetError) -> String {
-        var status = stat()
-        // The file is read again at each refresh, which a pipe would block.
-        if stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
-            throw KeySetError("it is not a regular file")
+        let status: FileStatus?
+        do {
+            status = try TextFile.status(of: path)
+        } catch {
+            throw KeySetError(error.cause)
         }
-        guard status.st_size <= Limits.keySetBytesMax else { throw tooLarge }
+        // The file is read again at each refresh, which a pipe would block.
+        if let status, status.kind != .regular { throw KeySetError("it is not a regular file") }
+        guard status?.byteCount ?? 0 <= Limits.keySetBytesMax else { throw tooLarge }
         do {
             return try TextFile.read(path)
         } catch {
@@ -90,7 +93,7 @@ enum KeySetSource: Sendable {
 
     private static func token(in path: String) throws(CLIError) -> String {
         let fix = "check --oidc-jwks-token-file"
-        guard !TextFile.isSpecial(path) else {
+        guard try !TextFile.isSpecial(path) else {
             throw CLIError(
                 failure: "\(path) is not a regular file",
                 cause: "the token is read again for each request",

@@ -13,10 +13,6 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-int martlet_open(const char *path, int flags, mode_t mode) {
-    return open(path, flags | O_CLOEXEC, mode);
-}
-
 int martlet_sync_all(int descriptor) { return syncfs(descriptor); }
 
 long martlet_file_system(int descriptor) {

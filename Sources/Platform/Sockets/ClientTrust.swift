@@ -1,4 +1,6 @@
+internal import MartletFiles
 public import NIOSSL
+internal import Synchronization
 
 #if canImport(Glibc)
 internal import Glibc
@@ -18,6 +20,7 @@ public enum ClientTrust {
         case .certificates(let authorities): configuration.trustRoots = anchors(authorities)
         case .file: break
         case .default:
+            let system = system
             configuration.trustRoots = system.roots
             configuration.additionalTrustRoots += system.additional
         }
@@ -26,8 +29,28 @@ public enum ClientTrust {
     /// What is wrong with the system's authorities, to explain a failed verification.
     public static var systemProblem: String? { system.problem }
 
-    /// Read at its first use, once per process.
-    private static let system = SystemAuthorities()
+    /// Reads the certificates of a PEM file; one that cannot be read to its end is an error.
+    public static func certificates(in path: String) throws -> [NIOSSLCertificate] {
+        try NIOSSLCertificate.fromPEMBytes(FileSystem.read(path, bytesMax: pemBytesMax))
+    }
+
+    /// Reads the private key of a PEM file.
+    public static func privateKey(in path: String) throws -> NIOSSLPrivateKey {
+        try NIOSSLPrivateKey(bytes: FileSystem.read(path, bytesMax: pemBytesMax), format: .pem)
+    }
+
+    /// Far above any CA bundle.
+    private static let pemBytesMax = 64 << 20
+    private static let loaded = Mutex<SystemAuthorities?>(nil)
+
+    /// Read at its first use, and again at the next as long as the file system fails.
+    private static var system: SystemAuthorities {
+        loaded.withLock { loaded in
+            let authorities = loaded ?? SystemAuthorities()
+            if authorities.isComplete { loaded = authorities }
+            return authorities
+        }
+    }
 
     fileprivate static func anchors(_ authorities: [NIOSSLCertificate]) -> NIOSSLTrustRoots {
         (try? TLSPolicy.trustRoots(authorities)) ?? .certificates(authorities)
@@ -47,8 +70,17 @@ private struct SystemAuthorities {
     private(set) var roots = NIOSSLTrustRoots.default
     private(set) var additional: [NIOSSLAdditionalTrustRoots] = []
     private(set) var problem: String?
+    private(set) var isComplete = true
 
     init() {
+        do throws(FileError) {
+            try load()
+        } catch {
+            (problem, isComplete) = (error.description, false)
+        }
+    }
+
+    private mutating func load() throws(FileError) {
         let (file, directories) = (Self.variable("SSL_CERT_FILE"), Self.variable("SSL_CERT_DIR"))
         #if canImport(Darwin)
         if file == nil, directories == nil { return }
@@ -56,16 +88,19 @@ private struct SystemAuthorities {
         roots = .certificates([])
         var authorities = Set<NIOSSLCertificate>()
         if let file {
-            authorities.formUnion(read([file], namedBy: "SSL_CERT_FILE=\(file)"))
-        } else if let bundle = Self.bundles.first(where: Self.hasContent) {
+            authorities.formUnion(try read([file], namedBy: "SSL_CERT_FILE=\(file)"))
+        } else if let bundle = try Self.withContent(Self.bundles).first {
             additional.append(.file(bundle))
         } else if directories == nil {
             problem = "the system has no CA bundle: install ca-certificates, or set SSL_CERT_FILE"
         }
         if let directories {
-            let files = directories.split(separator: ":").flatMap { Self.files(in: String($0)) }
-            authorities.formUnion(read(files, namedBy: "SSL_CERT_DIR=\(directories)"))
-        } else if access(Self.directory, R_OK) == 0 {
+            var files: [String] = []
+            for name in directories.split(separator: ":") {
+                files += try Self.files(in: String(name))
+            }
+            authorities.formUnion(try read(files, namedBy: "SSL_CERT_DIR=\(directories)"))
+        } else if try !Self.files(in: Self.directory).isEmpty {
             roots = .file(Self.directory)
         }
         if case .certificates(let anchors) = ClientTrust.anchors(Array(authorities)) {
@@ -73,9 +108,20 @@ private struct SystemAuthorities {
         }
     }
 
-    private mutating func read(_ files: [String], namedBy variable: String) -> [NIOSSLCertificate] {
-        let found = files.filter(Self.hasContent).flatMap {
-            (try? NIOSSLCertificate.fromPEMFile($0)) ?? []
+    /// Skips the files that are not PEM, or that this user may not read.
+    private mutating func read(
+        _ files: [String],
+        namedBy variable: String
+    ) throws(FileError) -> [NIOSSLCertificate] {
+        var found: [NIOSSLCertificate] = []
+        for path in try Self.withContent(files) {
+            do {
+                found += try ClientTrust.certificates(in: path)
+            } catch {
+                if let failure = error as? FileError, !failure.isUnreachable, !failure.isTooLarge {
+                    throw failure
+                }
+            }
         }
         if found.isEmpty { problem = "\(variable) has no readable PEM certificates" }
         return found
@@ -85,17 +131,22 @@ private struct SystemAuthorities {
         getenv(name).flatMap { $0.pointee == 0 ? nil : String(cString: $0) }
     }
 
-    private static func hasContent(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG && status.st_size > 0
+    private static func withContent(_ paths: [String]) throws(FileError) -> [String] {
+        var found: [String] = []
+        for path in paths {
+            let status = try FileSystem.statusIfReachable(of: path)
+            if let status, status.kind == .regular, status.byteCount > 0 { found.append(path) }
+        }
+        return found
     }
 
-    private static func files(in directory: String) -> [String] {
-        var matches = glob_t()
-        defer { globfree(&matches) }
-        guard glob(directory + "/*", 0, nil, &matches) == 0 else { return [] }
-        return (0..<Int(matches.gl_pathc)).compactMap { index in
-            matches.gl_pathv[index].map { String(cString: $0) }
+    private static func files(in directory: String) throws(FileError) -> [String] {
+        do throws(FileError) {
+            return try FileSystem.list(directory).filter { !$0.hasPrefix(".") }
+                .map { "\(directory)/\($0)" }
+        } catch {
+            guard error.isUnreachable else { throw error }
+            return []
         }
     }
 }

@@ -1,6 +1,7 @@
 internal import Glibc
 internal import MartletBytes
 internal import MartletCPosix
+internal import MartletFiles
 
 /// Writes a log's file in whole blocks, past the system's cache (ADR 21).
 ///
@@ -19,7 +20,7 @@ final class BlockWriter {
     private var file: File?
 
     private struct File {
-        let descriptor: Int32
+        let handle: OpenFile
         let size: Int
 
         /// Where the block begins that `room` begins with; nil if it has none of this file.
@@ -33,37 +34,35 @@ final class BlockWriter {
 
     deinit { room.deallocate() }
 
-    /// The descriptor is about to be closed, or used in another way.
-    func leave(_ descriptor: Int32) {
-        guard let file, file.descriptor == descriptor else { return }
-        if file.isDirect { martlet_set_direct(descriptor, false) }
+    /// The file is about to be closed, or used in another way.
+    func leave(_ handle: OpenFile) {
+        guard let file, file.handle === handle else { return }
+        if file.isDirect { handle.setDirect(false) }
         self.file = nil
     }
 
-    /// False if a call failed; errno then says why.
-    func write(_ slices: [ByteSlice], to descriptor: Int32, at offset: Int) -> Bool {
-        guard let size = turn(to: descriptor) else { return false }
+    func write(_ slices: [ByteSlice], to handle: OpenFile, at offset: Int) throws(FileError) {
+        let size = try turn(to: handle)
         let count = slices.reduce(0) { $0 + $1.count }
         guard Self.roundedUp(offset + count) <= size else {
             // Zeros would make the file longer.
-            leave(descriptor)
-            var writer = VectorWriter(descriptor: descriptor, offset: offset)
-            return writer.write(slices)
+            leave(handle)
+            return try handle.write(slices: slices, at: offset)
         }
         if count >= Limits.longPieceBytes { enlargeRoom() }
-        return fetchBlock(of: offset) && copyAndWrite(slices, at: offset)
+        try fetchBlock(of: offset)
+        try copyAndWrite(slices, at: offset)
     }
 
-    /// The file's size; nil if that cannot be had.
-    private func turn(to descriptor: Int32) -> Int? {
+    /// Returns the file's size.
+    private func turn(to handle: OpenFile) throws(FileError) -> Int {
         if let file {
-            if file.descriptor == descriptor { return file.size }
-            leave(file.descriptor)
+            if file.handle === handle { return file.size }
+            leave(file.handle)
         }
-        var status = stat()
-        guard fstat(descriptor, &status) == 0 else { return nil }
-        file = File(descriptor: descriptor, size: Int(status.st_size))
-        return file?.size
+        let size = try handle.status().byteCount
+        file = File(handle: handle, size: size)
+        return size
     }
 
     /// Not from the start: a node that has only short pieces is spared the memory.
@@ -80,16 +79,18 @@ final class BlockWriter {
     }
 
     /// Has `room` begin with what stands before `offset` in its block.
-    private func fetchBlock(of offset: Int) -> Bool {
+    private func fetchBlock(of offset: Int) throws(FileError) {
         let start = Self.roundedDown(offset)
-        guard let file, offset > start, file.keptBlock != start else { return true }
-        self.file?.keptBlock = nil
-        return transfer(Self.blockBytes) { done in
-            pread(file.descriptor, room[done...].start, Self.blockBytes - done, start + done)
+        guard offset > start, file?.keptBlock != start else { return }
+        file?.keptBlock = nil
+        try transfer { (handle) throws(FileError) in
+            let count = try handle.read(into: .init(rebasing: room[..<Self.blockBytes]), at: start)
+            // Otherwise something else has truncated the file.
+            guard count == Self.blockBytes else { throw FileError("read", handle.path, code: EIO) }
         }
     }
 
-    private func copyAndWrite(_ slices: [ByteSlice], at offset: Int) -> Bool {
+    private func copyAndWrite(_ slices: [ByteSlice], at offset: Int) throws(FileError) {
         var start = Self.roundedDown(offset)
         var filled = offset - start
         // After a failure the block is read anew.
@@ -98,7 +99,7 @@ final class BlockWriter {
             var copied = 0
             while copied < slice.count {
                 if filled == room.count {
-                    guard writeRoom(filled, at: start) else { return false }
+                    try writeRoom(filled, at: start)
                     start += filled
                     filled = 0
                 }
@@ -110,11 +111,10 @@ final class BlockWriter {
         }
         let (last, end) = (Self.roundedDown(filled), Self.roundedUp(filled))
         room[filled..<end].initializeMemory(as: UInt8.self, repeating: 0)
-        guard writeRoom(end, at: start) else { return false }
-        guard last < end else { return true }
+        try writeRoom(end, at: start)
+        guard last < end else { return }
         if last > 0 { copy(UnsafeRawBufferPointer(room)[last..<end], to: 0) }
         file?.keptBlock = start + last
-        return true
     }
 
     private func copy(_ bytes: Slice<UnsafeRawBufferPointer>, to position: Int) {
@@ -122,46 +122,33 @@ final class BlockWriter {
             .copyMemory(from: UnsafeRawBufferPointer(rebasing: bytes))
     }
 
-    private func writeRoom(_ count: Int, at offset: Int) -> Bool {
-        guard let descriptor = file?.descriptor else { return false }
-        return transfer(count) { done in
-            pwrite(descriptor, room[done...].start, count - done, offset + done)
+    private func writeRoom(_ count: Int, at offset: Int) throws(FileError) {
+        try transfer { (handle) throws(FileError) in
+            try handle.write(.init(rebasing: room[..<count]), at: offset)
         }
     }
 
-    /// Calls until `count` bytes are done; through the cache if the file system will not have it otherwise.
-    private func transfer(_ count: Int, _ call: (_ done: Int) -> Int) -> Bool {
-        guard setDirect(true) else { return false }
-        var done = 0
-        while done < count {
-            let length = call(done)
-            if length > 0 {
-                done += length
-            } else if length == 0 {
-                // Somebody has cut the file.
-                errno = EIO
-                return false
-            } else if errno == EINVAL || errno == ENOSPC, file?.isDirect == true {
-                // Its blocks are larger than ours. Or there is no space, and only the cache tells whose
-                // that is: a full file system refuses the write, which may be tried again, and a device
-                // that holds less than it says fails the sync.
-                file?.mayBeDirect = false
-                guard setDirect(false) else { return false }
-            } else if errno != EINTR {
-                return false
-            }
+    /// Runs `call` with direct I/O, and again through the cache if the file system refuses that.
+    private func transfer(_ call: (OpenFile) throws(FileError) -> Void) throws(FileError) {
+        guard let current = file else { preconditionFailure("no file is being written") }
+        if current.mayBeDirect, !current.isDirect {
+            let isDirect = current.handle.setDirect(true)
+            file?.isDirect = isDirect
+            file?.mayBeDirect = isDirect
         }
-        return true
-    }
-
-    private func setDirect(_ isWanted: Bool) -> Bool {
-        guard let file, file.isDirect != (isWanted && file.mayBeDirect) else { return true }
-        guard martlet_set_direct(file.descriptor, !file.isDirect) == 0 else {
-            self.file?.mayBeDirect = false
-            return !file.isDirect
+        do throws(FileError) {
+            try call(current.handle)
+        } catch {
+            // Its blocks are larger than ours. Or there is no space, and only the cache tells whose
+            // that is: a full file system refuses the write, which may be tried again, and a device
+            // that holds less than it says fails the sync.
+            guard error.code == EINVAL || error.code == ENOSPC, file?.isDirect == true,
+                current.handle.setDirect(false)
+            else { throw error }
+            file?.isDirect = false
+            file?.mayBeDirect = false
+            try call(current.handle)
         }
-        self.file?.isDirect.toggle()
-        return true
     }
 
     private static func makeRoom(
@@ -174,8 +161,4 @@ final class BlockWriter {
     private static func roundedDown(_ offset: Int) -> Int { offset - offset % blockBytes }
 
     private static func roundedUp(_ offset: Int) -> Int { roundedDown(offset + blockBytes - 1) }
-}
-
-extension Slice<UnsafeMutableRawBufferPointer> {
-    fileprivate var start: UnsafeMutableRawPointer? { base.baseAddress.map { $0 + startIndex } }
 }

@@ -1,4 +1,4 @@
-internal import Glibc
+internal import MartletFiles
 
 extension DataDirectory {
     /// Durably writes files that belong together into a folder of a directory that is not open yet.
@@ -9,14 +9,18 @@ extension DataDirectory {
         in folder: String,
         of path: String
     ) throws(DataDirectoryError) {
-        if let found = ForeignData.find(in: path), try !isUsed(path) { throw .foreign(path, found) }
+        if try !isUsed(path), let found = try ForeignData.find(in: path) {
+            throw .foreign(path, found)
+        }
         try make(folder)
         let lock = try take("\(path)/lock", in: path)
-        defer { close(lock) }
-        for file in files { unlink(file.path) }
+        defer { lock.close() }
+        try checked(in: path) { () throws(FileError) in
+            for file in files { try FileSystem.removeFile(file.path) }
+        }
         for file in files {
             try write(file.text, to: file.path, in: folder)
-            unlink("\(file.path).next")
+            FileSystem.discard("\(file.path).next")
         }
     }
 }

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import MartletCPosix
+internal import MartletFiles
 public import MartletModel
 internal import Synchronization
 
@@ -24,9 +24,9 @@ public final class DataDirectory: Sendable {
 
     /// What the file says; locked while it is written.
     private let identity: Mutex<NodeIdentity>
-    private let lock: Int32
+    private let lock: OpenFile
 
-    private init(_ identity: NodeIdentity, path: String, lock: Int32) {
+    private init(_ identity: NodeIdentity, path: String, lock: OpenFile) {
         self.path = path
         boots = identity.boots
         incarnation = identity.incarnation
@@ -36,10 +36,8 @@ public final class DataDirectory: Sendable {
         self.lock = lock
     }
 
-    deinit { close(lock) }
-
     /// Lets another node open the directory now; nothing may be written to it afterwards.
-    public func unlock() { flock(lock, LOCK_UN) }
+    public func unlock() { lock.close() }
 
     /// Makes the directory if need be, locks it, and checks that it belongs to this node.
     ///
@@ -59,7 +57,9 @@ public final class DataDirectory: Sendable {
         keys: DirectoryKeys? = nil
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
-        if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
+        if try !isUsed(path), let found = try ForeignData.find(in: path),
+            try shards(in: path).isEmpty
+        {
             throw .foreign(path, found)
         }
         try make(path)
@@ -81,7 +81,7 @@ public final class DataDirectory: Sendable {
             )
             return DataDirectory(identity, path: path, lock: lock)
         } catch {
-            close(lock)
+            lock.close()
             throw error
         }
     }
@@ -122,7 +122,7 @@ public final class DataDirectory: Sendable {
     /// Call it before the journals are rewritten, so that a rewritten log never meets the old members.
     public func leaveCluster(for cluster: ClusterID, report: String) throws(DataDirectoryError) {
         try Self.write(report, to: forcedReportPath, in: path)
-        unlink("\(forcedReportPath).next")
+        FileSystem.discard("\(forcedReportPath).next")
         try change {
             $0.formerClusters = ($0.formerClusters + [$0.cluster]).suffix(Limits.formerClustersMax)
             $0.cluster = cluster
@@ -172,7 +172,10 @@ public final class DataDirectory: Sendable {
     }
 
     /// Whether a node has started here before, and its journal and snapshots are missing.
-    public var hasLostShards: Bool { boots > 1 && (try? Self.shards(in: path))?.isEmpty == true }
+    public func hasLostShards() throws(DataDirectoryError) -> Bool {
+        guard boots > 1 else { return false }
+        return try Self.shards(in: path).isEmpty
+    }
 
     /// What `mkfs` leaves at the root of a file system; only root can read it.
     static let lostAndFound = "lost+found"
@@ -182,45 +185,54 @@ public final class DataDirectory: Sendable {
     /// The target of a dangling link is not created: it may be on a volume that is not mounted.
     static func make(_ path: String) throws(DataDirectoryError) {
         // Arguments that are not UTF-8 arrive with replacement characters and name another directory.
-        if path.unicodeScalars.contains("\u{FFFD}"), access(path, F_OK) != 0 {
-            throw .inaccessible(path, .invalidEncoding)
-        }
-        var parent = PathProblem.base(of: path)
-        for directory in PathProblem.prefixes(of: path) {
-            if mkdir(directory, 0o700) == 0 {
-                // A parent that is writable but not readable cannot be opened for `fsync`.
-                guard syncDirectory(parent) || errno == EACCES && syncFileSystem(of: directory)
-                else { throw failure(at: parent, in: path) }
-            } else if errno != EEXIST {
-                throw failure(at: directory, in: path)
+        if path.unicodeScalars.contains("\u{FFFD}") {
+            let found = try checked(in: path) { () throws(FileError) in
+                try FileSystem.status(of: path)
             }
-            parent = directory
+            guard found != nil else { throw .inaccessible(path, .invalidEncoding) }
+        }
+        try checked(in: path) { () throws(FileError) in
+            var parent = PathProblem.base(of: path)
+            for directory in PathProblem.prefixes(of: path) {
+                if try FileSystem.createDirectory(directory, permissions: 0o700) {
+                    try sync(directory, in: parent)
+                }
+                parent = directory
+            }
         }
     }
 
-    /// The lock ends with the process, however that ends.
-    static func take(_ file: String, in path: String) throws(DataDirectoryError) -> Int32 {
-        let descriptor = martlet_open(file, O_RDWR | O_CREAT, 0o600)
-        guard descriptor >= 0 else { throw failure(at: file, in: path) }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            let error = errno == EWOULDBLOCK ? .locked(path) : failure(at: file, in: path)
-            close(descriptor)
-            throw error
+    private static func sync(_ directory: String, in parent: String) throws(FileError) {
+        do throws(FileError) {
+            try FileSystem.syncDirectory(parent)
+        } catch {
+            // A parent that is writable but not readable cannot be opened for `fsync`.
+            guard error.code == EACCES else { throw error }
+            try OpenFile(directory, .directory).syncFileSystem()
         }
-        return descriptor
+    }
+
+    /// The lock ends when the file is closed, or with the process, however that ends.
+    static func take(_ file: String, in path: String) throws(DataDirectoryError) -> OpenFile {
+        let lock = try checked(in: path) { () throws(FileError) -> OpenFile? in
+            let lock = try OpenFile(file, .openOrCreate(permissions: 0o600))
+            return try lock.lock(waits: false) ? lock : nil
+        }
+        guard let lock else { throw .locked(path) }
+        return lock
     }
 
     /// Rejects a file system that could never hold a node with this many shards.
     private static func checkSize(in path: String, shardCount: Int) throws(DataDirectoryError) {
-        var status = statvfs()
-        // Some file systems, such as ramfs, report no size.
-        guard statvfs(path, &status) == 0, status.f_blocks > 0, access(path, W_OK) == 0 else {
-            return
+        let total = try checked(in: path) { () throws(FileError) -> Int in
+            // A directory that cannot be written is the better explanation.
+            try FileSystem.checkAccess(to: path, toWrite: true)
+            return try FileSystem.space(at: path).totalBytes
         }
         // A disk that is merely full is accepted: the node waits for space.
-        let total = Int(clamping: status.f_blocks * status.f_frsize)
         let needed = shardCount * Limits.newDirectoryBytesMin
-        guard total < needed else { return }
+        // Some file systems, such as ramfs, report no size.
+        guard total > 0, total < needed else { return }
         throw .inaccessible(
             path,
             .tooSmall(totalBytes: total, neededBytes: needed)
@@ -231,10 +243,11 @@ public final class DataDirectory: Sendable {
     ///
     /// Recovery would take a file of another user, or a link to a missing volume, for disk damage.
     private static func checkAccess(to entry: String, in path: String) throws(DataDirectoryError) {
-        var status = stat()
-        guard faccessat(AT_FDCWD, entry, R_OK | W_OK, AT_EACCESS) == 0, stat(entry, &status) == 0
-        else { throw failure(at: entry, in: path) }
-        guard status.st_mode & S_IFMT == S_IFDIR else { return }
+        let status = try checked(in: path) { () throws(FileError) -> FileStatus? in
+            try FileSystem.checkAccess(to: entry, toWrite: true)
+            return try FileSystem.status(of: entry)
+        }
+        guard status?.kind == .directory else { return }
         for name in try names(in: entry) where name != lostAndFound {
             try checkAccess(to: "\(entry)/\(name)", in: path)
         }
@@ -246,9 +259,16 @@ public final class DataDirectory: Sendable {
         }
     }
 
-    /// Explains the system call on `file` that has just failed.
-    private static func failure(at file: String, in path: String) -> DataDirectoryError {
-        .inaccessible(path, PathProblem(at: file, code: errno))
+    /// Runs calls on the data directory at `path`, and explains a failure.
+    static func checked<Value>(
+        in path: String,
+        _ calls: () throws(FileError) -> Value
+    ) throws(DataDirectoryError) -> Value {
+        do throws(FileError) {
+            return try calls()
+        } catch {
+            throw .inaccessible(path, PathProblem(error))
+        }
     }
 
     private static func identify(
@@ -325,33 +345,13 @@ public final class DataDirectory: Sendable {
         _ file: String,
         in path: String
     ) throws(DataDirectoryError) -> String? {
-        let descriptor = martlet_open(file, O_RDONLY, 0)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw failure(at: file, in: path)
+        try checked(in: path) { () throws(FileError) in
+            try FileSystem.textIfPresent(file, bytesMax: Limits.identityBytesReadMax)
         }
-        defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: Limits.identityBytesMax)
-        let count = Glibc.read(descriptor, &bytes, bytes.count)
-        guard count >= 0 else {
-            throw failure(at: file, in: path)
-        }
-        return String(decoding: bytes.prefix(count), as: UTF8.self)
     }
 
     static func names(in path: String) throws(DataDirectoryError) -> [String] {
-        guard let stream = opendir(path) else {
-            throw failure(at: path, in: path)
-        }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if name != ".", name != ".." { names.append(name) }
-        }
-        return names
+        try checked(in: path) { () throws(FileError) in try FileSystem.list(path) }
     }
 
     /// Under another name first, so that a crash leaves the old file or the new one.
@@ -364,41 +364,18 @@ public final class DataDirectory: Sendable {
         in path: String
     ) throws(DataDirectoryError) {
         let next = "\(file).next"
-        let descriptor = martlet_open(next, O_WRONLY | O_CREAT, 0o600)
-        guard descriptor >= 0 else {
-            throw failure(at: next, in: path)
+        try checked(in: path) { () throws(FileError) in
+            let bytes = [UInt8](text.utf8)
+            let replacement = try OpenFile(next, .openOrCreate(permissions: 0o600))
+            try replacement.write(bytes: bytes, at: 0)
+            try replacement.truncate(to: bytes.count)
+            try replacement.sync()
+            try FileSystem.move(next, to: file)
+            try FileSystem.syncDirectory(path)
         }
-        let bytes = [UInt8](text.utf8)
-        let isWritten =
-            pwrite(descriptor, bytes, bytes.count, 0) == bytes.count
-            && ftruncate(descriptor, bytes.count) == 0 && fsync(descriptor) == 0
-        close(descriptor)
-        guard isWritten, rename(next, file) == 0, syncDirectory(path) else {
-            throw failure(at: next, in: path)
-        }
-        reserve(next)
-    }
-
-    /// Space for the next start; if there is none now, there may be some by then.
-    private static func reserve(_ file: String) {
-        let descriptor = martlet_open(file, O_WRONLY | O_CREAT, 0o600)
-        guard descriptor >= 0 else { return }
-        posix_fallocate(descriptor, 0, Limits.identityBytesMax)
-        close(descriptor)
-    }
-
-    static func syncDirectory(_ path: String) -> Bool {
-        let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        return fsync(descriptor) == 0
-    }
-
-    private static func syncFileSystem(of path: String) -> Bool {
-        let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        return martlet_sync_all(descriptor) == 0
+        // Space for the next start; if there is none now, there may be some by then.
+        let spare = try? OpenFile(next, .openOrCreate(permissions: 0o600))
+        _ = try? spare?.allocate(0..<Limits.identityBytesMax)
     }
 }
 

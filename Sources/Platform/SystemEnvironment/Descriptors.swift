@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletFiles
 internal import Synchronization
 
 /// The files and sockets that the process may have open.
@@ -45,16 +46,16 @@ public enum Descriptors {
         exhaustion.withLock { $0.report = report }
     }
 
-    /// Runs a system call that returns a descriptor, retrying while it fails with EMFILE or ENFILE.
+    /// Runs a call that needs a descriptor, retrying while it fails with EMFILE or ENFILE.
     ///
     /// These errors say nothing about the disk, so the caller sees a slow disk instead of a failed one.
-    static func acquire(_ open: () -> Int32) -> Int32 {
+    static func acquire<Value>(_ call: () throws(FileError) -> Value) throws(FileError) -> Value {
         while true {
-            let descriptor = open()
-            let code = errno
-            guard descriptor < 0, code == EMFILE || code == ENFILE, reportWait(for: code) else {
-                errno = code
-                return descriptor
+            do throws(FileError) {
+                return try call()
+            } catch {
+                guard error.code == EMFILE || error.code == ENFILE, reportWait(for: error.code)
+                else { throw error }
             }
             usleep(retryMicroseconds)
         }

@@ -1,4 +1,4 @@
-internal import Glibc
+internal import MartletFiles
 
 /// The public part of an encrypted data directory's keyring: key IDs and the wrapped keys.
 ///
@@ -54,6 +54,6 @@ public struct DirectoryKeys: Sendable {
     static func write(keyring: String, in path: String) throws(DataDirectoryError) {
         let file = keyringPath(in: path)
         try DataDirectory.write(keyring, to: file, in: path)
-        unlink("\(file).next")
+        FileSystem.discard("\(file).next")
     }
 }

@@ -1,4 +1,4 @@
-internal import Glibc
+internal import MartletFiles
 
 /// Evidence that a directory holds another system's data, which a node would silently ignore.
 public struct ForeignData: Sendable, Equatable {
@@ -21,12 +21,15 @@ public struct ForeignData: Sendable, Equatable {
     ]
 
     /// Looks for known layouts only: unrelated entries such as `lost+found` or certificates are fine.
-    public static func find(in path: String) -> ForeignData? {
-        for (system, markers) in markers {
-            if let marker = markers.first(where: { access("\(path)/\($0)", F_OK) == 0 }) {
-                return ForeignData(system: system, marker: marker)
+    public static func find(in path: String) throws(DataDirectoryError) -> ForeignData? {
+        try DataDirectory.checked(in: path) { () throws(FileError) -> ForeignData? in
+            for (system, markers) in markers {
+                for marker in markers
+                where try FileSystem.statusIfReachable(of: "\(path)/\(marker)") != nil {
+                    return ForeignData(system: system, marker: marker)
+                }
             }
+            return nil
         }
-        return nil
     }
 }

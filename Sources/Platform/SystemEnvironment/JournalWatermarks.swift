@@ -1,6 +1,5 @@
-internal import Glibc
 internal import MartletBytes
-internal import MartletCPosix
+internal import MartletFiles
 public import MartletModel
 internal import Synchronization
 
@@ -28,29 +27,27 @@ public final class JournalWatermarks: Sendable {
     public let wasReset: Bool
 
     private let incarnation: Incarnation
-    private let descriptor: Int32
+    private let file: OpenFile
     private let state: Mutex<State>
 
     /// Opens or creates the file in a locked data directory.
     public init(in directory: DataDirectory) throws(DataDirectoryError) {
-        let file = "\(directory.path)/\(Self.fileName)"
-        descriptor = martlet_open(file, O_RDWR | O_CREAT, 0o600)
-        guard descriptor >= 0 else {
-            throw .inaccessible(directory.path, PathProblem(at: file, code: errno))
+        let path = "\(directory.path)/\(Self.fileName)"
+        let (file, bytes) = try DataDirectory.checked(in: directory.path) {
+            () throws(FileError) -> (OpenFile, [UInt8]) in
+            let file = try OpenFile(path, .openOrCreate(permissions: 0o600))
+            return (file, try file.read(at: 0, count: Self.byteCount))
         }
+        self.file = file
         incarnation = directory.incarnation
-        var bytes = [UInt8](repeating: 0, count: Self.byteCount)
-        let isComplete = pread(descriptor, &bytes, bytes.count, 0) == bytes.count
-        let found = isComplete ? try? Self.decode(ByteSlice(bytes), of: incarnation) : nil
+        let found = try? Self.decode(ByteSlice(bytes), of: directory.incarnation)
         wasReset = found == nil
         let empty = [UInt64](repeating: 0, count: ShardLayout.shardCountMax)
         state = Mutex(State(batches: found ?? empty, isDirty: found == nil))
         guard wasReset else { return }
         sync()
-        _ = DataDirectory.syncDirectory(directory.path)
+        try? FileSystem.syncDirectory(directory.path)
     }
-
-    deinit { close(descriptor) }
 
     public func watermark(of shard: ShardID) -> UInt64 {
         state.withLock { $0.batches[shard.number] }
@@ -75,7 +72,7 @@ public final class JournalWatermarks: Sendable {
     /// Writes the file and waits for the disk.
     public func sync() {
         flush()
-        fdatasync(descriptor)
+        try? file.sync(isDataOnly: true)
     }
 
     /// A failed write is tried again with the next one; the journals report a failing disk.
@@ -85,7 +82,7 @@ public final class JournalWatermarks: Sendable {
         writer.integer(incarnation.number)
         for batch in state.batches { writer.integer(batch) }
         writer.integer(CRC32C.of(writer.bytes))
-        state.isDirty = pwrite(descriptor, writer.bytes, writer.count, 0) != writer.count
+        state.isDirty = (try? file.write(bytes: writer.bytes, at: 0)) == nil
     }
 
     private static func decode(

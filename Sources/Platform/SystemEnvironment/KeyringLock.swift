@@ -1,34 +1,28 @@
 internal import Glibc
-internal import MartletCPosix
+internal import MartletFiles
 
 /// The exclusive right to replace a data directory's keyring.
 ///
 /// It is independent of the node's own lock, because a node reads the keyring only when it starts.
 public final class KeyringLock: Sendable {
     private let path: String
-    private let descriptor: Int32
-
-    public init(in path: String) throws(DataDirectoryError) {
-        let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
-        guard descriptor >= 0 else { throw .inaccessible(path, PathProblem(at: path, code: errno)) }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            let code = errno
-            close(descriptor)
-            throw code == EWOULDBLOCK
-                ? .locked(DirectoryKeys.keyringPath(in: path))
-                : .inaccessible(path, PathProblem(at: path, code: code))
-        }
-        self.path = path
-        self.descriptor = descriptor
-    }
-
-    deinit { close(descriptor) }
+    private let directory: OpenFile
 
     /// The keyring's owner if that is another user, who could not read a replacement.
-    public var otherOwner: UInt32? {
-        var status = stat()
-        guard stat(DirectoryKeys.keyringPath(in: path), &status) == 0 else { return nil }
-        return status.st_uid == geteuid() ? nil : status.st_uid
+    public let otherOwner: UInt32?
+
+    public init(in path: String) throws(DataDirectoryError) {
+        let keyring = DirectoryKeys.keyringPath(in: path)
+        let (directory, isLocked, owner) = try DataDirectory.checked(in: path) {
+            () throws(FileError) -> (OpenFile, Bool, UInt32?) in
+            let directory = try OpenFile(path, .directory)
+            let isLocked = try directory.lock(waits: false)
+            return (directory, isLocked, try FileSystem.status(of: keyring)?.owner)
+        }
+        guard isLocked else { throw .locked(keyring) }
+        self.path = path
+        self.directory = directory
+        otherOwner = owner == geteuid() ? nil : owner
     }
 
     /// Replaces the keyring atomically, and waits for the disk.

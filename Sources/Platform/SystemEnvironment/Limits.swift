@@ -39,6 +39,9 @@ enum Limits {
     /// Bytes of `node.json`: a name is short; what is larger was not written by us.
     static let identityBytesMax = 4096
 
+    /// A `node.json` with many peers can outgrow its reserved space, and is still read whole.
+    static let identityBytesReadMax = 1 << 20
+
     /// Characters of the sentence there that says why the node was refused.
     static let refusalLengthMax = 600
 

@@ -1,5 +1,4 @@
-internal import Glibc
-internal import MartletCPosix
+internal import MartletFiles
 public import MartletModel
 
 /// A data directory that is filled before a node starts on it.
@@ -8,14 +7,12 @@ public import MartletModel
 /// starts.
 public final class NewDataDirectory: Sendable {
     private let path: String
-    private let lock: Int32
+    private let lock: OpenFile
 
-    private init(_ path: String, lock: Int32) {
+    private init(_ path: String, lock: OpenFile) {
         self.path = path
         self.lock = lock
     }
-
-    deinit { close(lock) }
 
     /// Makes the directory if need be, and locks it; only `lost+found` may be in it.
     public static func make(_ path: String) throws(DataDirectoryError) -> NewDataDirectory {

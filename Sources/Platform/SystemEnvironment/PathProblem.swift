@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletFiles
 
 /// Why a path cannot be used, traced to the component that is at fault.
 public enum PathProblem: Sendable, Equatable {
@@ -20,16 +21,16 @@ public enum PathProblem: Sendable, Equatable {
     /// The effective user and group IDs, which permissions are checked against.
     public static var processIdentity: (user: UInt32, group: UInt32) { (geteuid(), getegid()) }
 
-    /// Explains why a system call on `path` failed with the errno value `code`.
-    init(at path: String, code: Int32) {
+    /// Explains why a call failed.
+    init(_ error: FileError) {
         let traced: PathProblem? =
-            switch code {
+            switch error.code {
             case EROFS: .readOnly
             case ENOSPC, EDQUOT: .noSpace
-            case ENOENT, ENOTDIR, EACCES: Self.trace(path, code: code)
+            case ENOENT, ENOTDIR, EACCES: Self.trace(error.path, code: error.code)
             default: nil
             }
-        self = traced ?? .other(path, reason: String(cString: strerror(code)))
+        self = traced ?? .other(error.path, reason: error.reason)
     }
 
     /// The paths that lead to `path`, shortest first and ending with itself.
@@ -44,34 +45,24 @@ public enum PathProblem: Sendable, Equatable {
     /// The directory in which the first component of `path` is looked up.
     static func base(of path: String) -> String { path.utf8.first == UInt8(ascii: "/") ? "/" : "." }
 
+    /// Follows `path` up to the first component that cannot be inspected.
     private static func trace(_ path: String, code: Int32) -> PathProblem? {
         var reached = base(of: path)
-        var status = stat()
         for prefix in prefixes(of: path) {
-            guard stat(prefix, &status) == 0 else {
-                guard let target = target(ofLink: prefix) else { break }
+            guard let status = try? FileSystem.status(of: prefix) else {
+                guard let target = try? FileSystem.target(ofLink: prefix) else { break }
                 if code == ENOENT { return .danglingLink(prefix, target: target) }
                 return trace(base(of: target) == "/" ? target : "\(reached)/\(target)", code: code)
             }
-            if code == ENOTDIR, status.st_mode & S_IFMT != S_IFDIR { return .notADirectory(prefix) }
+            if code == ENOTDIR, status.kind != .directory { return .notADirectory(prefix) }
             reached = prefix
         }
-        guard code == EACCES, stat(reached, &status) == 0 else { return nil }
+        guard code == EACCES, let status = try? FileSystem.status(of: reached) else { return nil }
         return .permissionDenied(
             reached,
-            owner: status.st_uid,
-            group: status.st_gid,
-            mode: status.st_mode & 0o7777
-        )
-    }
-
-    private static func target(ofLink path: String) -> String? {
-        var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
-        let count = readlink(path, &buffer, buffer.count)
-        guard count > 0 else { return nil }
-        return String(
-            decoding: buffer.prefix(count).map { UInt8(truncatingIfNeeded: $0) },
-            as: UTF8.self
+            owner: status.owner,
+            group: status.group,
+            mode: status.permissions
         )
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+public import MartletFiles
 
 /// The memory and the CPUs that this process may use.
 ///
@@ -16,7 +17,12 @@ public struct ResourceLimits: Sendable, Equatable {
     public let cpuCount: Int
 
     /// Reads the limits of the calling process.
-    public static func read() -> ResourceLimits { ResourceLimits(SystemFiles(root: "")) }
+    public static func read() throws(FileError) -> ResourceLimits {
+        let files = SystemFiles(root: "")
+        let limits = ResourceLimits(files)
+        if let failure = files.failure { throw failure }
+        return limits
+    }
 
     /// A file that is missing or malformed sets no limit.
     init(_ files: SystemFiles) {
@@ -53,10 +59,21 @@ public struct ResourceLimits: Sendable, Equatable {
     }
 }
 
-/// Reads the small text files of /proc and /sys; a file that cannot be read is empty.
-struct SystemFiles {
+/// Reads the small text files of /proc and /sys; one that this system does not offer is empty.
+final class SystemFiles {
+    /// The errors with which kernels and sandboxes withhold a file.
+    private static let refusals = [EPERM, EINVAL, ENODEV, ENOSYS, EOPNOTSUPP]
+
+    /// The mount table of a large container host has a few megabytes.
+    private static let bytesMax = 256 << 20
+
     /// The prefix of every path; empty except in tests.
-    let root: String
+    private let root: String
+
+    /// Any other error, after which the results are incomplete.
+    private(set) var failure: FileError?
+
+    init(root: String) { self.root = root }
 
     /// Returns the words of each line.
     func lines(of path: String) -> [[Substring]] {
@@ -71,13 +88,12 @@ struct SystemFiles {
     }
 
     func text(of path: String) -> String {
-        guard let file = fopen(root + path, "re") else { return "" }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: 4_096)
-        while case let count = fread(&chunk, 1, chunk.count, file), count > 0 {
-            bytes += chunk.prefix(count)
+        do throws(FileError) {
+            let bytes = try FileSystem.read(root + path, bytesMax: Self.bytesMax)
+            return String(decoding: bytes, as: UTF8.self)
+        } catch {
+            if !error.isUnreachable, !Self.refusals.contains(error.code) { failure = error }
+            return ""
         }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -1,5 +1,4 @@
-internal import Glibc
-internal import MartletCPosix
+internal import MartletFiles
 
 /// A kind of file system on which a node runs, but cannot promise to keep acknowledged writes.
 public enum RiskyFileSystem: Sendable, Equatable {
@@ -9,13 +8,13 @@ public enum RiskyFileSystem: Sendable, Equatable {
     /// A sync can succeed although data was lost.
     case unreliableSync(name: String)
 
-    /// Nil if `path` is on any other file system, or cannot be opened.
-    public init?(of path: String) {
-        let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
+    /// Nil if `path` is on any other file system.
+    public init?(of path: String) throws(DataDirectoryError) {
+        let type = try DataDirectory.checked(in: path) { () throws(FileError) in
+            try OpenFile(path, .directory).fileSystemType()
+        }
         // The magic numbers are those of statfs(2).
-        switch martlet_file_system(descriptor) {
+        switch type {
         case 0x0102_1994: self = .memory(name: "tmpfs")
         case 0x8584_58F6: self = .memory(name: "ramfs")
         case 0x6969: self = .unreliableSync(name: "NFS")

@@ -1,4 +1,5 @@
 internal import MartletCPosix
+internal import MartletFiles
 
 /// Decides whether `syncfs` can replace an `fsync` of each file without hiding write errors.
 ///
@@ -8,10 +9,10 @@ enum SyncfsSupport {
     /// The magic numbers of ext4 and XFS (statfs(2)).
     private static let fileSystems = [0xEF53, 0x5846_5342]
 
-    static func isReliable(on descriptor: Int32) -> Bool {
+    static func isReliable(on file: OpenFile) throws(FileError) -> Bool {
         var (major, minor): (Int32, Int32) = (0, 0)
         martlet_kernel_version(&major, &minor)
-        return isReliable(kernel: (major, minor), fileSystem: martlet_file_system(descriptor))
+        return isReliable(kernel: (major, minor), fileSystem: try file.fileSystemType())
     }
 
     static func isReliable(kernel: (Int32, Int32), fileSystem: Int) -> Bool {

@@ -1,7 +1,7 @@
 public import MartletBytes
-internal import MartletCPosix
 public import MartletEnvironment
 internal import Glibc
+internal import MartletFiles
 internal import MartletModel
 internal import Synchronization
 
@@ -11,13 +11,18 @@ internal import Synchronization
 /// directory, one a thread.
 public final class SystemDisk: Disk {
     private let root: String
-    private var descriptors: [Int: Int32] = [:]
-    private var names: [Int: String] = [:]
+    private var files: [Int: (handle: OpenFile, name: String)] = [:]
     private var nextNumber = 0
+    private var sharedSync = SharedSync.undecided
 
-    /// Of the root, since before the first write: only then does `syncfs` tell of all that failed.
-    private var rootDescriptor: Int32 = -1
-    private var isSyncfsReliable = false
+    /// Whether one `syncfs` can replace the syncs of many files.
+    private enum SharedSync {
+        case undecided
+
+        /// The root, open since before the first write: only then does `syncfs` report all that failed.
+        case available(OpenFile)
+        case unavailable
+    }
 
     /// Nil until a log is written: most threads have none.
     private var blockWriter: BlockWriter?
@@ -50,9 +55,6 @@ public final class SystemDisk: Disk {
     private let clock = SystemClock()
     private var pacer = BackgroundPacer()
 
-    /// Failed syncs of slices, by file: the kernel reports each only once, but `sync` must fail too.
-    private var syncFailures: [Int: DiskError] = [:]
-
     /// A `write` that would go below `floor` fails as if the disk were full.
     public init(root: String, floor: SpaceFloor? = nil, as ioClass: IOClass = .foreground) {
         self.ioClass = ioClass
@@ -60,30 +62,15 @@ public final class SystemDisk: Disk {
         self.floor = floor
     }
 
-    deinit {
-        for descriptor in descriptors.values { Glibc.close(descriptor) }
-        if rootDescriptor >= 0 { Glibc.close(rootDescriptor) }
-    }
-
     public func list(_ directory: String) throws(DiskError) -> [String] {
-        let descriptor = openDescriptor(directory, O_RDONLY | O_DIRECTORY)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return [] }
-            throw failure(directory)
-        }
-        guard let stream = fdopendir(descriptor) else {
-            defer { Glibc.close(descriptor) }
-            throw failure(directory)
-        }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        do throws(FileError) {
+            return try Descriptors.acquire { () throws(FileError) in
+                try FileSystem.list(absolute(directory))
             }
-            if name != ".", name != ".." { names.append(name) }
+        } catch {
+            guard error.isAbsent else { throw DiskError(error, at: directory) }
+            return []
         }
-        return names.sorted()
     }
 
     public func makeDirectory(_ path: String) throws(DiskError) { try makeDirectories([path]) }
@@ -105,73 +92,66 @@ public final class SystemDisk: Disk {
         _ path: String,
         noting changed: inout Set<String>
     ) throws(DiskError) {
-        // Mostly it is there, and seldom its parents are not.
-        if mkdir(absolute(path), 0o700) == 0 {
-            changed.insert(path.split(separator: "/").dropLast().joined(separator: "/"))
-            return
-        }
-        guard errno != EEXIST else { return }
-        guard errno == ENOENT else { throw failure(path) }
-        var made = ""
-        for part in path.split(separator: "/") {
-            let parent = made
-            made = made.isEmpty ? String(part) : "\(made)/\(part)"
-            if mkdir(absolute(made), 0o700) == 0 {
+        let parent = path.split(separator: "/").dropLast().joined(separator: "/")
+        do throws(FileError) {
+            if try FileSystem.createDirectory(absolute(path), permissions: 0o700) {
                 changed.insert(parent)
-            } else if errno != EEXIST {
-                throw failure(made)
             }
+        } catch {
+            guard error.isAbsent, !parent.isEmpty else { throw DiskError(error, at: path) }
+            try makeDirectory(parent, noting: &changed)
+            try checked(path) { () throws(FileError) in
+                _ = try FileSystem.createDirectory(absolute(path), permissions: 0o700)
+            }
+            changed.insert(parent)
         }
     }
 
     public func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
-        let flags =
+        let access: OpenFile.Mode =
             switch mode {
-            case .read: O_RDONLY
-            case .readWrite, .reopen: O_RDWR
-            case .create: O_RDWR | O_CREAT | O_EXCL
+            case .read: .read
+            case .readWrite, .reopen: .readWrite
+            case .create: .create(permissions: 0o600)
             }
         if mode != .read { openRoot() }
-        let descriptor = openDescriptor(path, flags)
-        guard descriptor >= 0 else { throw failure(path) }
-        if case .readWrite = mode { forgetCache(of: descriptor) }
+        let handle = try checked(path) { () throws(FileError) -> OpenFile in
+            let handle = try openHandle(path, access)
+            // After a failed sync the kernel may keep pages as clean that never reached the disk, and
+            // a restart would recover from them what is lost (Rebello et al., ATC '20).
+            if mode == .readWrite { try handle.dropCache() }
+            return handle
+        }
         nextNumber += 1
-        descriptors[nextNumber] = descriptor
-        names[nextNumber] = path
+        files[nextNumber] = (handle, path)
         return FileID(nextNumber)
     }
 
+    /// If this fails, files are synced one by one.
     private func openRoot() {
-        guard rootDescriptor < 0 else { return }
-        rootDescriptor = openDescriptor("", O_RDONLY | O_DIRECTORY)
-        isSyncfsReliable = rootDescriptor >= 0 && SyncfsSupport.isReliable(on: rootDescriptor)
+        guard case .undecided = sharedSync else { return }
+        do throws(FileError) {
+            let handle = try openHandle("", .directory)
+            sharedSync =
+                try SyncfsSupport.isReliable(on: handle) ? .available(handle) : .unavailable
+        } catch {
+            sharedSync = .unavailable
+        }
     }
 
-    private func openDescriptor(_ path: String, _ flags: Int32) -> Int32 {
-        Descriptors.acquire { martlet_open(absolute(path), flags, 0o600) }
-    }
-
-    /// Clean pages are read anew, from the disk.
-    ///
-    /// After a failed sync the kernel may keep pages as clean that never reached the disk; a program
-    /// that restarts would recover from them what is lost (Rebello et al., ATC '20). An advice only:
-    /// there is nothing to do if it is not taken.
-    private func forgetCache(of descriptor: Int32) {
-        posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
+    private func openHandle(_ path: String, _ mode: OpenFile.Mode) throws(FileError) -> OpenFile {
+        try Descriptors.acquire { () throws(FileError) in try OpenFile(absolute(path), mode) }
     }
 
     public func close(_ file: FileID) {
-        names[file.number] = nil
-        syncFailures[file.number] = nil
-        guard let descriptor = descriptors.removeValue(forKey: file.number) else { return }
-        blockWriter?.leave(descriptor)
-        Glibc.close(descriptor)
+        guard let handle = files.removeValue(forKey: file.number)?.handle else { return }
+        blockWriter?.leave(handle)
+        handle.close()
     }
 
     public func size(of file: FileID) throws(DiskError) -> Int {
-        var status = stat()
-        guard fstat(try descriptor(file), &status) == 0 else { throw failure(name(file)) }
-        return Int(status.st_size)
+        let handle = try self.handle(file)
+        return try checked(name(file)) { () throws(FileError) in try handle.status().byteCount }
     }
 
     public func read(
@@ -179,43 +159,22 @@ public final class SystemDisk: Disk {
         at offset: Int,
         count: Int
     ) throws(DiskError) -> [UInt8] {
-        let descriptor = try plainDescriptor(file)
-        // Or the count would be written to the empty array that all threads share.
-        guard count > 0 else { return [] }
         let start = clock.now
-        var failed = false
-        let bytes = [UInt8](unsafeUninitializedCapacity: count) { buffer, filled in
-            while filled < count {
-                let length = pread(
-                    descriptor,
-                    buffer.baseAddress.map { $0 + filled },
-                    count - filled,
-                    offset + filled
-                )
-                if length == 0 { return }
-                if length > 0 {
-                    filled += length
-                } else if errno != EINTR {
-                    failed = true
-                    return
-                }
-            }
+        let bytes = try using(file) { (handle) throws(FileError) in
+            try handle.read(at: offset, count: count)
         }
-        guard !failed else { throw failure(name(file)) }
         pace(after: bytes.count, since: start)
         return bytes
     }
 
     public func share(_ file: FileID) -> SharedFile? {
-        guard let own = try? plainDescriptor(file) else { return nil }
         let count = Self.sharedCount.add(1, ordering: .relaxed).newValue
-        let descriptor = count <= Self.sharedMax ? fcntl(own, F_DUPFD_CLOEXEC, 0) : -1
-        guard descriptor >= 0 else {
+        guard count <= Self.sharedMax, let copy = try? plainHandle(file).duplicate() else {
             Self.sharedCount.subtract(1, ordering: .relaxed)
             return nil
         }
-        return SharedFile(descriptor: descriptor) {
-            Glibc.close($0)
+        return SharedFile(descriptor: copy.descriptor) { _ in
+            copy.close()
             Self.sharedCount.subtract(1, ordering: .relaxed)
         }
     }
@@ -229,16 +188,20 @@ public final class SystemDisk: Disk {
         _ slices: [ByteSlice]
     ) throws(DiskError) {
         try checkFloor(writing: slices, to: file)
-        var writer = VectorWriter(descriptor: try plainDescriptor(file), offset: offset)
-        var rest = slices[...]
+        var (rest, position) = (slices[...], offset)
         while !rest.isEmpty, let demand {
             let piece = rest.removeBytes(upTo: pacer.sliceByteCount(under: demand))
             let (start, count) = (clock.now, piece.reduce(0) { $0 + $1.count })
-            guard writer.write(piece) else { throw failure(name(file)) }
+            try using(file) { (handle) throws(FileError) in
+                try handle.write(slices: piece, at: position)
+            }
+            position += count
             try drain(file, afterWriting: count, under: demand)
             pace(after: count, since: start)
         }
-        guard writer.write(Array(rest)) else { throw failure(name(file)) }
+        try using(file) { (handle) throws(FileError) in
+            try handle.write(slices: Array(rest), at: position)
+        }
     }
 
     /// Nil unless this thread has to yield to commits.
@@ -256,19 +219,13 @@ public final class SystemDisk: Disk {
         afterWriting count: Int,
         under demand: DiskScheduler.Demand
     ) throws(DiskError) {
-        let descriptor = try descriptor(file)
         guard pacer.needsSync(afterWriting: count, under: demand) else {
             // The slice may end in another file.
-            if count >= Limits.earlyWritebackBytesMin { martlet_begin_writing(descriptor) }
+            if count >= Limits.earlyWritebackBytesMin { try handle(file).beginWriteback() }
             return
         }
         let start = clock.now
-        guard fdatasync(descriptor) == 0 else {
-            // Never `full`, after which the caller would go on using the file.
-            let reason = String(cString: strerror(errno))
-            syncFailures[file.number] = .failed(path: name(file), reason: reason)
-            throw .failed(path: name(file), reason: reason)
-        }
+        try sync(file)
         pacer.didSync(in: clock.now.number - start.number, under: demand)
     }
 
@@ -281,25 +238,24 @@ public final class SystemDisk: Disk {
 
     private func checkFloor(writing slices: [ByteSlice], to file: FileID) throws(DiskError) {
         guard let floor, floor.byteCount > 0, name(file).hasSuffix(floor.fileSuffix) else { return }
-        var status = statvfs()
-        guard fstatvfs(try descriptor(file), &status) == 0, status.f_blocks > 0 else { return }
+        let space = try using(file) { (handle) throws(FileError) in try handle.space() }
         let needed = slices.reduce(floor.byteCount) { $0 + $1.count }
-        if status.f_bavail * status.f_frsize < needed { throw .full(path: name(file)) }
+        if space.totalBytes > 0, space.availableBytes < needed { throw .full(path: name(file)) }
     }
 
     public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+        let handle = try self.handle(file)
         let writer = blockWriter ?? BlockWriter()
         blockWriter = writer
-        guard writer.write(slices, to: try descriptor(file), at: offset) else {
-            throw failure(name(file))
+        try checked(name(file)) { () throws(FileError) in
+            try writer.write(slices, to: handle, at: offset)
         }
     }
 
     public func uncache(_ file: FileID, byteCount: Int) {
         // The page in which the file ends would have to be read for the next write.
         let length = byteCount - byteCount % Limits.uncachedBytesStep
-        guard length > 0, let descriptor = descriptors[file.number] else { return }
-        posix_fadvise(descriptor, 0, length, POSIX_FADV_DONTNEED)
+        if length > 0 { files[file.number]?.handle.advise(0..<length, isNeeded: false) }
     }
 
     /// Writes zeros, and does not only reserve space.
@@ -318,17 +274,14 @@ public final class SystemDisk: Disk {
             offset += count
         }
         // Or the next sync, of whichever file, would wait for all of them at once.
-        martlet_begin_writing(try descriptor(file))
+        try handle(file).beginWriteback()
     }
 
     public func reserve(_ file: FileID, to size: Int) throws(DiskError) {
         let start = try self.size(of: file)
         guard start < size else { return }
-        let code = posix_fallocate(try plainDescriptor(file), start, size - start)
-        guard code != EOPNOTSUPP, code != EINVAL else { return try truncate(file, to: size) }
-        guard code == 0 else {
-            errno = code
-            throw failure(name(file))
+        try using(file) { (handle) throws(FileError) in
+            if try !handle.allocate(start..<size) { try handle.truncate(to: size) }
         }
     }
 
@@ -336,20 +289,18 @@ public final class SystemDisk: Disk {
     private static let zeros = ByteSlice([UInt8](repeating: 0, count: Limits.zeroBlockBytes))
 
     public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
-        guard ftruncate(try plainDescriptor(file), size) == 0 else { throw failure(name(file)) }
+        try using(file) { (handle) throws(FileError) in try handle.truncate(to: size) }
     }
 
     public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
-        let descriptor = try plainDescriptor(file)
         let step = Limits.freedBytesPerCall
         var offset = range.lowerBound
         while offset < range.upperBound {
             let (start, end) = (clock.now, min(range.upperBound, (offset / step + 1) * step))
-            guard martlet_punch_hole(descriptor, offset, end - offset) == 0 else {
-                if errno == EINTR { continue }
-                if errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL { return false }
-                throw failure(name(file))
+            let isFreed = try using(file) { (handle) throws(FileError) in
+                try handle.punchHole(in: offset..<end)
             }
+            guard isFreed else { return false }
             pace(after: end - offset, since: start)
             offset = end
         }
@@ -357,20 +308,29 @@ public final class SystemDisk: Disk {
     }
 
     public func prefetch(_ file: FileID, in range: Range<Int>) {
-        guard !range.isEmpty, let descriptor = descriptors[file.number] else { return }
-        posix_fadvise(descriptor, range.lowerBound, range.count, POSIX_FADV_WILLNEED)
+        if !range.isEmpty { files[file.number]?.handle.advise(range, isNeeded: true) }
     }
 
     public func sync(_ file: FileID) throws(DiskError) {
-        if let failure = syncFailures[file.number] { throw failure }
-        guard fdatasync(try descriptor(file)) == 0 else { throw failure(name(file)) }
+        let handle = try self.handle(file)
+        try syncing(name(file)) { () throws(FileError) in try handle.sync(isDataOnly: true) }
     }
 
     public func syncDirectory(_ path: String) throws(DiskError) {
-        let descriptor = openDescriptor(path, O_RDONLY | O_DIRECTORY)
-        guard descriptor >= 0 else { throw failure(path) }
-        defer { Glibc.close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw failure(path) }
+        let handle = try checked(path) { () throws(FileError) in try openHandle(path, .directory) }
+        try syncing(path) { () throws(FileError) in try handle.sync() }
+    }
+
+    /// A failed sync is never `full`: the caller would sync again, and take the lost writes for durable.
+    ///
+    /// The kernel has then reported the error, so `syncfs` would not report it again either.
+    private func syncing(_ path: String, _ call: () throws(FileError) -> Void) throws(DiskError) {
+        do throws(FileError) {
+            try call()
+        } catch {
+            sharedSync = .unavailable
+            throw .failed(path: path, reason: error.reason)
+        }
     }
 
     /// Many by one call for the whole file system, where that call reports errors (`SyncfsSupport`).
@@ -378,34 +338,44 @@ public final class SystemDisk: Disk {
     /// Each sync of its own waits for a commit of the file system and for the disk's cache; this does so
     /// once. It also writes what others have not synced there, so a few are synced by themselves.
     public func sync(_ files: [FileID], _ directories: [String]) throws(DiskError) {
-        if syncFailures.isEmpty, files.count + directories.count >= Limits.syncsTogetherMin {
-            let isNew = rootDescriptor < 0
+        if files.count + directories.count >= Limits.syncsTogetherMin {
+            let isNew = if case .undecided = sharedSync { true } else { false }
             openRoot()
-            if isSyncfsReliable {
-                // `syncfs` can succeed on a file system that was shut down after an error.
-                if martlet_sync_all(rootDescriptor) == 0, fsync(rootDescriptor) == 0 { return }
-                // One that was opened just now may tell of what failed before, in whichever file; then
-                // those asked for tell of themselves.
-                guard isNew else { throw failure("") }
+            if case .available(let handle) = sharedSync {
+                do throws(DiskError) {
+                    return try syncing("") { () throws(FileError) in
+                        try handle.syncFileSystem()
+                        // `syncfs` can succeed on a file system that was shut down after an error.
+                        try handle.sync()
+                    }
+                } catch {
+                    // One that was opened just now may tell of what failed before, in whichever file;
+                    // then those asked for tell of themselves.
+                    guard isNew else { throw error }
+                }
             }
             // Starting all writes first lets the syncs share the file system's commits.
-            for file in files { martlet_begin_writing(try descriptor(file)) }
+            for file in files { try handle(file).beginWriteback() }
         }
         for file in files { try sync(file) }
         for directory in directories { try syncDirectory(directory) }
     }
 
     public func rename(_ source: String, to target: String) throws(DiskError) {
-        guard Glibc.rename(absolute(source), absolute(target)) == 0 else { throw failure(source) }
+        try checked(source) { () throws(FileError) in
+            try FileSystem.move(absolute(source), to: absolute(target))
+        }
     }
 
     public func delete(_ path: String) throws(DiskError) {
-        var status = stat()
-        let size = demand != nil && stat(absolute(path), &status) == 0 ? Int(status.st_size) : 0
         let start = clock.now
         let release = holdBlocks(of: path)
         defer { release?() }
-        guard unlink(absolute(path)) == 0 else { throw failure(path) }
+        let size = try checked(path) { () throws(FileError) -> Int? in
+            let status = demand == nil ? nil : try FileSystem.status(of: absolute(path))
+            return try FileSystem.removeFile(absolute(path)) ? status?.byteCount ?? 0 : nil
+        }
+        guard let size else { throw .notFound(path: path) }
         pace(after: size, since: start)
     }
 
@@ -414,16 +384,15 @@ public final class SystemDisk: Disk {
     /// The last close of a deleted file frees its blocks, which can take a millisecond per megabyte. That is
     /// not put off on a nearly full disk, where the caller may need the space at once.
     private func holdBlocks(of path: String) -> (() -> Void)? {
-        var space = statvfs()
-        guard case .commit(let offload) = ioClass, statvfs(root, &space) == 0,
-            space.f_bavail * space.f_frsize > Limits.ampleFreeBytes,
+        guard case .commit(let offload) = ioClass, let space = try? FileSystem.space(at: root),
+            space.availableBytes > Limits.ampleFreeBytes,
             Self.heldCount.load(ordering: .relaxed) < Limits.deletedFilesOpenMax,
-            case let descriptor = martlet_open(absolute(path), O_RDONLY, 0), descriptor >= 0
+            let handle = try? OpenFile(absolute(path), .read)
         else { return nil }
         Self.heldCount.add(1, ordering: .relaxed)
         return {
             offload {
-                Glibc.close(descriptor)
+                handle.close()
                 SystemDisk.heldCount.subtract(1, ordering: .relaxed)
             }
         }
@@ -432,37 +401,59 @@ public final class SystemDisk: Disk {
     private static let heldCount = Atomic(0)
 
     public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {
-        guard rmdir(absolute(path)) == 0 || errno == ENOENT || errno == ENOTEMPTY else {
-            throw failure(path)
+        try checked(path) { () throws(FileError) in
+            try FileSystem.removeDirectoryIfEmpty(absolute(path))
         }
     }
 
     private func absolute(_ path: String) -> String { path.isEmpty ? root : "\(root)/\(path)" }
 
-    private func name(_ file: FileID) -> String { names[file.number] ?? "a closed file" }
+    private func name(_ file: FileID) -> String { files[file.number]?.name ?? "a closed file" }
 
-    private func descriptor(_ file: FileID) throws(DiskError) -> Int32 {
-        guard let descriptor = descriptors[file.number] else {
+    private func handle(_ file: FileID) throws(DiskError) -> OpenFile {
+        guard let handle = files[file.number]?.handle else {
             throw .failed(path: "a closed file", reason: "it is not open")
         }
-        return descriptor
+        return handle
     }
 
     /// For whatever reads the file or changes it, but for `append`.
-    private func plainDescriptor(_ file: FileID) throws(DiskError) -> Int32 {
-        let descriptor = try descriptor(file)
-        blockWriter?.leave(descriptor)
-        return descriptor
+    private func plainHandle(_ file: FileID) throws(DiskError) -> OpenFile {
+        let handle = try self.handle(file)
+        blockWriter?.leave(handle)
+        return handle
     }
 
-    /// What errno says of the call that has just failed.
-    private func failure(_ path: String) -> DiskError {
-        switch errno {
-        case ENOENT: .notFound(path: path)
-        case EEXIST: .alreadyExists(path: path)
-        case ENOSPC, EDQUOT: .full(path: path)
-        default: .failed(path: path, reason: String(cString: strerror(errno)))
+    private func using<Value>(
+        _ file: FileID,
+        _ call: (OpenFile) throws(FileError) -> Value
+    ) throws(DiskError) -> Value {
+        let handle = try plainHandle(file)
+        return try checked(name(file)) { () throws(FileError) in try call(handle) }
+    }
+
+    private func checked<Value>(
+        _ path: @autoclosure () -> String,
+        _ call: () throws(FileError) -> Value
+    ) throws(DiskError) -> Value {
+        do throws(FileError) {
+            return try call()
+        } catch {
+            throw DiskError(error, at: path())
         }
+    }
+}
+
+extension DiskError {
+    /// `path` is relative to the disk's root.
+    fileprivate init(_ error: FileError, at path: String) {
+        self =
+            switch error.code {
+            case ENOENT: .notFound(path: path)
+            case EEXIST: .alreadyExists(path: path)
+            case ENOSPC, EDQUOT: .full(path: path)
+            default: .failed(path: path, reason: error.reason)
+            }
     }
 }
 

@@ -1,35 +1,37 @@
 internal import Glibc
 internal import MartletBytes
+internal import MartletCPosix
+internal import MartletFiles
 
 /// Writes many slices with few calls: `pwritev` in portions, going on after short writes.
 struct VectorWriter {
-    private let descriptor: Int32
+    private let file: OpenFile
     private var offset: Int
 
-    init(descriptor: Int32, offset: Int) {
-        self.descriptor = descriptor
+    init(file: OpenFile, offset: Int) {
+        self.file = file
         self.offset = offset
     }
 
-    /// False if a call failed; errno then says why.
-    mutating func write(_ slices: [ByteSlice]) -> Bool {
+    mutating func write(_ slices: [ByteSlice]) throws(FileError) {
         var next = 0
         while next < slices.count {
             let portion = slices[next..<min(next + Limits.vectorsPerWriteMax, slices.count)]
             var vectors: [iovec] = []
             vectors.reserveCapacity(portion.count)
-            guard gather(portion, into: &vectors) else { return false }
+            try gather(portion, into: &vectors).get()
             next += portion.count
         }
-        return true
     }
 
     /// Holds each slice's bytes while those behind it are added, then writes them all.
     private mutating func gather(
         _ slices: ArraySlice<ByteSlice>,
         into vectors: inout [iovec]
-    ) -> Bool {
-        guard let first = slices.first else { return writeAll(&vectors) }
+    ) -> Result<Void, FileError> {
+        guard let first = slices.first else {
+            return Result { () throws(FileError) in try writeAll(&vectors) }
+        }
         return first.withUnsafeBytes { bytes in
             if bytes.count > 0 {
                 vectors.append(
@@ -43,20 +45,13 @@ struct VectorWriter {
         }
     }
 
-    private mutating func writeAll(_ vectors: inout [iovec]) -> Bool {
+    private mutating func writeAll(_ vectors: inout [iovec]) throws(FileError) {
         var first = 0
         while first < vectors.count {
-            let written = vectors[first...].withUnsafeBufferPointer {
-                pwritev(descriptor, $0.baseAddress, Int32($0.count), offset)
-            }
-            guard written >= 0 else {
-                if errno == EINTR { continue }
-                return false
-            }
+            let written = try file.writeSome(of: vectors[first...], at: offset)
             offset += written
             first = Self.skip(written, in: &vectors, from: first)
         }
-        return true
     }
 
     /// Leaves out what was written; the first vector may be left in part.

@@ -1,4 +1,4 @@
-internal import Glibc
+public import MartletFiles
 
 /// Reads the small files that users write: settings, passwords and certificates.
 public enum TextFile {
@@ -16,25 +16,35 @@ public enum TextFile {
     ///
     /// Pipes and `/dev/stdin` work too.
     public static func bytes(_ path: String) throws(CLIError) -> [UInt8] {
-        guard let file = fopen(path, "r") else { throw unreadable(path, errno) }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: bytesMax + 1)
-        let count = fread(&bytes, 1, bytes.count, file)
-        guard ferror(file) == 0 else { throw unreadable(path, errno) }
-        guard count <= bytesMax else {
+        do throws(FileError) {
+            return try FileSystem.read(path, bytesMax: bytesMax)
+        } catch {
+            guard error.isTooLarge else { throw CLIError(reading: error) }
             throw CLIError(
                 failure: "\(path) is too large",
                 cause: "settings, password and PEM files are limited to \(bytesMax) bytes",
                 fix: "check that this is the right file: ls -l \(path)"
             )
         }
-        return Array(bytes.prefix(count))
     }
 
     /// Whether the path exists but is not a regular file, so that reading it again could block.
-    public static func isSpecial(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT != S_IFREG
+    public static func isSpecial(_ path: String) throws(CLIError) -> Bool {
+        try status(of: path).map { $0.kind != .regular } ?? false
+    }
+
+    /// Returns nil if the path leads to nothing that this user can reach.
+    public static func status(of path: String) throws(CLIError) -> FileStatus? {
+        do throws(FileError) {
+            return try FileSystem.statusIfReachable(of: path)
+        } catch {
+            throw CLIError(reading: error)
+        }
+    }
+
+    /// Whether the path leads to something that this user can reach.
+    public static func isReachable(_ path: String) throws(CLIError) -> Bool {
+        try status(of: path) != nil
     }
 
     /// Decodes UTF-8, or UTF-16 with a byte order mark, as Notepad and PowerShell write it.
@@ -52,12 +62,15 @@ public enum TextFile {
         }
         return String(decoding: units, as: UTF16.self)
     }
+}
 
-    private static func unreadable(_ path: String, _ code: Int32) -> CLIError {
-        CLIError(
-            failure: "cannot read \(path)",
-            cause: String(cString: strerror(code)),
-            fix: "check the path and its permissions: ls -ld \(path)"
+extension CLIError {
+    /// Describes a failure to read or inspect a file.
+    public init(reading error: FileError) {
+        self.init(
+            failure: "cannot read \(error.path)",
+            cause: error.reason,
+            fix: "check the path and its permissions: ls -ld \(error.path)"
         )
     }
 }

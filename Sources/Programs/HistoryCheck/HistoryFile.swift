@@ -1,5 +1,5 @@
-internal import Glibc
 internal import MartletBytes
+internal import MartletFiles
 
 /// Reads files of records, a line each.
 struct HistoryFile {
@@ -37,36 +37,11 @@ struct HistoryFile {
     }
 
     private static func contents(of path: String, max bytesMax: Int) throws(Fault) -> [UInt8] {
-        guard let file = fopen(path, "rb") else {
-            throw Fault(place: path, cause: String(cString: strerror(errno)))
-        }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        var part = [UInt8](repeating: 0, count: 1 << 20)
-        while true {
-            let count = fread(&part, 1, part.count, file)
-            guard count > 0 else { break }
-            guard bytes.count + count <= bytesMax else {
-                throw Fault(
-                    place: path,
-                    cause: "more than \(Limits.historyBytesMax) bytes in all"
-                )
-            }
-            bytes += part[..<count]
-        }
-        guard ferror(file) == 0 else {
-            throw Fault(place: path, cause: String(cString: strerror(errno)))
-        }
-        return bytes
-    }
-}
-
-extension DecodeError {
-    fileprivate var words: String {
-        switch self {
-        case .truncated: "the line ends too early"
-        case .malformed(let what): what
-        case .tooLarge(let what): what
+        do throws(FileError) {
+            return try FileSystem.read(path, bytesMax: bytesMax)
+        } catch {
+            let excess = "more than \(Limits.historyBytesMax) bytes in all"
+            throw Fault(place: path, cause: error.isTooLarge ? excess : error.reason)
         }
     }
 }

@@ -114,7 +114,7 @@ struct Operator: AsyncParsableCommand {
         _ election: LeaderElection,
         _ environment: Environment
     ) async throws {
-        let hasIPv6 = access("/proc/net/if_inet6", F_OK) == 0
+        let hasIPv6 = try TextFile.isReachable("/proc/net/if_inet6")
         let host = httpHost == "::" && !hasIPv6 ? "0.0.0.0" : httpHost
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await Self.waitForSignal() }

@@ -62,7 +62,7 @@ public final class Node: Sendable {
         try certificates.use(given.listeners)
         let directory = try DataDirectory.open(
             for: given,
-            shards: given.shardRequest(nodeCount: nodeCount),
+            shards: try given.shardRequest(nodeCount: nodeCount),
             keys: keys?.directoryKeys
         )
         if let keys { log.tell(keys.logRecord) }

@@ -43,7 +43,7 @@ final class ShardHost: Sendable {
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
-    private let watermarks: JournalWatermarks?
+    private let watermarks: JournalWatermarks
     private let exporter: OTLPExporter?
     private let health = NodeHealthService()
     private let isolation: PeerIsolation?
@@ -201,7 +201,7 @@ final class ShardHost: Sendable {
         if let transport { _ = try? await transport.stop().get() }
         runtime.close()
         for threads in storage { threads.stop() }
-        watermarks?.sync()
+        watermarks.sync()
         workers.stop()
         codecWorkers.stop()
         reportWorkers.stop()

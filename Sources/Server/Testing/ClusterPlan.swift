@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletClientCore
+internal import MartletFiles
 internal import MartletNodeSettings
 
 /// The directory, ports, certificates and settings of a cluster whose nodes have not started yet.
@@ -36,16 +37,7 @@ struct ClusterPlan {
         if let name = settings.keys.sorted().first(where: Self.reservedSettings.contains) {
             throw TestClusterError(.invalidArgument, "a test cluster sets '\(name)' itself")
         }
-        let files = FileManager.default
-        try files.createDirectory(
-            atPath: directory,
-            withIntermediateDirectories: false,
-            attributes: [.posixPermissions: 0o700]
-        )
-        try files.createDirectory(
-            atPath: "\(directory)/objects",
-            withIntermediateDirectories: false
-        )
+        try FileSystem.createDirectory("\(directory)/objects", permissions: 0o700)
         self.directory = directory
         credentials =
             switch security {

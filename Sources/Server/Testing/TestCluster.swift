@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 public import MartletClient
+internal import MartletFiles
 internal import MartletNode
 
 /// A real Martlet cluster that runs inside the test process.
@@ -101,14 +102,20 @@ public actor TestCluster {
         security: Security = .none,
         settings: [String: String] = [:]
     ) async throws -> TestCluster {
-        let directory = URL.temporaryDirectory.appending(path: "martlet-test-\(UUID())").path
+        let directory: String
+        do {
+            let prefix = URL.temporaryDirectory.appending(path: "martlet-test-").path
+            directory = try FileSystem.createPrivateDirectory(prefix: prefix)
+        } catch {
+            throw TestClusterError(.cannotStart, "\(error)")
+        }
         let cluster: TestCluster
         do {
             cluster = try TestCluster(
                 ClusterPlan(in: directory, nodeCount: nodeCount, security, settings)
             )
         } catch {
-            try? FileManager.default.removeItem(atPath: directory)
+            FileSystem.discardTree(directory)
             throw error as? TestClusterError ?? TestClusterError(.cannotStart, "\(error)")
         }
         do {
@@ -135,7 +142,7 @@ public actor TestCluster {
             for node in nodes { group.addTask { await node.runner.retire() } }
         }
         ports = []
-        try? FileManager.default.removeItem(atPath: directory)
+        FileSystem.discardTree(directory)
     }
 
     /// Stops a node as SIGTERM does: it transfers its leaderships and answers pending requests first.

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletClient
+internal import MartletFiles
 internal import MartletPKI
 internal import NIOSSL
 
@@ -21,7 +22,7 @@ public struct TestCredentials: Sendable, CustomStringConvertible, CustomReflecta
     init(in directory: String, host: String) throws {
         func write(_ text: String, to name: String) throws -> String {
             let path = "\(directory)/\(name)"
-            try Data(text.utf8).write(to: URL(filePath: path))
+            try FileSystem.create(path, contents: Array(text.utf8), permissions: 0o600)
             return path
         }
         let days = 30

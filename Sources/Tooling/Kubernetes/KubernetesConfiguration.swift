@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletFiles
 internal import MartletJSON
 internal import MartletYAML
 internal import NIOSSL
@@ -78,11 +79,15 @@ public struct KubernetesConfiguration: Sendable {
         }
     }
 
+    /// Far above any kubeconfig or CA bundle.
+    private static let fileBytesMax = 64 << 20
+
     private static func read(_ path: String) throws(Failure) -> [UInt8] {
-        guard let data = FileManager.default.contents(atPath: path) else {
-            throw Failure(description: "cannot read \(path)")
+        do throws(FileError) {
+            return try FileSystem.read(path, bytesMax: fileBytesMax)
+        } catch {
+            throw Failure(description: "cannot read \(path): \(error.reason)")
         }
-        return Array(data)
     }
 
     private static func trimmedText(of path: String) throws(Failure) -> String {

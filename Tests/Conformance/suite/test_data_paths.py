@@ -91,11 +91,7 @@ def test_incomplete_copies_and_another_name_are_reported(used):
     assert_refused(used, "node.json is missing")
     (used.folder / "node.json").rename(used.data / "node.json")
     shutil.rmtree(used.data / "shard-0")
-    if (used.data / "shard-1").exists():
-        assert_refused(used, "shard-0/journal does not match", code=3)
-    else:
-        used.start()
-        assert "has no shard-0 directory" in used.log
+    assert_refused(used, "shard-0/journal does not match", code=3)
 
 
 @pytest.mark.parametrize("below", ["", "/", "/below/data"])

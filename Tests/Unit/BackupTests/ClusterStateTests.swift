@@ -34,7 +34,7 @@ import Testing
         #expect(found == [added, stored])
     }
 
-    @Test func aDeclaredVolumeMustBeMounted() {
+    @Test func aDeclaredVolumeMustBeMounted() throws {
         let table = MountTable(
             mounted:
                 "/dev/a / ext4 rw 0 0\n/dev/b /srv xfs rw 0 0\n/dev/c /mnt/nas/own xfs rw 0 0\n",
@@ -49,7 +49,7 @@ import Testing
         ]
         for (path, verdict) in expected { #expect(table.verdict(for: path) == verdict, "\(path)") }
         #expect(
-            ["/", "/proc", "s3://a"].map(MountTable.verdict(at:)) == [
+            try ["/", "/proc", "s3://a"].map { try MountTable.verdict(at: $0) } == [
                 .onRoot, .plausible, .plausible,
             ]
         )

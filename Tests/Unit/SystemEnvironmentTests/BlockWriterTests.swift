@@ -2,6 +2,7 @@ import Glibc
 import MartletBytes
 import MartletCPosix
 import MartletEnvironment
+import MartletFiles
 import Testing
 
 @testable import MartletSystemEnvironment
@@ -129,9 +130,10 @@ import Testing
     /// As far as the file system of the tests allows it.
     @Test func allPiecesGoPastTheCache() throws {
         try withDirectory { root in
-            let descriptor = martlet_open("\(root)/f", O_RDWR | O_CREAT, 0o600)
-            defer { close(descriptor) }
-            try #require(ftruncate(descriptor, 4 * Self.long) == 0)
+            let file = try OpenFile("\(root)/f", .create(permissions: 0o600))
+            let descriptor = file.descriptor
+            defer { file.close() }
+            try file.truncate(to: 4 * Self.long)
             martlet_set_direct(descriptor, true)
             let direct = fcntl(descriptor, F_GETFL)
             martlet_set_direct(descriptor, false)
@@ -140,11 +142,11 @@ import Testing
             var position = 0
             for count in [1, Self.long, Self.long - 1] {
                 let piece = ByteSlice([UInt8](repeating: 1, count: count))
-                #expect(writer.write([piece], to: descriptor, at: position))
+                try writer.write([piece], to: file, at: position)
                 #expect(fcntl(descriptor, F_GETFL) == direct)
                 position += count
             }
-            writer.leave(descriptor)
+            writer.leave(file)
             #expect(fcntl(descriptor, F_GETFL) == cached)
         }
     }

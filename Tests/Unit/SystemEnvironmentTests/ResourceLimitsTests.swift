@@ -107,8 +107,8 @@ import Testing
         #expect(found == (try limits([:])))
     }
 
-    @Test func thisProcessHasLimitsWithinThoseOfItsMachine() {
-        let found = ResourceLimits.read()
+    @Test func thisProcessHasLimitsWithinThoseOfItsMachine() throws {
+        let found = try ResourceLimits.read()
         #expect((1...Int(ProcessInfo.processInfo.physicalMemory)).contains(found.memoryBytes))
         #expect((1...ProcessInfo.processInfo.processorCount).contains(found.cpuCount))
     }

@@ -86,7 +86,7 @@ package struct ClientTLS {
         var configuration = TLSConfiguration.makeClientConfiguration()
         TLSPolicy.enableKeyTypes(in: &configuration)
         configuration.applicationProtocols = protocols
-        let isDirectory = FileManager.default.fileExists(atPath: cacert + "/.")
+        let isDirectory = try TextFile.isReachable(cacert + "/.")
         let authorities =
             isDirectory ? nil : try PEMFile.certificates(at: cacert, option: "--cacert")
         if let cert, let key {

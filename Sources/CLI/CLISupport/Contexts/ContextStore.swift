@@ -1,3 +1,4 @@
+import MartletFiles
 package import MartletUserInput
 import FoundationEssentials
 
@@ -21,7 +22,7 @@ package struct ContextStore {
 
     /// A file that does not exist, or lies in a directory that cannot be searched, is an empty list.
     package func load() throws(CLIError) -> ContextList {
-        guard let path, access(path, F_OK) == 0 else { return ContextList() }
+        guard let path, try TextFile.isReachable(path) else { return ContextList() }
         return try ContextList(yaml: TextFile.read(path), path: path)
     }
 
@@ -51,6 +52,18 @@ package struct ContextStore {
         return file.hasPrefix("/") ? file : "\(directory)/\(file.trimmingPrefix("./"))"
     }
 
+    /// Resolves a path as the user's shell would.
+    package func absolute(_ file: String) throws(CLIError) -> String {
+        do throws(FileError) {
+            return absolute(
+                file,
+                from: file.hasPrefix("/") ? "" : try FileSystem.currentDirectory()
+            )
+        } catch {
+            throw CLIError(reading: error)
+        }
+    }
+
     private func requirePath() throws(CLIError) -> String {
         guard let path else {
             throw CLIError(
@@ -64,70 +77,83 @@ package struct ContextStore {
 
     /// Where the passwords and keys of imported contexts are kept.
     private func importDirectory() throws(CLIError) -> String {
-        absolute(try requirePath() + ".imported", from: FileManager.default.currentDirectoryPath)
+        try absolute(requirePath() + ".imported")
     }
 
     /// Writes a file that only this user can read, and returns its path.
     package func saveImported(_ content: String, as field: Context.Field) throws -> String {
         let directory = try importDirectory()
-        try createDirectory(directory)
         let file = "\(directory)/\(UUID().uuidString).\(field.rawValue)"
-        try replace(file, with: Array((content + "\n").utf8))
+        try writing(file) { () throws(FileError) in
+            try FileSystem.createDirectories(directory, permissions: 0o700)
+            try FileSystem.create(file, contents: Array((content + "\n").utf8), permissions: 0o600)
+            try FileSystem.syncDirectory(directory)
+        }
         return file
     }
 
     /// Deletes those of the files that `saveImported` has written.
     package func removeImported(among files: some Sequence<String>) {
         let directory = try? importDirectory()
-        for file in files where FilePath(file).directory == directory { unlink(file) }
+        for file in files where FilePath(file).directory == directory { FileSystem.discard(file) }
     }
 
     /// Changes the file atomically, under a lock so that concurrent changes are not lost.
     package func update(_ change: (inout ContextList) throws -> Void) throws {
         let path = try requirePath()
-        // A symbolic link, as dotfile managers create, must survive the rename.
-        let target = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
-        let directory = FilePath(target).directory
-        try createDirectory(directory)
-        let lock = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard lock >= 0 else { throw unwritable(target) }
-        defer { close(lock) }
-        // Some network file systems cannot lock directories; the rename is atomic regardless.
-        _ = flock(lock, LOCK_EX)
+        let (target, directory) = try writing(path) { () throws(FileError) -> (String, OpenFile) in
+            // A symbolic link, as dotfile managers create, must survive the rename.
+            let target = try FileSystem.resolve(path)
+            try FileSystem.createDirectories(FilePath(target).directory, permissions: 0o700)
+            let directory = try OpenFile(FilePath(target).directory, .directory)
+            try Self.ifSupported { () throws(FileError) in try directory.lock(waits: true) }
+            return (target, directory)
+        }
+        defer { directory.close() }
         var list = try load()
         let files = list.files
         try change(&list)
-        try replace(target, with: Array(list.yaml.utf8))
-        _ = fsync(lock)
-        removeImported(among: files.subtracting(list.files))
-    }
-
-    private func createDirectory(_ directory: String) throws(CommandFailure) {
-        guard access(directory, F_OK) != 0, errno == ENOENT, directory != "." else { return }
-        try createDirectory(FilePath(directory).directory)
-        guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw unwritable(directory) }
-    }
-
-    private func replace(_ target: String, with bytes: [UInt8]) throws(CommandFailure) {
-        var status = stat()
-        guard stat(target, &status) != 0 || status.st_mode & S_IFMT == S_IFREG else {
+        guard try !TextFile.isSpecial(target) else {
             throw unwritable(target, cause: "it is not a regular file")
         }
         let temporary = "\(target).\(UUID().uuidString).tmp"
-        let file = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard file >= 0 else { throw unwritable(target) }
-        defer { close(file) }
-        guard Output.write(bytes, to: file), fsync(file) == 0, rename(temporary, target) == 0 else {
-            let failure = unwritable(target)
-            unlink(temporary)
-            throw failure
+        defer { FileSystem.discard(temporary) }
+        try writing(target) { () throws(FileError) in
+            try FileSystem.create(temporary, contents: Array(list.yaml.utf8), permissions: 0o600)
+            try FileSystem.move(temporary, to: target)
+        }
+        do throws(FileError) {
+            try Self.ifSupported { () throws(FileError) in try directory.sync() }
+            removeImported(among: files.subtracting(list.files))
+        } catch {
+            // The change is visible, so the files of both versions must stay.
+            Output.warn("the change may not survive a crash: \(error)")
         }
     }
 
-    private func unwritable(
+    /// Some network file systems can neither lock nor sync a directory; the rename is atomic regardless.
+    private static func ifSupported(_ call: () throws(FileError) -> Void) throws(FileError) {
+        do throws(FileError) {
+            try call()
+        } catch {
+            guard [EBADF, EINVAL, ENOLCK, ENOSYS, EOPNOTSUPP].contains(error.code) else {
+                throw error
+            }
+        }
+    }
+
+    private func writing<Value>(
         _ path: String,
-        cause: String = String(cString: strerror(errno))
-    ) -> CommandFailure {
+        _ calls: () throws(FileError) -> Value
+    ) throws(CommandFailure) -> Value {
+        do throws(FileError) {
+            return try calls()
+        } catch {
+            throw unwritable(path, cause: error.reason)
+        }
+    }
+
+    private func unwritable(_ path: String, cause: String) -> CommandFailure {
         CommandFailure(
             failure: "cannot write \(path)",
             cause: cause,

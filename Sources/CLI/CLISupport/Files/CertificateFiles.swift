@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import MartletFiles
 import MartletUserInput
 package import MartletPKI
 
@@ -10,7 +11,7 @@ package struct CertificateFiles {
     private struct File {
         let path: String
         let text: String
-        let mode: mode_t
+        let mode: UInt32
 
         /// Where a replacement is written before it is renamed.
         var temporaryPath: String { "\(path).\(getpid()).tmp" }
@@ -45,49 +46,42 @@ package struct CertificateFiles {
     ///
     /// Existing files are replaced only after all new ones are on disk.
     package func write(replacing: Bool, fix: String) throws(CommandFailure) {
-        var status = stat()
-        if !replacing, let existing = files.first(where: { lstat($0.path, &status) == 0 }) {
+        var created: [String] = []
+        let existing: File?
+        do throws(FileError) {
+            existing = replacing ? nil : try firstExisting()
+            if existing == nil { try write(replacing: replacing, noting: &created) }
+        } catch {
+            for path in created { FileSystem.discard(path) }
             throw CommandFailure(
-                failure: "\(existing.path) already exists",
-                cause: "nothing was written, because its key may be in use",
-                fix: fix
+                failure:
+                    "cannot write \(files.first { $0.temporaryPath == error.path }?.path ?? error.path)",
+                cause: error.reason,
+                fix: "check the path and its permissions, or use another --dir"
             )
         }
-        var created: [String] = []
-        do throws(CommandFailure) {
-            for file in files {
-                let path = replacing ? file.temporaryPath : file.path
-                try Self.createDirectory(FilePath(path).directory)
-                let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, file.mode)
-                guard descriptor >= 0 else { throw Self.unwritable(file.path) }
-                defer { close(descriptor) }
-                created.append(path)
-                guard Output.write(Array(file.text.utf8), to: descriptor), fsync(descriptor) == 0
-                else { throw Self.unwritable(file.path) }
-            }
-            for file in files where replacing {
-                guard rename(file.temporaryPath, file.path) == 0 else {
-                    throw Self.unwritable(file.path)
-                }
-            }
-        } catch {
-            for path in created { unlink(path) }
-            throw error
-        }
-    }
-
-    private static func createDirectory(_ path: String) throws(CommandFailure) {
-        guard access(path, F_OK) != 0, errno == ENOENT, path != "." else { return }
-        try createDirectory(FilePath(path).directory)
-        guard mkdir(path, 0o755) == 0 || errno == EEXIST else { throw unwritable(path) }
-    }
-
-    private static func unwritable(_ path: String) -> CommandFailure {
-        let cause = String(cString: strerror(errno))
-        return CommandFailure(
-            failure: "cannot write \(path)",
-            cause: cause,
-            fix: "check the path and its permissions, or use another --dir"
+        guard let existing else { return }
+        throw CommandFailure(
+            failure: "\(existing.path) already exists",
+            cause: "nothing was written, because its key may be in use",
+            fix: fix
         )
+    }
+
+    private func firstExisting() throws(FileError) -> File? {
+        for file in files where try FileSystem.status(of: file.path, followsLinks: false) != nil {
+            return file
+        }
+        return nil
+    }
+
+    private func write(replacing: Bool, noting created: inout [String]) throws(FileError) {
+        for file in files {
+            let path = replacing ? file.temporaryPath : file.path
+            try FileSystem.createDirectories(FilePath(path).directory, permissions: 0o755)
+            try FileSystem.create(path, contents: Array(file.text.utf8), permissions: file.mode)
+            created.append(path)
+        }
+        for file in files where replacing { try FileSystem.move(file.temporaryPath, to: file.path) }
     }
 }

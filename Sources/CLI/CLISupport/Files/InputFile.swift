@@ -1,3 +1,4 @@
+import MartletFiles
 package import MartletUserInput
 
 #if canImport(Glibc)
@@ -9,36 +10,43 @@ package final class InputFile {
     private static let chunkBytes = 256 << 10
 
     /// The path, or "standard input".
-    package let name: String
-    private let descriptor: Int32
+    package var name: String { file.path }
+    private let file: OpenFile
 
     /// Standard input.
-    package init() { (name, descriptor) = ("standard input", STDIN_FILENO) }
+    package init() { file = OpenFile(borrowing: STDIN_FILENO, name: "standard input") }
+
+    private init(_ file: OpenFile) { self.file = file }
 
     /// Opens a file; `-` is standard input.
-    package init(path: String) throws(CLIError) {
-        name = path == "-" ? "standard input" : path
-        descriptor = path == "-" ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw readError }
+    package convenience init(path: String) throws(CLIError) {
+        guard path != "-" else {
+            self.init()
+            return
+        }
+        let file: OpenFile
+        do throws(FileError) {
+            file = try OpenFile(path, .read)
+        } catch {
+            throw Self.unreadable(error, isStandardInput: false)
+        }
+        self.init(file)
     }
 
-    deinit { if descriptor > STDIN_FILENO { close(descriptor) } }
-
-    package var isTerminal: Bool { isatty(descriptor) == 1 }
+    package var isTerminal: Bool { isatty(file.descriptor) == 1 }
 
     /// Whether `next` would block.
     var wouldBlock: Bool {
-        var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        var input = pollfd(fd: file.descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&input, 1, 0) == 0
     }
 
     /// Returns the bytes that have arrived, or none at the end of the input.
     func next() throws(CLIError) -> ArraySlice<UInt8> {
-        var chunk = [UInt8](repeating: 0, count: Self.chunkBytes)
-        while true {
-            let count = read(descriptor, &chunk, chunk.count)
-            if count >= 0 { return chunk.prefix(count) }
-            guard errno == EINTR else { throw readError }
+        do throws(FileError) {
+            return try file.readNext(bytesMax: Self.chunkBytes)
+        } catch {
+            throw Self.unreadable(error, isStandardInput: file.descriptor == STDIN_FILENO)
         }
     }
 
@@ -57,13 +65,12 @@ package final class InputFile {
         )
     }
 
-    private var readError: CLIError {
-        let cause = String(cString: strerror(errno))
-        return CLIError(
-            failure: "cannot read \(name)",
-            cause: cause,
-            fix: descriptor == STDIN_FILENO
-                ? "redirect a readable file to it" : "check the path: ls -l \(name)"
+    private static func unreadable(_ error: FileError, isStandardInput: Bool) -> CLIError {
+        CLIError(
+            failure: "cannot read \(error.path)",
+            cause: error.reason,
+            fix: isStandardInput
+                ? "redirect a readable file to it" : "check the path: ls -l \(error.path)"
         )
     }
 }

@@ -1,5 +1,6 @@
 package import ArgumentParser
 package import MartletBytes
+import MartletFiles
 package import MartletUserInput
 
 #if canImport(Glibc)
@@ -12,8 +13,8 @@ import Glibc
 package enum Output {
     /// Whether standard output is redirected to a regular file.
     package static var isFile: Bool {
-        var status = stat()
-        return fstat(STDOUT_FILENO, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+        let file = OpenFile(borrowing: STDOUT_FILENO, name: "standard output")
+        return (try? file.status())?.kind == .regular
     }
 
     /// Prints one line of text on standard output.

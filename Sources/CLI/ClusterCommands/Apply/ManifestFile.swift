@@ -148,7 +148,7 @@ struct ManifestFile {
             }
             // The server rejects a new user without a password.
             let path = resolve(try initial.text())
-            if FileManager.default.fileExists(atPath: path) {
+            if try TextFile.isReachable(path) {
                 user.initialPassword = try Password.read(from: path)
             }
         }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Glibc
 import MartletCLISupport
+import MartletFiles
 import MartletResources
 import MartletUserInput
 
@@ -39,27 +40,24 @@ struct ManifestSources {
 
     /// Returns false if the path leads to no manifest; a file that `isNamed` needs no suffix.
     private mutating func visit(_ path: String, isNamed: Bool) throws(CLIError) -> Bool {
-        var status = stat()
-        guard stat(path, &status) == 0 else {
-            throw Self.unreadable(path, String(cString: strerror(errno)))
+        let status = try Self.reading { () throws(FileError) -> FileStatus in
+            if let status = try FileSystem.status(of: path) { return status }
+            throw FileError("inspect", path, code: ENOENT)
         }
-        let type = status.st_mode & S_IFMT
-        if !isNamed, type != S_IFDIR {
+        if !isNamed, status.kind != .directory {
             guard try isManifest(path) else { return false }
-            guard type == S_IFREG else { throw Self.unreadable(path, "it is not a regular file") }
+            guard status.kind == .regular else {
+                throw Self.unreadable(path, "it is not a regular file")
+            }
         }
-        guard visited.insert([UInt64(status.st_dev), UInt64(status.st_ino)]).inserted else {
-            return true
-        }
-        guard type == S_IFDIR else {
+        guard visited.insert([status.device, status.inode]).inserted else { return true }
+        guard status.kind == .directory else {
             try read(file: path)
             return true
         }
-        guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
-            throw Self.unreadable(path, "the directory cannot be listed")
-        }
+        let names = try Self.reading { () throws(FileError) in try FileSystem.list(path) }
         var hasManifest = false
-        for name in names.sorted() where !name.hasPrefix(".") {
+        for name in names where !name.hasPrefix(".") {
             let child = path.hasSuffix("/") ? path + name : "\(path)/\(name)"
             if try visit(child, isNamed: false) { hasManifest = true }
         }
@@ -88,6 +86,16 @@ struct ManifestSources {
         bytesLeft -= bytes.count
         for tenant in try ManifestFile.parse(TextFile.decode(bytes), file: file.name) {
             try merger.add(tenant, from: file.name)
+        }
+    }
+
+    private static func reading<Value>(
+        _ call: () throws(FileError) -> Value
+    ) throws(CLIError) -> Value {
+        do throws(FileError) {
+            return try call()
+        } catch {
+            throw CLIError(reading: error)
         }
     }
 

@@ -17,10 +17,24 @@ struct CertificateSubjects {
         /// The URI that binds the peer certificate to a member.
         ///
         /// Unless an ID is given, a renewal keeps that of the certificate at `path`, and a new node is a founder.
-        func uri(renewing path: String) -> String {
-            let former = (try? PEMFile.certificates(at: path, option: ""))?.first
+        func uri(renewing path: String) throws(CommandFailure) -> String {
+            if let memberID { return PeerTLS.uri(of: memberID) }
+            var former: NIOSSLCertificate?
+            do throws(CLIError) {
+                if try TextFile.isReachable(path) {
+                    former = try PEMFile.certificates(at: path, option: "the former certificate")
+                        .first
+                }
+            } catch {
+                throw CommandFailure(
+                    failure: error.failure,
+                    cause: error.cause,
+                    fix:
+                        "a renewal keeps its member ID: give --member-id, or delete a founder's file"
+                )
+            }
             let founder = NodeConfiguration.Member(name: name, peer: nil).id
-            let id = memberID ?? former.flatMap { PeerTLS.members(of: $0).first } ?? founder
+            let id = former.flatMap { PeerTLS.members(of: $0).first } ?? founder
             return PeerTLS.uri(of: id)
         }
     }

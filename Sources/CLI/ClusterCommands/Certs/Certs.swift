@@ -139,7 +139,7 @@ struct Certs: ParsableCommand {
             into files: inout CertificateFiles
         ) throws -> [Row] {
             let folder = "nodes/\(node.name)"
-            let uri = node.uri(renewing: "\(location.directory)/\(folder)/peer.pem")
+            let uri = try node.uri(renewing: "\(location.directory)/\(folder)/peer.pem")
             let uses: [(String, StoredAuthority, CertificateAuthority.Purpose)] = [
                 ("peer", peerCA, .peer(hosts: node.hosts, uri: uri)),
                 ("server", clientCA, .server(hosts: node.hosts)),

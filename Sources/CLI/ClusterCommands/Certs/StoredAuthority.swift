@@ -28,7 +28,13 @@ struct StoredAuthority {
     init(_ role: AuthorityRole, in directory: String) throws(CommandFailure) {
         self.role = role
         let (path, keyPath) = ("\(directory)/\(role.stem).pem", "\(directory)/\(role.stem).key")
-        guard FileManager.default.fileExists(atPath: path) else {
+        let isReachable: Bool
+        do {
+            isReachable = try TextFile.isReachable(path)
+        } catch {
+            throw CommandFailure(error)
+        }
+        guard isReachable else {
             throw CommandFailure(
                 failure: "there is no \(role.rawValue) CA in \(directory)",
                 cause: "\(path) does not exist or cannot be reached",

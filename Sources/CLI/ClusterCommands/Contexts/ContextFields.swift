@@ -1,5 +1,6 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletFiles
 import MartletUserInput
 import FoundationEssentials
 
@@ -59,7 +60,6 @@ struct ContextFields: ParsableArguments {
         to context: inout Context,
         in store: ContextStore
     ) throws(CLIError) {
-        let directory = FileManager.default.currentDirectoryPath
         // The addresses of a single protocol would take precedence.
         if given[.endpoints]?.isEmpty == false {
             for service in Service.allCases { context[service.contextField] = nil }
@@ -67,8 +67,10 @@ struct ContextFields: ParsableArguments {
         for field in Context.Field.allCases {
             guard var text = given[field] else { continue }
             if field.isPath, !text.isEmpty {
-                text = store.absolute(text, from: directory)
-                if !FileManager.default.isReadableFile(atPath: text) {
+                text = try store.absolute(text)
+                do throws(FileError) {
+                    try FileSystem.checkAccess(to: text)
+                } catch {
                     Output.warn("--\(field.rawValue) \(text) does not exist or is not readable")
                 }
             }

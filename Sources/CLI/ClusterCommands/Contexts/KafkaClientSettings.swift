@@ -98,7 +98,7 @@ struct KafkaClientSettings {
         // For librdkafka, `probe` means the system's authorities.
         if authority?.value != "probe" { try setPEM(.cacert, from: authority) }
         if fields[.cacert] == nil, contents[.cacert] == nil {
-            fields[.cacert] = Self.systemAuthorities
+            fields[.cacert] = try Self.systemAuthorities()
         }
         let certificate = try file.take(
             "ssl.certificate.location",
@@ -112,11 +112,12 @@ struct KafkaClientSettings {
     }
 
     /// Red Hat has a bundle, and the other distributions a hashed directory.
-    private static var systemAuthorities: String {
+    private static func systemAuthorities() throws(CLIError) -> String {
         let files = [
             ProcessInfo.processInfo.environment["SSL_CERT_FILE"] ?? "", "/etc/pki/tls/cert.pem",
         ]
-        return files.first { FileManager.default.fileExists(atPath: $0) } ?? "/etc/ssl/certs"
+        for file in files where try TextFile.isReachable(file) { return file }
+        return "/etc/ssl/certs"
     }
 
     private mutating func setPEM(_ field: Context.Field, from entry: Entry?) throws(CLIError) {
@@ -140,7 +141,7 @@ struct KafkaClientSettings {
         }
         // Kafka starts at the working directory, but a downloaded folder has its files side by side.
         var location = ContextStore().absolute(entry.value, from: ".")
-        if !FileManager.default.fileExists(atPath: location) {
+        if try !TextFile.isReachable(location) {
             location = ContextStore().absolute(entry.value, from: FilePath(path).directory)
         }
         try KeyStoreConversion.requirePEM(at: location, for: field, namedBy: entry)

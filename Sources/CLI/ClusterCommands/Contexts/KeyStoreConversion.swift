@@ -14,7 +14,7 @@ enum KeyStoreConversion {
         for field: Context.Field,
         namedBy entry: PropertiesFile.Entry
     ) throws(CLIError) {
-        guard !TextFile.isSpecial(path) else { return }
+        guard try !TextFile.isSpecial(path) else { return }
         let bytes = try TextFile.bytes(path)
         let text = TextFile.decode(bytes)
         func convert(_ cause: String, _ command: String, _ options: String) -> CLIError {

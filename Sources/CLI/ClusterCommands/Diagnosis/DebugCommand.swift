@@ -4,6 +4,7 @@ import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletDoctor
+import MartletFiles
 import MartletUserInput
 
 struct DebugCommand: ParsableCommand {
@@ -33,8 +34,7 @@ struct DebugCommand: ParsableCommand {
         @OptionGroup(title: "Connection") var admin: AdminOptions
 
         func run() async throws {
-            var status = stat()
-            if let file, lstat(file, &status) == 0 { throw Self.unwritable(file, EEXIST) }
+            if let file { try Self.requireAbsent(file) }
             let target = try admin.target()
             let bundle: DebugBundle
             do {
@@ -64,14 +64,20 @@ struct DebugCommand: ParsableCommand {
             }
         }
 
+        private static func requireAbsent(_ path: String) throws(CommandFailure) {
+            do throws(FileError) {
+                if try FileSystem.status(of: path, followsLinks: false) == nil { return }
+            } catch {
+                throw unwritable(path, error.code)
+            }
+            throw unwritable(path, EEXIST)
+        }
+
         private static func create(_ path: String, _ contents: ByteSlice) throws(CommandFailure) {
-            let file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-            guard file >= 0 else { throw unwritable(path, errno) }
-            defer { close(file) }
-            guard Output.write(contents.array, to: file), fsync(file) == 0 else {
-                let failure = unwritable(path, errno)
-                unlink(path)
-                throw failure
+            do throws(FileError) {
+                try FileSystem.create(path, contents: contents.array, permissions: 0o600)
+            } catch {
+                throw unwritable(path, error.code)
             }
         }
 

@@ -1,8 +1,8 @@
 import MartletBytes
 import MartletCLISupport
 import MartletEnvironment
+import MartletFiles
 import MartletNode
-import Glibc
 import MartletDiagnosticReports
 import MartletDiagnostics
 import MartletDoctor
@@ -23,12 +23,19 @@ struct LocalHostProbe {
     private let directory: String
 
     init(_ path: String) throws(CLIError) {
-        var (existing, status) = (path, stat())
-        while !path.isEmpty, stat(existing, &status) != 0, errno == ENOENT, existing != "." {
-            while existing.count > 1, existing.hasSuffix("/") { existing.removeLast() }
-            existing = FilePath(existing).directory
+        var existing = path
+        var kind: FileStatus.Kind?
+        do throws(FileError) {
+            kind = try FileSystem.status(of: existing)?.kind
+            while kind == nil, !path.isEmpty, existing != "." {
+                while existing.count > 1, existing.hasSuffix("/") { existing.removeLast() }
+                existing = FilePath(existing).directory
+                kind = try FileSystem.status(of: existing)?.kind
+            }
+        } catch {
+            guard error.isUnreachable else { throw CLIError(reading: error) }
         }
-        guard status.st_mode & S_IFMT == S_IFDIR else {
+        guard kind == .directory else {
             throw CLIError(
                 failure: "cannot use '\(path)' as --data-dir",
                 cause: "it is not a directory, or a directory above it is not accessible",
@@ -54,7 +61,14 @@ struct LocalHostProbe {
 
     private var fileSystemProblem: Verdict? {
         let fix = "use a local ext4 or XFS file system; see docs/operations/system-requirements.md"
-        return switch RiskyFileSystem(of: directory) {
+        let risk: RiskyFileSystem?
+        do {
+            risk = try RiskyFileSystem(of: directory)
+        } catch {
+            let finding = "cannot tell the file system of \(directory): \(error.complaint.cause)"
+            return Verdict(.warning, finding, fix: error.complaint.fix)
+        }
+        return switch risk {
         case .memory(let name):
             Verdict(
                 .warning,

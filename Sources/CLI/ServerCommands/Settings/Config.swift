@@ -28,7 +28,7 @@ struct Config: ParsableCommand {
             let settings = try Output.usage(settings.load)
             show(settings.rows)
             do throws(CLIError) {
-                warn(try settings.nodeConfiguration(available: .ofThisProcess).warnings)
+                warn(try settings.nodeConfiguration(available: .ofThisProcess()).warnings)
             } catch {
                 warn(settings.warnings)
                 // Looking up the defaults needs no complete configuration.

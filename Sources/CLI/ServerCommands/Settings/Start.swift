@@ -26,7 +26,7 @@ struct Start: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try Output.usage { () throws(CLIError) in
-            try settings.load().nodeConfiguration(available: .ofThisProcess)
+            try settings.load().nodeConfiguration(available: .ofThisProcess())
         }
         do {
             try await Server.run([configuration]) { nodes in

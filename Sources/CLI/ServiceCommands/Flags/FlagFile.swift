@@ -1,12 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletFiles
 import MartletFlagModel
 import MartletUserInput
 import MartletYAML
-
-#if canImport(Glibc)
-import Glibc
-#endif
 
 /// Reads a flag definition from a JSON or YAML file, as flagd does.
 enum FlagFile {
@@ -31,24 +28,18 @@ enum FlagFile {
 
     /// An indented definition can be larger than `TextFile` allows.
     private static func contents(of path: String) throws(CLIError) -> [UInt8] {
-        func unreadable(_ cause: String) -> CLIError {
-            CLIError(
+        let bytes: [UInt8]
+        do throws(FileError) {
+            let source = path == "-" ? "/dev/stdin" : path
+            bytes = try FileSystem.read(source, bytesMax: FlagLimits.sourceBytesMax)
+        } catch {
+            let excess = "it is larger than \(FlagLimits.sourceBytesMax) bytes"
+            throw CLIError(
                 failure: "cannot read \(path)",
-                cause: cause,
+                cause: error.isTooLarge ? excess : error.reason,
                 fix: "check that this is the right file"
             )
         }
-        guard let file = fopen(path == "-" ? "/dev/stdin" : path, "r") else {
-            throw unreadable(String(cString: strerror(errno)))
-        }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: FlagLimits.sourceBytesMax + 1)
-        let count = fread(&bytes, 1, bytes.count, file)
-        guard ferror(file) == 0 else { throw unreadable(String(cString: strerror(errno))) }
-        guard count <= FlagLimits.sourceBytesMax else {
-            throw unreadable("it is larger than \(FlagLimits.sourceBytesMax) bytes")
-        }
-        bytes.removeLast(bytes.count - count)
         let isUTF16 = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
         return isUTF16 ? Array(TextFile.decode(bytes).utf8) : bytes
     }

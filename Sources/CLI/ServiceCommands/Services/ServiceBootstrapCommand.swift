@@ -155,9 +155,9 @@ struct ServiceBootstrapCommand: ParsableCommand {
             nodeID: id ?? service ?? kind.rawValue,
             servers: servers
         )
-        bootstrap.authorityFile = tls.cacert.map(Self.absolute)
+        bootstrap.authorityFile = try tls.cacert.map(Self.absolute)
         if let cert = tls.cert, let key = tls.key {
-            bootstrap.clientFiles = (Self.absolute(cert), Self.absolute(key))
+            bootstrap.clientFiles = try (Self.absolute(cert), Self.absolute(key))
         }
         switch kind {
         case .envoy:
@@ -213,7 +213,7 @@ struct ServiceBootstrapCommand: ParsableCommand {
     }
 
     /// The client may be started in another directory.
-    private static func absolute(_ path: String) -> String {
-        ContextStore().absolute(path, from: FileManager.default.currentDirectoryPath)
+    private static func absolute(_ path: String) throws(CLIError) -> String {
+        try ContextStore().absolute(path)
     }
 }

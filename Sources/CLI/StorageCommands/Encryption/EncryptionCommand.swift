@@ -130,7 +130,7 @@ struct EncryptionCommand: AsyncParsableCommand {
         )
     }
 
-    /// Replaces the keyring file; any failure leaves the old one in place.
+    /// Replaces the keyring file; a failure leaves the old one or the new one in place.
     private static func update(
         _ directory: String,
         from old: WrappingKeySource,
@@ -157,7 +157,10 @@ struct EncryptionCommand: AsyncParsableCommand {
             do throws(DataDirectoryError) {
                 try lock.replace(with: file.text)
             } catch {
-                throw error.complaint
+                var failure = error.complaint
+                failure.fix +=
+                    "; keep both keys until 'martlet encryption status' shows which applies"
+                throw new == nil ? error.complaint : failure
             }
             return UnlockedKeys(keyring: keyring, file: file)
         } catch {

@@ -19,14 +19,37 @@ final class SnapshotFile {
         case etcd(EtcdSnapshot)
     }
 
+    /// Adapts the file to the readers, whose callback cannot throw.
+    private final class Source {
+        let disk: SystemDisk
+        let file: FileID
+
+        /// The first read that failed. The readers took it for the file's end, so their result is void.
+        private(set) var failure: DiskError?
+
+        init(_ file: FileID, on disk: SystemDisk) { (self.file, self.disk) = (file, disk) }
+
+        func read(at offset: Int, count: Int) -> ByteSlice {
+            guard failure == nil else { return .empty }
+            do throws(DiskError) {
+                return ByteSlice(try disk.read(file, at: offset, count: count))
+            } catch {
+                failure = error
+                return .empty
+            }
+        }
+
+        /// Throws if a read has failed.
+        func check() throws(DiskError) { if let failure { throw failure } }
+    }
+
     /// The bytes that are read at once, and the items of an etcd snapshot that are added at once.
     private static let bytesReadAtOnce = 1 << 20
     private static let itemsAddedAtOnce = 256
 
     let byteCount: Int
     private let path: String
-    private let disk: SystemDisk
-    private let file: FileID
+    private let source: Source
     private let content: Content
 
     /// The file's digest, which identifies its content.
@@ -46,10 +69,10 @@ final class SnapshotFile {
             file = try disk.open(location.name, .read)
             byteCount = try disk.size(of: file)
         } catch {
-            throw CLIError(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
+            throw Self.invalid(error, path)
         }
-        // A failed read looks like a truncated file, which the readers reject.
-        let read = { ByteSlice((try? disk.read(file, at: $0, count: $1)) ?? []) }
+        let source = Source(file, on: disk)
+        let read = source.read
         do {
             if read(0, KeyspaceFile.magic.count) != KeyspaceFile.magic,
                 try EtcdSnapshot.recognizes(read)
@@ -58,24 +81,25 @@ final class SnapshotFile {
             } else {
                 content = .martlet(try KeyspaceFileReader(byteCount: byteCount, read: read))
             }
+            try source.check()
         } catch {
-            disk.close(file)
-            throw Self.invalid(error, path)
+            throw Self.invalid(source.failure ?? error, path)
         }
-        (self.path, self.disk, self.file, self.byteCount) = (path, disk, file, byteCount)
+        (self.path, self.source, self.byteCount) = (path, source, byteCount)
     }
-
-    deinit { disk.close(file) }
 
     /// Reads the whole keyspace into memory.
     func keyspace() throws(CLIError) -> Keyspace {
         do {
+            let keyspace: Keyspace
             switch content {
-            case .martlet(var reader): return try reader.keyspace()
-            case .etcd(let snapshot): return try Self.assemble(snapshot)
+            case .martlet(var reader): keyspace = try reader.keyspace()
+            case .etcd(let snapshot): keyspace = try Self.assemble(snapshot)
             }
+            try source.check()
+            return keyspace
         } catch {
-            throw Self.invalid(error, path)
+            throw Self.invalid(source.failure ?? error, path)
         }
     }
 
@@ -84,8 +108,9 @@ final class SnapshotFile {
         do {
             guard case .etcd(var snapshot) = content else {
                 for offset in stride(from: 0, to: byteCount, by: Self.bytesReadAtOnce) {
-                    let bytes = try disk.read(file, at: offset, count: Self.bytesReadAtOnce)
-                    try await importer.write(ByteSlice(bytes))
+                    let bytes = source.read(at: offset, count: Self.bytesReadAtOnce)
+                    try source.check()
+                    try await importer.write(bytes)
                     Progress.update("importing \(path): \(offset >> 20) MiB")
                 }
                 return
@@ -95,10 +120,11 @@ final class SnapshotFile {
                 guard case .version(let version) = item else { continue }
                 Progress.update("importing \(path): revision \(version.revision)")
             }
+            try source.check()
         } catch {
             guard error is KeyspaceFileError || error is EtcdSnapshotError || error is DiskError
             else { throw error }
-            throw CommandFailure(Self.invalid(error, path))
+            throw CommandFailure(Self.invalid(source.failure ?? error, path))
         }
     }
 
@@ -143,6 +169,9 @@ final class SnapshotFile {
     }
 
     static func invalid(_ error: any Error, _ path: String) -> CLIError {
+        if error is DiskError {
+            return CLIError(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
+        }
         var cause = "\(error)"
         var fix = "use another copy, or save a new one: martlet snapshot save FILE"
         if case ImportError.invalid(let reason) = error {

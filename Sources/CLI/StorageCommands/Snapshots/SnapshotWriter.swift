@@ -1,5 +1,6 @@
 import MartletCLISupport
 import MartletDigests
+import MartletFiles
 import MartletNodeSettings
 import MartletBytes
 import MartletEnvironment
@@ -72,7 +73,7 @@ final class SnapshotWriter {
     func abandon() {
         disk.close(file)
         // It may have been renamed already.
-        _ = try? disk.delete(Self.partial(location))
+        FileSystem.discard(path + ".part")
     }
 
     private static func unwritable(_ path: String, _ error: DiskError) -> CLIError {

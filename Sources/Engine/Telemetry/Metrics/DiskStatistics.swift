@@ -1,6 +1,4 @@
-#if canImport(Glibc)
-import Glibc
-#endif
+internal import MartletFiles
 
 /// The file system that a path is on.
 public struct DiskStatistics: Sendable, Equatable {
@@ -9,13 +7,12 @@ public struct DiskStatistics: Sendable, Equatable {
     /// Without what only the superuser may fill.
     public let usableBytes: UInt64
 
-    /// Nil if there is no such path.
+    /// Nil if the size is unknown, which reports show as such.
     ///
     /// Takes as long as the file system does, which may be long.
     public init?(of path: String) {
-        var statistics = statvfs()
-        guard statvfs(path, &statistics) == 0 else { return nil }
-        totalBytes = UInt64(statistics.f_blocks) * UInt64(statistics.f_frsize)
-        usableBytes = UInt64(statistics.f_bavail) * UInt64(statistics.f_frsize)
+        guard let space = try? FileSystem.space(at: path) else { return nil }
+        totalBytes = UInt64(space.totalBytes)
+        usableBytes = UInt64(space.availableBytes)
     }
 }

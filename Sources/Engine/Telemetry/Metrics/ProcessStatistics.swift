@@ -1,3 +1,5 @@
+internal import MartletFiles
+
 #if canImport(Glibc)
 import Glibc
 #endif
@@ -9,8 +11,8 @@ public struct ProcessStatistics {
     var virtualBytes: UInt64?
     var startSeconds: Double?
 
-    /// What one file of /proc may hold; these are a line or a few.
-    private static let fileBytesMax = 16 * 1024
+    /// `/proc/stat` has a line for each processor.
+    private static let fileBytesMax = 16 << 20
 
     /// From `stat`: fields 14 and 15 are the time in user and system, 22 the start after the boot,
     /// 23 and 24 the memory (proc(5)), and from the boot time.
@@ -43,17 +45,13 @@ public struct ProcessStatistics {
     /// When the machine was started: it never changes.
     private static let bootSeconds: UInt64? = {
         // The line `btime` stands behind one for each processor and the long one of interrupts.
-        let lines = text(of: "/proc/stat", bytesMax: 1 << 20).split(separator: "\n")
+        let lines = text(of: "/proc/stat").split(separator: "\n")
         return lines.first { $0.hasPrefix("btime ") }.flatMap { UInt64($0.dropFirst(6)) }
     }()
 
-    /// Counted by name; the listing has one of its own open meanwhile, and two names for folders.
+    /// Without the descriptor that the listing itself needs.
     public static var openFileCount: UInt64? {
-        guard let folder = opendir("/proc/self/fd") else { return nil }
-        defer { closedir(folder) }
-        var count: UInt64 = 0
-        while readdir(folder) != nil { count += 1 }
-        return count >= 3 ? count - 3 : nil
+        (try? FileSystem.list("/proc/self/fd")).map { UInt64($0.dropFirst().count) }
     }
 
     /// The soft limit (getrlimit(2)).
@@ -65,12 +63,8 @@ public struct ProcessStatistics {
         return UInt64(limit.rlim_cur)
     }
 
-    private static func text(of path: String, bytesMax: Int = fileBytesMax) -> String {
-        guard let file = fopen(path, "r") else { return "" }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: bytesMax)
-        let count = fread(&bytes, 1, bytes.count, file)
-        return String(decoding: bytes.prefix(count), as: UTF8.self)
+    private static func text(of path: String) -> String {
+        (try? FileSystem.textIfPresent(path, bytesMax: fileBytesMax)) ?? ""
     }
 }
 

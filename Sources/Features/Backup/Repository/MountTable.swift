@@ -1,4 +1,4 @@
-internal import FoundationEssentials
+public import MartletFiles
 
 /// What a machine's mounts say about a directory that has never held a backup.
 public struct MountTable: Sendable {
@@ -13,18 +13,29 @@ public struct MountTable: Sendable {
         case missing(String)
     }
 
+    /// The mount table of a large container host has a few megabytes.
+    private static let bytesMax = 256 << 20
+
     /// Both have the format of fstab(5).
     let mounted: String
     let declared: String
 
     /// Judges a store's location by this machine's tables.
-    public static func verdict(at location: String) -> Verdict {
+    public static func verdict(at location: String) throws(FileError) -> Verdict {
         guard location.firstRange(of: "://") == nil else { return .plausible }
-        func read(_ path: String) -> String {
-            String(decoding: (try? Data(contentsOf: URL(filePath: path))) ?? Data(), as: UTF8.self)
+        func read(_ path: String) throws(FileError) -> String {
+            do throws(FileError) {
+                return String(
+                    decoding: try FileSystem.read(path, bytesMax: bytesMax),
+                    as: UTF8.self
+                )
+            } catch {
+                guard error.isUnreachable else { throw error }
+                return ""
+            }
         }
-        return MountTable(mounted: read("/proc/self/mounts"), declared: read("/etc/fstab"))
-            .verdict(for: URL(filePath: location).resolvingSymlinksInPath().path)
+        return try MountTable(mounted: read("/proc/self/mounts"), declared: read("/etc/fstab"))
+            .verdict(for: FileSystem.resolve(location))
     }
 
     /// `directory` is absolute and has no symbolic links.

@@ -46,8 +46,8 @@ struct StoreGuard {
     }
 
     /// Judges a location that has no identity yet, and returns the warnings.
-    private func checkMount() throws(BackupError) -> [String] {
-        switch MountTable.verdict(at: repository.location) {
+    private func checkMount() throws -> [String] {
+        switch try MountTable.verdict(at: repository.location) {
         case .plausible: return []
         case .onRoot:
             log.tell(

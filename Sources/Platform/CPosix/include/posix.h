@@ -7,8 +7,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
-/* The variadic calls that Swift cannot make. All return -1 and set errno on failure. */
-int martlet_open(const char *path, int flags, mode_t mode);
+/* The calls that Swift does not import. Those with a result return -1 and set errno on failure. */
 
 /* Syncs the whole file system that the descriptor is on. */
 int martlet_sync_all(int descriptor);

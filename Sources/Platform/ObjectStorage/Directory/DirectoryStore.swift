@@ -1,6 +1,7 @@
 public import MartletBytes
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletFiles
 
 /// An `ObjectStore` in which each object is a file, at its key below one directory.
 ///
@@ -29,27 +30,32 @@ public struct DirectoryStore: ObjectStore {
     public func get(_ key: String, range: Range<Int>?) async throws(ObjectStoreError) -> ByteSlice {
         try await BlockingIO.run { () throws(ObjectStoreError) in
             guard let (folders, name) = try locate(key),
-                let file = try folders.last.open(name, O_RDONLY, tolerating: [ENOENT, ELOOP]),
-                let status = try file.status(), status.isRegularFile
+                let file = try folders.last.open(name, .read, tolerating: [ENOENT, ELOOP])
             else { throw .notFound(key, in: root) }
-            let range = range ?? 0..<status.st_size
+            let status = try checked { () throws(FileError) in try file.status() }
+            guard status.kind == .regular else { throw .notFound(key, in: root) }
+            let range = range ?? 0..<status.byteCount
             guard range.lowerBound >= 0 else { throw .invalidRange(range, of: key) }
             try ObjectLimits.checkRead(of: range.count, from: key)
-            guard range.upperBound <= status.st_size, let bytes = try file.read(range) else {
-                throw .invalidRange(range, of: key)
+            guard range.upperBound <= status.byteCount else { throw .invalidRange(range, of: key) }
+            let bytes = try checked { () throws(FileError) in
+                try file.read(at: range.lowerBound, count: range.count)
             }
-            return bytes
+            guard bytes.count == range.count else { throw .invalidRange(range, of: key) }
+            return ByteSlice(bytes)
         }
     }
 
     public func head(_ key: String) async throws(ObjectStoreError) -> ObjectInfo? {
         try await BlockingIO.run { () throws(ObjectStoreError) in
-            guard let (folders, name) = try locate(key),
-                let status = try folders.last.status(of: name), status.isRegularFile
-            else { return nil }
+            guard let (folders, name) = try locate(key) else { return nil }
+            let status = try checked { () throws(FileError) in
+                try folders.last.status(ofEntry: name)
+            }
+            guard let status, status.kind == .regular else { return nil }
             return ObjectInfo(
                 key: key,
-                size: status.st_size,
+                size: status.byteCount,
                 modifiedMilliseconds: status.modifiedMilliseconds
             )
         }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MartletBytes
+internal import MartletFiles
 
 /// A temporary file beside an object's final name, which `commit` syncs and renames.
 struct DirectoryUpload: MultipartUpload {
@@ -19,7 +20,7 @@ struct DirectoryUpload: MultipartUpload {
             guard let folders = try FolderPath.create(components, below: root),
                 let file = try folders.last.open(
                     temporaryName,
-                    O_WRONLY | O_CREAT | O_EXCL,
+                    .create(permissions: 0o660),
                     tolerating: [ENOENT, EEXIST]
                 )
             else { continue }
@@ -27,7 +28,7 @@ struct DirectoryUpload: MultipartUpload {
             self.file = file
             return
         }
-        throw ObjectStoreError(errno: ENOENT, "create", "\(root)/\(key)")
+        throw ObjectStoreError(FileError("create", "\(root)/\(key)", code: ENOENT))
     }
 
     /// The name of the object that a temporary file is for, or nil if `name` is not one of ours.
@@ -50,14 +51,15 @@ struct DirectoryUpload: MultipartUpload {
     func abort() async { try? await BlockingIO.run { discard() } }
 
     func write(_ bytes: ByteSlice, at offset: Int) throws(ObjectStoreError) {
-        try file.write(bytes, at: offset)
+        try bytes.withUnsafeBytes { buffer in
+            Result { () throws(FileError) in try file.write(buffer, at: offset) }
+        }.mapError { ObjectStoreError($0) }.get()
     }
 
     func commit() throws(ObjectStoreError) {
-        try file.sync()
-        let folder = folders.last.descriptor
-        guard renameat(folder, temporaryName, folder, name) == 0 else {
-            throw ObjectStoreError(errno: errno, "publish", file.path)
+        try checked { () throws(FileError) in
+            try file.sync()
+            try folders.last.renameEntry(temporaryName, to: name)
         }
         try folders.sync()
     }

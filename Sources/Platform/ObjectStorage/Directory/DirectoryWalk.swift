@@ -1,6 +1,6 @@
-internal import FoundationEssentials
 internal import Glibc
 internal import MartletBytes
+internal import MartletFiles
 
 /// Visits the regular files below a store's root in key order, without following symbolic links.
 struct DirectoryWalk {
@@ -31,24 +31,27 @@ struct DirectoryWalk {
         _ visit: (Entry) throws(ObjectStoreError) -> Bool
     ) throws(ObjectStoreError) -> Bool {
         let after = ByteSlice(after ?? "")
-        var entries: [(order: ByteSlice, name: String, status: stat)] = []
+        var entries: [(order: ByteSlice, name: String, status: FileStatus)] = []
         for name in try names(in: folder) where name.utf8.starts(with: partial.utf8) {
             // "0" follows "/", so this bounds the name itself and every key below it.
-            guard ByteSlice(path + name + "0") > after, let status = try folder.status(of: name)
-            else { continue }
-            entries.append((ByteSlice(path + name + (status.isFolder ? "/" : "")), name, status))
+            guard ByteSlice(path + name + "0") > after else { continue }
+            let status = try checked { () throws(FileError) in try folder.status(ofEntry: name) }
+            guard let status else { continue }
+            let suffix = status.kind == .directory ? "/" : ""
+            entries.append((ByteSlice(path + name + suffix), name, status))
         }
         for (order, name, status) in entries.sorted(by: { $0.order < $1.order }) {
-            if status.isRegularFile, order > after {
+            if status.kind == .regular, order > after {
                 let entry = Entry(
                     folder: path,
                     name: name,
-                    size: status.st_size,
+                    size: status.byteCount,
                     modifiedMilliseconds: status.modifiedMilliseconds
                 )
                 guard try visit(entry) else { return false }
-            } else if status.isFolder, path + name != "lost+found", ObjectKey.isValid(path + name),
-                let child = try folder.open(name, O_RDONLY | O_DIRECTORY, tolerating: [ENOENT])
+            } else if status.kind == .directory, path + name != "lost+found",
+                ObjectKey.isValid(path + name),
+                let child = try folder.open(name, .directory, tolerating: [ENOENT])
             {
                 guard try walk(child, at: order.text, startingWith: "", visit) else { return false }
             }
@@ -57,15 +60,9 @@ struct DirectoryWalk {
     }
 
     private func names(in folder: OpenFile) throws(ObjectStoreError) -> [String] {
-        do {
-            return try FileManager.default.contentsOfDirectory(atPath: folder.path)
-        } catch {
-            let code = ((error as? CocoaError)?.underlying as? POSIXError)?.code.rawValue ?? EIO
-            // A concurrent deletion removes a folder with its last object.
-            guard code == ENOENT || (error as? CocoaError)?.code == .fileReadNoSuchFile else {
-                throw ObjectStoreError(errno: code, "list", folder.path)
-            }
-            return []
+        // A concurrent deletion removes a folder with its last object.
+        try checked(tolerating: [ENOENT]) { () throws(FileError) in try FileSystem.list(folder.path)
         }
+            ?? []
     }
 }

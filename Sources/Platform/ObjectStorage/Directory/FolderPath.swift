@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletFiles
 
 /// The open folders from a store's root down to the folder of one object.
 struct FolderPath: Sendable {
@@ -30,10 +31,9 @@ struct FolderPath: Sendable {
     {
         var path = FolderPath(root: try createRoot(root))
         for name in names {
-            if mkdirat(path.last.descriptor, name, 0o770) != 0, case let code = errno,
-                code != EEXIST, code != ENOENT
-            {
-                throw ObjectStoreError(errno: code, "create", "\(path.last.path)/\(name)")
+            let folder = path.last
+            try checked { () throws(FileError) in
+                try folder.createDirectory(name, permissions: 0o770)
             }
             guard try path.descend(name, tolerating: [ENOENT]) else { return nil }
         }
@@ -44,12 +44,14 @@ struct FolderPath: Sendable {
         if let folder = try OpenFile.folder(at: path) { return folder }
         let slash = path.utf8.dropLast().lastIndex(of: UInt8(ascii: "/"))
         let parentPath = slash.map { String(decoding: path.utf8[...$0], as: UTF8.self) } ?? "."
-        guard parentPath != path else { throw ObjectStoreError(errno: ENOENT, "open", path) }
-        let parent = try createRoot(parentPath)
-        if mkdir(path, 0o770) != 0, case let code = errno, code != EEXIST {
-            throw ObjectStoreError(errno: code, "create", path)
+        guard parentPath != path else {
+            throw ObjectStoreError(FileError("open", path, code: ENOENT))
         }
-        try parent.sync()
+        let parent = try createRoot(parentPath)
+        try checked { () throws(FileError) in
+            try FileSystem.createDirectory(path, permissions: 0o770)
+            try parent.sync()
+        }
         guard let folder = try OpenFile.folder(at: path) else {
             throw ObjectStoreError(.misconfigured, "\(path) is a dangling symbolic link")
         }
@@ -62,7 +64,7 @@ struct FolderPath: Sendable {
     )
         throws(ObjectStoreError) -> Bool
     {
-        guard let child = try last.open(name, O_RDONLY | O_DIRECTORY, tolerating: tolerated) else {
+        guard let child = try last.open(name, .directory, tolerating: tolerated) else {
             return false
         }
         ancestors.append((last, name))
@@ -72,8 +74,10 @@ struct FolderPath: Sendable {
 
     /// Syncs every folder, because another writer may have created one without having synced it yet.
     func sync() throws(ObjectStoreError) {
-        try last.sync()
-        for (folder, _) in ancestors.reversed() { try folder.sync() }
+        try checked { () throws(FileError) in
+            try last.sync()
+            for (folder, _) in ancestors.reversed() { try folder.sync() }
+        }
     }
 
     /// Removes the entry `name` of the last folder, then the folders that have become empty.
@@ -81,14 +85,13 @@ struct FolderPath: Sendable {
     /// Returns false if there is no such file.
     @discardableResult
     func remove(_ name: String) throws(ObjectStoreError) -> Bool {
-        if unlinkat(last.descriptor, name, 0) != 0, case let code = errno {
-            if code == ENOENT || code == EISDIR { return false }
-            throw ObjectStoreError(errno: code, "delete", "\(last.path)/\(name)")
+        try checked { () throws(FileError) -> Bool in
+            guard try last.removeFile(name) else { return false }
+            try last.sync()
+            for (folder, child) in ancestors.reversed() {
+                guard folder.discardDirectory(child) else { break }
+            }
+            return true
         }
-        try last.sync()
-        for (folder, child) in ancestors.reversed() {
-            guard unlinkat(folder.descriptor, child, AT_REMOVEDIR) == 0 else { break }
-        }
-        return true
     }
 }

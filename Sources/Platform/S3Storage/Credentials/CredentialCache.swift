@@ -77,7 +77,7 @@ actor CredentialCache {
             return Entry(credentials: credentials, renewal: .distantFuture)
         case .file(let file, let initial):
             // A pipe can be read only once, and a file may be half written.
-            let fresh = TextFile.isSpecial(file.path) ? nil : try? file.read()
+            let fresh = try? TextFile.isSpecial(file.path) ? nil : file.read()
             let credentials = fresh ?? entry?.credentials ?? initial
             return Entry(credentials: credentials, renewal: now() + Self.fileSeconds)
         case .webIdentity(let identity, let transport):

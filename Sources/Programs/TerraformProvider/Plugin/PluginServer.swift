@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Glibc
+import MartletFiles
 import MartletGRPCServer
 import NIOCore
 import NIOPosix
@@ -18,12 +19,9 @@ struct PluginServer: Sendable {
 
     func run() async throws {
         // Only the user can enter the directory, which protects the socket if TLS is off.
-        let suffix = String(UInt64.random(in: 0...UInt64.max), radix: 16)
-        let directory = "\(handshake.temporaryDirectory)/martlet-\(suffix)"
-        guard mkdir(directory, 0o700) == 0 else {
-            throw IOError(errnoCode: errno, reason: "cannot create \(directory)")
-        }
-        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let prefix = "\(handshake.temporaryDirectory)/martlet-"
+        let directory = try FileSystem.createPrivateDirectory(prefix: prefix)
+        defer { FileSystem.discardTree(directory) }
         let host = getppid()
         let listener = try await listen(at: directory + "/socket")
         print(handshake.line(socket: directory + "/socket"))

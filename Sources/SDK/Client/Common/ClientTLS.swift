@@ -70,7 +70,7 @@ public struct ClientTLS: Sendable {
                 configuration.certificateChain = try Self.certificates(in: certificate)
                     .map { .certificate($0) }
                 configuration.privateKey = try Self.reading("the private key in '\(key)'") {
-                    .privateKey(try NIOSSLPrivateKey(file: key, format: .pem))
+                    .privateKey(try ClientTrust.privateKey(in: key))
                 }
             }
             return configuration
@@ -78,7 +78,7 @@ public struct ClientTLS: Sendable {
     }
 
     private static func certificates(in path: String) throws(MartletError) -> [NIOSSLCertificate] {
-        try reading("the certificates in '\(path)'") { try NIOSSLCertificate.fromPEMFile(path) }
+        try reading("the certificates in '\(path)'") { try ClientTrust.certificates(in: path) }
     }
 
     private static func reading<Value>(

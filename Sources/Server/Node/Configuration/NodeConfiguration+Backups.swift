@@ -14,10 +14,12 @@ extension NodeConfiguration {
             oldKeyFiles: oldBackupKeyFiles,
             dataDirectory: dataDirectory
         )
-        let reserve = backupStore.isShared ? 0 : DiskLayout(self, shardCount: 1).reserveBytes
+        let reserve = try backupStore.isShared ? 0 : DiskLayout(self, shardCount: 1).reserveBytes
         return BackupJobs.Options(
             BackupRepository(try backupStore.open()) { [dataDirectory] in
-                guard reserve > 0, let disk = DiskStatistics(of: dataDirectory) else { return .max }
+                guard reserve > 0 else { return .max }
+                // Space that cannot be measured may be the reserve.
+                guard let disk = DiskStatistics(of: dataDirectory) else { return 0 }
                 // Rejected producers resume only at an eighth above the reserve.
                 return Int(clamping: disk.usableBytes) - reserve - reserve / 8
             },

@@ -1,6 +1,6 @@
-internal import MartletNodeSettings
-internal import MartletSystemEnvironment
-internal import MartletTelemetry
+internal import MartletFiles
+public import MartletNodeSettings
+public import MartletSystemEnvironment
 
 /// The resources that decide how many shards a new data directory gets by default.
 struct ShardCapacity {
@@ -32,31 +32,27 @@ struct ShardCapacity {
 
 extension NodeConfiguration {
     /// The shards to ask the data directory for; the process's `nodeCount` nodes share its resources.
-    func shardRequest(nodeCount: Int) -> ShardRequest {
+    func shardRequest(nodeCount: Int) throws(CLIError) -> ShardRequest {
         // More shards are a newer format, which an older version could not open after a rollback.
         if holdsFeatureLevel { return .automatic(1) }
         if let shardCount { return .exactly(shardCount) }
-        let limits = ResourceLimits.read()
+        let (limits, diskBytes) = (try ResourceLimits.ofThisProcess(), try fileSystemBytes())
         let capacity = ShardCapacity(
             cpuCount: limits.cpuCount / nodeCount,
             memoryBytes: min(memory.limit.bytes, limits.memoryBytes / nodeCount),
             descriptorLimit: Descriptors.budget.limit,
-            diskBytes: diskBytes
+            diskBytes: diskBytes > 0 ? diskBytes : nil
         )
         return .automatic(capacity.shardCount)
     }
+}
 
-    /// The size of the file system that the data directory is on, or will be created on.
-    private var diskBytes: Int? {
-        var path = dataDirectory[...]
-        while let slash = path.lastIndex(of: "/"), DiskStatistics(of: String(path)) == nil {
-            guard slash > path.startIndex else { return Self.size(of: "/") }
-            path = path[..<slash]
+extension ResourceLimits {
+    public static func ofThisProcess() throws(CLIError) -> ResourceLimits {
+        do throws(FileError) {
+            return try read()
+        } catch {
+            throw CLIError(reading: error)
         }
-        return Self.size(of: DiskStatistics(of: String(path)) == nil ? "." : String(path))
-    }
-
-    private static func size(of path: String) -> Int? {
-        DiskStatistics(of: path).flatMap { $0.totalBytes > 0 ? Int(clamping: $0.totalBytes) : nil }
     }
 }

@@ -52,7 +52,8 @@ struct VaultTokenRenewal {
         }
         return Task {
             var renewal = Self(settings, log: log, board: board)
-            if let file, TextFile.isSpecial(file) {
+            // If the file cannot be inspected now, each renewal reports what reading it says.
+            if let file, (try? TextFile.isSpecial(file)) == true {
                 return renewal.warn(
                     "cannot renew the Vault token",
                     "\(file) can be read only once",

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 public import MartletEncryption
+internal import MartletFiles
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
 
@@ -102,10 +103,14 @@ public struct WrappingKey: Sendable {
     }
 
     private static func check(_ path: String, isOutside directory: String) throws(CLIError) {
-        func components(_ path: String) -> [String] {
-            URL(filePath: path).absoluteURL.resolvingSymlinksInPath().pathComponents
+        func components(_ path: String) throws(CLIError) -> [Substring] {
+            do throws(FileError) {
+                return try FileSystem.resolve(path).split(separator: "/")
+            } catch {
+                throw CLIError(reading: error)
+            }
         }
-        guard components(path).starts(with: components(directory)) else { return }
+        guard try components(path).starts(with: components(directory)) else { return }
         throw CLIError(
             failure: "the key file \(path) is inside the data directory",
             cause: "anyone with a copy of the directory could decrypt it",

@@ -16,7 +16,7 @@ extension NodeConfiguration {
         board: ConditionBoard
     ) -> DiagnosticsService {
         let syncs = storage.shards.map(\.storage.syncs)
-        let reserveBytes = DiskLayout(self, shardCount: syncs.count).reserveBytes
+        let reserveBytes = storage.shards[0].layout.reserveBytes
         let process: @Sendable () -> TrafficSample.Process = { [dataDirectory] in
             TrafficSample.Process(
                 cpuUs: UInt64(clamping: clock()),

@@ -31,10 +31,10 @@ struct KeyWatch: Sendable {
     private func check(_ source: WrappingKeySource) async throws(CLIError) {
         switch source {
         case .file(let path):
-            if !TextFile.isSpecial(path) { _ = try await UnlockedKeys.forNode(node) }
+            if try !TextFile.isSpecial(path) { _ = try await UnlockedKeys.forNode(node) }
         case .vault(let settings):
-            if case .token(let file?) = settings.auth, TextFile.isSpecial(file) { return }
-            if let file = settings.caFile, TextFile.isSpecial(file) { return }
+            if case .token(let file?) = settings.auth, try TextFile.isSpecial(file) { return }
+            if let file = settings.caFile, try TextFile.isSpecial(file) { return }
             try await VaultClient(settings).requireUnsealed()
         }
     }

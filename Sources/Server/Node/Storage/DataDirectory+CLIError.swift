@@ -22,7 +22,7 @@ extension DataDirectory {
                 keys: keys
             )
             let log = configuration.log.open(node: configuration.name)
-            for warning in directory.warnings { log.tell(warning) }
+            for warning in try directory.warnings() { log.tell(warning) }
             return directory
         } catch {
             throw error.complaint
@@ -30,25 +30,25 @@ extension DataDirectory {
     }
 
     /// What does not stop the node, but suggests that this is not the directory the operator meant.
-    private var warnings: [LogRecord] {
+    private func warnings() throws(DataDirectoryError) -> [LogRecord] {
         var warnings: [LogRecord] = []
         func warn(_ message: String, _ fields: LogRecord.Field...) {
             warnings.append(LogRecord(.warn, message, fields))
         }
-        if let found = ForeignData.find(in: path) {
+        if let found = try ForeignData.find(in: path) {
             warn(
                 "the data directory also holds another system's data, which is not served",
                 .text("system", found.system),
                 .text("found", found.marker)
             )
         }
-        if hasLostShards, shards.shardCount == 1 {
+        if try hasLostShards(), shards.shardCount == 1 {
             warn(
-                "the data directory was used before but has no shard-0 directory; starting without data",
+                "the data directory was used before but has no shard-0 directory",
                 .text("path", path)
             )
         }
-        switch RiskyFileSystem(of: path) {
+        switch try RiskyFileSystem(of: path) {
         case .memory(let name):
             warn(
                 "the data directory is in memory and will not survive a reboot",

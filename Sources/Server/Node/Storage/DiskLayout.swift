@@ -1,9 +1,9 @@
+internal import MartletFiles
 internal import MartletNodeSettings
 internal import MartletGroups
 internal import MartletJournal
 internal import MartletSegments
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// The storage settings that depend on the size of the data directory's file system.
 struct DiskLayout: Sendable {
@@ -21,9 +21,9 @@ struct DiskLayout: Sendable {
     private static let segmentsPerReserve = 4
     private static let segmentBytesMin = 1 << 20
 
-    init(_ configuration: NodeConfiguration, shardCount: Int) {
+    init(_ configuration: NodeConfiguration, shardCount: Int) throws(CLIError) {
         let fileBytesMax = JournalSettings().fileBytes
-        let total = Int(clamping: DiskStatistics(of: configuration.dataDirectory)?.totalBytes ?? 0)
+        let total = try configuration.fileSystemBytes()
         // Some file systems, such as ramfs, report no size.
         guard total > 0 else {
             reserveBytes = 0
@@ -49,5 +49,22 @@ struct DiskLayout: Sendable {
             byteCount: ShardSettings.segmentFloorBytes(reserveBytes: reserveBytes),
             fileSuffix: ".log"
         )
+    }
+}
+
+extension NodeConfiguration {
+    /// The size of the file system that the data directory is on, or will be created on; zero if it has none.
+    func fileSystemBytes() throws(CLIError) -> Int {
+        do throws(FileError) {
+            var path = try FileSystem.resolve(dataDirectory)
+            while try FileSystem.statusIfReachable(of: path) == nil,
+                let slash = path.utf8.dropLast().lastIndex(of: UInt8(ascii: "/"))
+            {
+                path = String(decoding: path.utf8[...slash], as: UTF8.self)
+            }
+            return try FileSystem.space(at: path).totalBytes
+        } catch {
+            throw CLIError(reading: error)
+        }
     }
 }

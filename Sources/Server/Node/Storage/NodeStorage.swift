@@ -12,9 +12,7 @@ struct NodeStorage: Sendable {
     /// Indexed by shard.
     let shards: [RecoveredStorage]
     let resources: NodeResources
-
-    /// Nil for a single shard, which has no other journal to disagree with.
-    let watermarks: JournalWatermarks?
+    let watermarks: JournalWatermarks
 
     /// Recovers the shards in parallel, and adds new ones if the configuration asks for more.
     static func recover(
@@ -31,8 +29,8 @@ struct NodeStorage: Sendable {
             cipher: cipher,
             map: recorded,
             shardCount: count,
-            layout: DiskLayout(configuration, shardCount: count),
-            watermarks: count > 1 ? try openWatermarks(in: directory, log: log) : nil
+            layout: try DiskLayout(configuration, shardCount: count),
+            watermarks: try openWatermarks(in: directory, log: log)
         )
         var shards = try await recover(0..<recorded.count, by: plan)
         if count > recorded.count {

@@ -1,6 +1,6 @@
-internal import Glibc
 internal import MartletEncryption
 internal import MartletEnvironment
+internal import MartletFiles
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
@@ -36,9 +36,8 @@ struct RecordWorkers: Sendable {
         return ticket != nil
     }
 
-    /// Milliseconds since 1970, rounded up to a second.
+    /// Milliseconds since 1970, rounded up to a second; nil if unknown.
     private static func modificationTime(of path: String) -> Int64? {
-        var status = stat()
-        return stat(path, &status) == 0 ? (Int64(status.st_mtim.tv_sec) + 1) * 1_000 : nil
+        (try? FileSystem.status(of: path)).map { ($0.modifiedMilliseconds / 1_000 + 1) * 1_000 }
     }
 }

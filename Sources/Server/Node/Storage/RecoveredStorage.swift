@@ -100,7 +100,7 @@ struct RecoveredStorage: Sendable {
         let snapshots = IOThread<SnapshotThread<GroupsDisk>?>(name: "snapshots-\(id)") { nil }
         let seeds = id == .home ? seeds(of: plan.configuration) : []
         let commits = SystemDisk.IOClass.commit { job in snapshots.submit { _ in job() } }
-        let ledger = ExtentLedger(plan.extentPolicy(of: id))
+        let ledger = ExtentLedger(try plan.extentPolicy(of: id))
         // In parallel, because one waits for the disk while the other decodes.
         async let scanning = journal.open {
             try scanJournal(of: id, by: plan, as: commits, ledger, into: &$0)

@@ -1,5 +1,5 @@
-internal import Glibc
 public import MartletEncryption
+internal import MartletFiles
 internal import MartletGroups
 public import MartletJournal
 public import MartletModel
@@ -21,7 +21,7 @@ struct RecoveryPlan: Sendable {
     /// The number of shards that will run, which divide the node's budgets.
     let shardCount: Int
     let layout: DiskLayout
-    let watermarks: JournalWatermarks?
+    let watermarks: JournalWatermarks
     let scheduler = DiskScheduler()
 
     /// Whether damaged data is tolerated.
@@ -33,31 +33,37 @@ struct RecoveryPlan: Sendable {
     }
 
     /// Records do not stay in a journal on a separate volume, which is not sized for them.
-    func extentPolicy(of shard: ShardID) -> ExtentPolicy {
-        func device(of folder: String) -> dev_t? {
-            var status = stat()
-            let existing = [folder, "shard-\(shard)", ""]
-                .first { stat("\(directory.path)/\($0)", &status) == 0 }
-            return existing == nil ? nil : status.st_dev
+    func extentPolicy(of shard: ShardID) throws(FileError) -> ExtentPolicy {
+        func device(of folder: String) throws(FileError) -> UInt64? {
+            for path in [folder, "shard-\(shard)", ""] {
+                if let status = try FileSystem.status(of: "\(directory.path)/\(path)") {
+                    return status.device
+                }
+            }
+            return nil
         }
         var policy = ExtentPolicy()
-        if device(of: shard.journalFolder) != device(of: shard.groupsFolder) {
+        if try device(of: shard.journalFolder) != device(of: shard.groupsFolder) {
             policy.payloadBytesMin = .max
         }
         return policy
     }
 
-    /// Checks that a journal that was just scanned fits the other shards' journals.
+    /// Checks that a journal that was just scanned fits its watermark and the other shards' journals.
     func checkJournal(
         of shard: ShardID,
         durableBatch: UInt64,
         groups: [GroupID],
         isDamaged: Bool
     ) throws(CLIError) {
-        guard let watermark = watermarks?.watermark(of: shard), map.count > 1 else { return }
+        // Peers notice what the only journal of a node has lost.
+        guard map.count > 1 || !hasPeers else { return }
+        let watermark = watermarks.watermark(of: shard)
         try checkOwner(of: groups, in: shard.journalFolder, is: shard)
         // Coordinators may be on the home shard whatever their IDs, so only the control group identifies it.
-        if shard == .home, !isDamaged, groups.allSatisfy({ $0 > .lastReserved }), !groups.isEmpty {
+        if map.count > 1, shard == .home, !isDamaged, groups.allSatisfy({ $0 > .lastReserved }),
+            !groups.isEmpty
+        {
             throw mismatch(
                 shard.journalFolder,
                 "it lacks the control group, so it is another shard's"

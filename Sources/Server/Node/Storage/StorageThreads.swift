@@ -15,7 +15,7 @@ struct StorageThreads: Sendable {
     private let snapshots: IOThread<SnapshotThread<GroupsDisk>?>
     private let shard: ShardID
     private let concurrentSaves: Int
-    private let watermarks: JournalWatermarks?
+    private let watermarks: JournalWatermarks
     private let scheduler: DiskScheduler
     private let clock = SystemClock()
 
@@ -51,7 +51,7 @@ struct StorageThreads: Sendable {
                     mailbox.post(.storage(completion))
                 }
             }
-            watermarks?.record(thread.durableBatchNumber, of: shard, at: clock.now)
+            watermarks.record(thread.durableBatchNumber, of: shard, at: clock.now)
             // Nobody waits now: the file that the journal will roll to can be made ready. Behind much that
             // was written more is to come, and gains little by it.
             guard thread.writtenByteCount - start < Self.bytesWrittenInHaste else { return }
@@ -117,7 +117,7 @@ struct StorageThreads: Sendable {
     /// Nobody has written for a while: from now on damage to the last batch is known as damage.
     func seal(for mailbox: ShardMailbox) {
         journal.submit { thread in
-            watermarks?.flush()
+            watermarks.flush()
             guard let completion = thread?.seal() else { return }
             mailbox.post(.storage(completion))
         }

@@ -26,7 +26,7 @@ extension NodeConfiguration {
         for addresses: [Address],
         log: Log
     ) throws(CLIError) {
-        if access(files.certificate, F_OK) == 0, access(files.key, F_OK) == 0 {
+        if try TextFile.isReachable(files.certificate), try TextFile.isReachable(files.key) {
             let chain = try PEMFile.certificates(
                 at: files.certificate,
                 option: "the self-signed certificate"

@@ -1,5 +1,5 @@
+internal import MartletFiles
 public import MartletNodeSettings
-internal import Glibc
 internal import MartletPKI
 public import NIOSSL
 
@@ -225,25 +225,15 @@ public struct PEMFile {
     }
 
     private static func read(_ path: String, option: String) throws(CLIError) -> [UInt8] {
-        func unreadable(_ cause: String) -> CLIError {
-            CLIError(
+        do throws(FileError) {
+            return try FileSystem.read(path, bytesMax: bytesMax)
+        } catch {
+            throw CLIError(
                 failure: "cannot read \(option) \(path)",
-                cause: cause,
+                cause: error.isTooLarge
+                    ? "the file is larger than \(bytesMax >> 20) MiB" : error.reason,
                 fix: "check the path and its permissions: ls -ld \(path)"
             )
         }
-        guard let file = fopen(path, "re") else {
-            throw unreadable(String(cString: strerror(errno)))
-        }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: 64 << 10)
-        while bytes.count <= bytesMax {
-            let count = fread(&chunk, 1, chunk.count, file)
-            guard ferror(file) == 0 else { throw unreadable(String(cString: strerror(errno))) }
-            guard count > 0 else { return bytes }
-            bytes += chunk.prefix(count)
-        }
-        throw unreadable("the file is larger than \(bytesMax >> 20) MiB")
     }
 }

@@ -1,3 +1,4 @@
+internal import MartletFiles
 internal import MartletNodeSettings
 internal import MartletDiagnosticReports
 internal import FoundationEssentials
@@ -22,10 +23,12 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
     private let load: @Sendable () throws(CLIError) -> Contents
 
     /// The state of the files at the last poll, and when they were last read.
-    private var polled: [FileStamp?]
-    private var read: [FileStamp?]
+    ///
+    /// It changes when a file is written, renamed over or made readable, or a link on its path is swapped.
+    private var polled: [FileStatus?]
+    private var read: [FileStatus?]
 
-    /// When a certificate that was rejected as not yet valid becomes valid.
+    /// When to read rejected files again although they have not changed.
     private var retryTime: time_t?
 
     init(
@@ -34,7 +37,7 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
     ) throws(CLIError) {
         self.paths = paths
         self.load = load
-        read = paths.map(FileStamp.init)
+        read = try paths.map(TextFile.status)
         polled = read
         contents = try load()
     }
@@ -54,17 +57,35 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
     /// The delay skips files that are half written, and a certificate whose key is about to follow.
     /// Returns nil if there is nothing new to report.
     mutating func poll(isForced: Bool, now: time_t) -> Outcome? {
-        let stamps = paths.map(FileStamp.init)
+        let stamps: [FileStatus?]
+        do throws(CLIError) {
+            stamps = try paths.map(TextFile.status)
+        } catch {
+            // Whether the files have changed is unknown, so they are read once they can be inspected.
+            read = []
+            return reject(error)
+        }
         let isSettled = stamps == polled
         polled = stamps
-        let isDue = stamps != read || retryTime.map { $0 <= now } ?? false
+        let hasChanged = stamps != read
+        let isDue = hasChanged || retryTime.map { $0 <= now } ?? false
         // A pipe was consumed at the start, and opening it again could block.
-        guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.isStream == true })
+        guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.kind == .other })
         else { return nil }
         read = stamps
         let outcome = reload(now: now)
-        rejection = if case .rejected(let error) = outcome { error } else { nil }
-        return outcome
+        guard case .rejected(let error) = outcome else {
+            rejection = nil
+            return outcome
+        }
+        if isForced || hasChanged { rejection = nil }
+        return reject(error)
+    }
+
+    /// Returns nil if the same problem was the last to be reported.
+    private mutating func reject(_ error: CLIError) -> Outcome? {
+        defer { rejection = error }
+        return rejection?.description == error.description ? nil : .rejected(error)
     }
 
     private mutating func reload(now: time_t) -> Outcome? {
@@ -73,6 +94,8 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
         do {
             fresh = try load()
         } catch {
+            // A failed read says nothing about the contents, which may not change again.
+            retryTime = now
             return .rejected(error)
         }
         guard fresh != contents else { return nil }
@@ -133,21 +156,4 @@ struct Revocations: PEMContents {
     let lists: [RevocationList]
 
     var deciding: [NIOSSLCertificate] { [] }
-}
-
-/// Changes when a file is written, renamed over or made readable, or a symlink on its path is swapped.
-private struct FileStamp: Equatable {
-    private let fields: [Int]
-    let isStream: Bool
-
-    init?(_ path: String) {
-        var status = stat()
-        guard stat(path, &status) == 0 else { return nil }
-        fields = [
-            Int(truncatingIfNeeded: status.st_dev), Int(truncatingIfNeeded: status.st_ino),
-            status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec,
-            status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
-        ]
-        isStream = ![S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
-    }
 }
