@@ -63,9 +63,9 @@ class FileFaults:
         """Fail nothing, but count in `calls` those that could have one of `faults`."""
         self._begin(faults, first=_NEVER)
 
-    def fail_call(self, number, fault, persistent=False):
-        """Fail the `number`th call from now on that can have `fault`; if `persistent`, all later ones too."""
-        self._begin([fault], first=number, last=_NEVER if persistent else number)
+    def fail_call(self, number, *faults, persistent=False):
+        """Fail the `number`th call from now on that can have one of `faults`, or also all later ones."""
+        self._begin(faults, first=number, last=_NEVER if persistent else number)
 
     def fail_at_random(self, seed, rate, faults=FAULTS):
         """Fail each call with the probability `rate`, with one of the `faults` that it can have."""
