@@ -63,8 +63,9 @@ extension Controller {
         if let throttle = change.throttle, case .refused(let refusal) = throttleCopies(throttle) {
             return .refused(refusal)
         }
+        let voterLimit = image.controlVoterLimit
         image.clusterSettings = settings
         if change.removed.contains(InternalSetting.deletionPause) { image.endTopicPauses() }
-        return .clusterConfigured
+        return image.controlVoterLimit == voterLimit ? .clusterConfigured : .members
     }
 }

@@ -90,6 +90,11 @@ public enum ClusterRecord: Sendable, Equatable {
     /// The reconciler exchanges control voters.
     case controlVotersChosen([NodeID])
 
+    /// A change of the cluster settings that includes `ControlVoters.setting`, with the members that are down.
+    ///
+    /// It has a kind of its own, so that a version that would ignore the setting stops instead.
+    case votersConfigured(ClusterConfigChange, down: [NodeID])
+
     case tenancyChanged(TenancyChange)
 
     case cacheChanged(CacheChange)

@@ -16,7 +16,6 @@ public struct Controller: Sendable, Equatable {
     public static let coordinatorsMax = Limits.coordinators
     public static let usersMax = Limits.usersMax
     public static let movesPerBatchMax = Limits.movesPerBatchMax
-    public static let controlVotersMax = Limits.controlVotersMax
 
     public internal(set) var image: MetadataImage
 
@@ -74,6 +73,8 @@ public struct Controller: Sendable, Equatable {
         case .groupConfigured(let change, let removed):
             return configureGroup(change, removing: removed)
         case .clusterConfigured(let change): return configureCluster(change)
+        case .votersConfigured(let change, let down):
+            return apply(.clusterConfigured(change), hints: PlacementHints(down: down))
         case .coordinatorsFounded: return foundCoordinators(hints: hints)
         case .partitionMoved(let topic, let partition, let replicas):
             return movePartition(partition, of: topic, to: replicas)
@@ -102,7 +103,7 @@ public enum MetadataDelta: Sendable, Equatable {
     case keyspace(KeyspaceRecord)
     case keyspaceDropped(KeyspaceRecord)
 
-    /// Who belongs to the cluster, or where a member is reached.
+    /// Who belongs to the cluster, how many of them vote, or where a member is reached.
     case members
 
     /// The topic is new, or has grown: its partitions from that one on are.

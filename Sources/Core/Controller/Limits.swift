@@ -54,12 +54,6 @@ public enum Limits {
     /// Replicas of a coordinator, and of a topic that names no factor, where there are as many nodes.
     static let defaultReplicas = 3
 
-    /// Replicas of a placed keyspace that names no count, where there are as many nodes.
-    static let keyspaceReplicas = 5
-
-    /// Voters of the control group: more would slow every metadata change for little added safety.
-    static let controlVotersMax = 5
-
     /// Moves in one control record.
     static let movesPerBatchMax = 256
 

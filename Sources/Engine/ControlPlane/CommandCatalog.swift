@@ -36,6 +36,7 @@ public struct CommandCatalog: Sendable {
         add([.changeTenancy], since: .tenancy)
         add([.changeCache], since: .services)
         add([.changeTenantAccess], since: .isolation)
+        add([.configureVoters], since: .integrity)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -88,6 +89,7 @@ extension CommandKind {
     public static let throttleCopies = CommandKind(60)
     public static let configureGroup = CommandKind(61)
     public static let configureCluster = CommandKind(62)
+    public static let configureVoters = CommandKind(88)
     public static let changeTenancy = CommandKind(63)
     public static let changeTenantAccess = CommandKind(80)
     public static let changeCache = CommandKind(30)

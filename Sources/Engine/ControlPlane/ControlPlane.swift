@@ -159,6 +159,14 @@ public final class ControlPlane {
         guard cluster.commonLevel >= .lifecycle else {
             return requests.propose(record, for: waiter)
         }
+        if case .clusterConfigured(let change) = record,
+            cluster.image.isVoterLimitChanged(by: change)
+        {
+            let down = cluster.image.members.map(\.id).filter {
+                $0 != engine.context.node && monitor.isSilent($0)
+            }
+            return requests.propose(.votersConfigured(change, down: down), for: waiter)
+        }
         var record = cluster.image.addingCapacities(to: record)
         if record.dependsOnLiveness, cluster.knowsAllNodes, monitor.reachesMajority,
             case let down = monitor.downMembers, !down.isEmpty

@@ -1978,6 +1978,7 @@ components:
         requires_authentication: {type: boolean}
         feature_level: {type: integer}
         nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        tolerated_failures: {type: integer, description: How many more voters can fail before the control group loses its quorum. Groups with fewer replicas tolerate fewer.}
         removed_nodes:
           type: array
           description: Former members that some groups still count.
@@ -2021,7 +2022,8 @@ components:
         down: {type: boolean}
         drained: {type: boolean}
         leaving: {type: boolean}
-        learner: {type: boolean}
+        learner: {type: boolean, description: It was added as a learner and has not been promoted.}
+        voter: {type: boolean, description: "It votes in the control group and the default keyspace. A member that is neither a voter nor a learner is a standby."}
         safe_to_stop: {type: boolean}
         replicas: {type: integer}
         in_sync_replicas: {type: integer}

@@ -109,14 +109,14 @@ def etcdctl_command(cluster, keyspace, node):
     return [*client.wrapper, etcd_program("etcdctl"), *flags]
 
 
-def test_every_member_serves_the_default_keyspace_as_a_voter(cluster):
+def test_every_member_serves_the_default_keyspace(cluster):
     for node in cluster.nodes:
         cluster.etcdctl("put", "member", node.name, node=node)
         assert cluster.etcdctl("get", "member", "--print-value-only", node=node).stdout == node.name + "\n"
         (endpoint,) = json.loads(cluster.etcdctl("endpoint", "status", "-w", "json", node=node).stdout)
-        assert not endpoint["Status"].get("isLearner")
         members = json.loads(cluster.etcdctl("member", "list", "-w", "json", node=node).stdout)["members"]
-        assert [member.get("isLearner", False) for member in members] == [False] * 6
+        (standby,) = (member["name"] for member in members if member.get("isLearner"))
+        assert endpoint["Status"].get("isLearner", False) == (standby == node.name)
         assert node.get("/readyz")[0] == 200
 
 

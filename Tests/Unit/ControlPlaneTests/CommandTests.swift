@@ -125,6 +125,7 @@ import Testing
             )
         ]),
         .controlVotersChosen([NodeID(1), NodeID(2)]),
+        .votersConfigured(ClusterConfigChange(removed: ["control.voters"]), down: [NodeID(2)]),
         .cacheChanged(.joined(NodeID(2))), .cacheChanged(.left(NodeID(2))),
         .cacheChanged(.settled(epoch: 7)),
         .topicDropped("orders"),

@@ -7,19 +7,23 @@ public struct Member: Sendable, Equatable {
     public var peerURLs: [String]
     public var clientURLs: [String]
     public var isLearner: Bool
+    /// Ours alone: a full member that has isLearner only because the cluster has enough voters.
+    public var isStandby: Bool
 
     public init(
         id: UInt64 = 0,
         name: String = "",
         peerURLs: [String] = [],
         clientURLs: [String] = [],
-        isLearner: Bool = false
+        isLearner: Bool = false,
+        isStandby: Bool = false
     ) {
         self.id = id
         self.name = name
         self.peerURLs = peerURLs
         self.clientURLs = clientURLs
         self.isLearner = isLearner
+        self.isStandby = isStandby
     }
 }
 

@@ -37,6 +37,7 @@ extension Cluster {
                     )
                     Output.message("start it:  \(command)")
                 }
+                if let note = member.standbyNote { Output.note(note) }
                 Output.note(NewMember.reminder)
             }
         }
@@ -70,6 +71,7 @@ extension Cluster {
                     try await client.promote(found, until: .now + .seconds(wait), output: output)
                 }
                 output.show(found.result("promoted", true), message: "promoted \(found.label)")
+                if let note = try? await client.member(found.hex).standbyNote { Output.note(note) }
             }
         }
     }

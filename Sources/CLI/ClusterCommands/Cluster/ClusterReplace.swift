@@ -112,7 +112,7 @@ extension Cluster {
                 // A member promoted by an interrupted run may still lack votes in some groups.
                 try await client.promote(
                     member,
-                    isResuming: !member.isLearner,
+                    isResuming: !member.awaitsPromotion,
                     until: deadline,
                     output: output
                 )
@@ -139,7 +139,9 @@ extension Cluster {
                 }
                 try await Task.sleep(for: .milliseconds(250))
             }
-            output.step("promoted \(member.hex); it votes in every group")
+            let isStandby = try await client.member(member.hex).isStandby
+            let result = isStandby ? "it is a standby" : "it votes in every group"
+            output.step("promoted \(member.hex); \(result)")
         }
     }
 }
@@ -165,7 +167,7 @@ struct Replacement {
             return
         }
         old = members.filter { $0.id != new.id }.first(named: name)
-        guard old != nil || new.isLearner || [new].first(named: name) == nil else {
+        guard old != nil || new.awaitsPromotion || [new].first(named: name) == nil else {
             throw CLIError(
                 failure: "\(new.label) is already a voting member at \(url)",
                 cause: "the new node needs its own peer address while the old one is a member",

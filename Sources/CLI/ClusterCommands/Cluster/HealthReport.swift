@@ -71,6 +71,8 @@ struct HealthReport {
             ),
             "status": .text((summary?.status ?? .critical).rawValue),
             "problems": .list(problems.map(\.value)),
+            "voters": .number(Int64(voters.voters)),
+            "tolerated_failures": .number(Int64(max(0, voters.spare))),
             "nodes": .list(nodes.map { value(of: $0) }),
         ]
     }
@@ -81,6 +83,7 @@ struct HealthReport {
             "state": .text(node.isDown ? "down" : "up"),
             "safe_to_stop": .flag(node.groupsAtRisk == 0),
             "groups_at_risk": .number(node.groupsAtRisk), "examples": .texts(node.examples),
+            "voter": .flag(member(node)?.isLearner == false),
         ]
     }
 
@@ -93,6 +96,7 @@ struct HealthReport {
 
     func showText() {
         Output.message(headline)
+        Output.message(voters.summary(among: members.count))
         Table.showSection(CheckResult.heading, problems.flatMap(\.rows))
         Table.showSection(
             ["GROUP", "PROBLEM", "IN-SYNC", "MISSING"],
@@ -110,17 +114,24 @@ struct HealthReport {
             of: health.violationCount
         )
         Table.showSection(
-            ["NODE", "STATE", "SAFE TO STOP", "GROUPS AT RISK"],
+            ["NODE", "STATE", "SAFE TO STOP", "GROUPS AT RISK", "VOTE"],
             nodes.map {
                 [
                     names[$0.id], $0.isDown ? "down" : "up", $0.groupsAtRisk == 0 ? "yes" : "no",
                     $0.groupsAtRisk == 0 ? "-" : Excerpt.text($0.examples, of: $0.groupsAtRisk),
+                    member($0)?.vote ?? "-",
                 ]
             }
         )
     }
 
     private var nodes: [StopSafetySummary] { health.nodes.sorted { names[$0.id] < names[$1.id] } }
+
+    private var voters: VoterCount {
+        VoterCount(members, down: health.nodes.filter(\.isDown).map(\.id))
+    }
+
+    private func member(_ node: StopSafetySummary) -> Member? { members.first { $0.id == node.id } }
 
     private var headline: String {
         let source = names[health.source]

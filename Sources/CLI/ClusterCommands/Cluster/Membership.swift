@@ -2,6 +2,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletUserInput
 import MartletController
+import MartletDoctor
 import MartletEtcdWire
 import MartletKeyspaceModel
 
@@ -42,6 +43,20 @@ struct NewMember {
 extension Member {
     var label: String { name.isEmpty ? "member \(hex)" : "\(name) (\(hex))" }
 
+    /// Its part in the control group and the `default` keyspace.
+    var vote: String { isStandby ? "standby" : isLearner ? "learner" : "voter" }
+
+    /// Whether it was added as a learner and has not been promoted.
+    var awaitsPromotion: Bool { isLearner && !isStandby }
+
+    /// What to tell an operator who expects a standby to vote; nil for other members.
+    var standbyNote: String? {
+        guard isStandby else { return nil }
+        return
+            "\(label) is a standby: it serves clients and holds replicas, but the control group has "
+            + "enough voters; see the cluster setting \(ControlVoters.setting)"
+    }
+
     /// The advertised etcd address.
     ///
     /// Nil if the member has never started.
@@ -75,6 +90,16 @@ extension [Member] {
             cause: "the members are \(map(\.label).joined(separator: ", "))",
             fix: "martlet cluster status"
         )
+    }
+}
+
+extension VoterCount {
+    /// One line for people, about a cluster of `members`.
+    func summary(among members: Int) -> String {
+        let margin =
+            spare < 0 ? "is lost" : "survives \(Count.of(spare, "more failure"))"
+        return "voters: \(voters) of \(Count.of(members, "member")); "
+            + "the control group's quorum \(margin)"
     }
 }
 

@@ -91,29 +91,6 @@ extension MetadataImage {
             && (group.assignedCount != nil) == move.isManual
     }
 
-    /// Keeps the control voters at five, or all voting members, after the members have changed.
-    mutating func updateControlVoters(down: [NodeID]) {
-        guard let current = placement?.controlVoters else { return }
-        let voting = votingMembers
-        guard voting.count > Limits.controlVotersMax else {
-            placement?.controlVoters = voting
-            return
-        }
-        let topology = Topology(self, down: down)
-        let policy = PlacementPolicy(replicas: Limits.controlVotersMax)
-        var placer = ReplicaPlacer(.keyspace, self, topology, hints: PlacementHints())
-        let chosen = placer.fill(
-            .control,
-            current.filter(voting.contains),
-            by: GroupRule(.keyspace, policy, in: topology)
-        )
-        // Leaving members make up the number if too few are staying.
-        let voters = (chosen + voting.filter { !chosen.contains($0) }).prefix(
-            Limits.controlVotersMax
-        )
-        placement?.controlVoters = voters.sorted()
-    }
-
     /// Nil if the policy can be met with the current members.
     func problem(with policy: PlacementPolicy, for kind: GroupKind) -> PlacementProblem? {
         guard isPlacementEnabled else { return .notEnabled }

@@ -48,7 +48,8 @@ final class GroupRule {
                 kind,
                 policy.replicas,
                 nodeCount: eligible.count,
-                clusterSize: clusterSize
+                clusterSize: clusterSize,
+                voterLimit: topology.voterLimit
             )
         var rackSizes = [Int](repeating: 0, count: nodes.count)
         for node in eligible where nodes[node].liveness != .dead {
@@ -62,14 +63,16 @@ final class GroupRule {
         _ kind: GroupKind,
         _ requested: Int?,
         nodeCount: Int,
-        clusterSize: Int
+        clusterSize: Int,
+        voterLimit: Int
     ) -> Int {
         switch requested {
         // A Raft group of two survives no failure, whereas a Kafka partition with two replicas survives one.
         case 2?: nodeCount >= 3 ? 3 : 2
         case let count?: count
-        case nil where kind == .keyspace && nodeCount >= Limits.keyspaceReplicas:
-            Limits.keyspaceReplicas
+        case nil where kind == .keyspace && nodeCount >= voterLimit: voterLimit
+        case nil where kind == .keyspace && nodeCount >= ControlVoters.countDefault:
+            ControlVoters.countDefault
         case nil: max(1, min(Limits.defaultReplicas, clusterSize))
         }
     }

@@ -63,7 +63,7 @@ extension MetadataImage {
     public func needsPlacement(_ keyspace: KeyspaceRecord) -> Bool {
         isPlacementEnabled && keyspace.group != .defaultKeyspace
             && (keyspace.policy != PlacementPolicy()
-                || members.count { !$0.isLearner } > Limits.controlVotersMax)
+                || members.count { !$0.isLearner } > controlVoterLimit)
     }
 
     /// A group's name for operators, such as `orders/3`, `keyspace jobs` or `coordinator 2`.

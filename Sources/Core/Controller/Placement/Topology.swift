@@ -38,6 +38,9 @@ struct Topology {
     /// By node.
     let regions: [String]
 
+    /// See `MetadataImage.controlVoterLimit`.
+    let voterLimit: Int
+
     /// A member that has not started counts as down.
     init(_ image: MetadataImage, down: [NodeID] = [], dead: [NodeID] = []) {
         var zones: [[String]: Int] = [:]
@@ -69,6 +72,7 @@ struct Topology {
             )
         }
         self.nodes = nodes
+        voterLimit = image.controlVoterLimit
     }
 
     /// Nil for a node that is not a member.

@@ -119,16 +119,17 @@ public struct PlacementPlanner {
         return moves
     }
 
-    /// The control voters follow the rules of a keyspace with five replicas, but are not balanced.
+    /// The control voters follow the rules of a keyspace with as many replicas, but are not balanced.
     private mutating func controlVoters() -> [NodeID]? {
-        guard image.votingMembers.count > Limits.controlVotersMax else { return nil }
+        let limit = image.controlVoterLimit
+        guard image.votingMembers.count > limit else { return nil }
         let assignment = Assignment(.keyspace, topology, room: topology.nodes.map { _ in .max })
         assignment.add(
             ReplicatedGroup(group: .control, founders: image.controlVoters),
-            rules.rule(.keyspace, PlacementPolicy(replicas: Limits.controlVotersMax))
+            rules.rule(.keyspace, PlacementPolicy(replicas: limit))
         )
         RepairPass(assignment).run()
         let voters = assignment.move(of: 0)?.move.to.sorted()
-        return voters?.count == Limits.controlVotersMax ? voters : nil
+        return voters?.count == limit ? voters : nil
     }
 }

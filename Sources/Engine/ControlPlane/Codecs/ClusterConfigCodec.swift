@@ -10,13 +10,13 @@ enum ClusterConfigCodec {
         if let throttle = change.throttle { ControlRecordCodec.encode(throttle, into: &writer) }
     }
 
-    static func record(from reader: inout ByteReader) throws(DecodeError) -> ClusterRecord {
+    static func change(from reader: inout ByteReader) throws(DecodeError) -> ClusterConfigChange {
         var change = ClusterConfigChange()
         change.settings = try ControlRecordCodec.settings(from: &reader)
         change.removed = try ControlRecordCodec.names(from: &reader)
         if try reader.byte() != 0 {
             change.throttle = try ControlRecordCodec.throttle(from: &reader)
         }
-        return .clusterConfigured(change)
+        return change
     }
 }

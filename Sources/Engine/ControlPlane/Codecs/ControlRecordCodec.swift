@@ -26,6 +26,7 @@ enum ControlRecordCodec {
         case .topicConfigured: .configureTopic
         case .groupConfigured: .configureGroup
         case .clusterConfigured: .configureCluster
+        case .votersConfigured: .configureVoters
         case .coordinatorsFounded: .foundCoordinators
         case .partitionMoved: .movePartition
         case .moveConcluded: .concludeMove
@@ -82,6 +83,9 @@ enum ControlRecordCodec {
             GroupConfigCodec.encode(change, into: &writer)
             encode(removed, into: &writer)
         case .clusterConfigured(let change): ClusterConfigCodec.encode(change, into: &writer)
+        case .votersConfigured(let change, let down):
+            ClusterConfigCodec.encode(change, into: &writer)
+            encode(founders: down, into: &writer)
         case .coordinatorsFounded: break
         case .partitionMoved(let topic, let partition, let replicas):
             writer.lengthPrefixed(ByteSlice(topic))
@@ -148,7 +152,11 @@ enum ControlRecordCodec {
                 removed: try names(from: &reader)
             )
         case .configureGroup: return try GroupConfigCodec.record(from: &reader)
-        case .configureCluster: return try ClusterConfigCodec.record(from: &reader)
+        case .configureCluster:
+            return .clusterConfigured(try ClusterConfigCodec.change(from: &reader))
+        case .configureVoters:
+            let change = try ClusterConfigCodec.change(from: &reader)
+            return .votersConfigured(change, down: try founders(from: &reader))
         case .foundCoordinators: return .coordinatorsFounded
         case .movePartition:
             return .partitionMoved(

@@ -78,6 +78,7 @@ private struct ClusterView: Encodable {
     let requiresAuthentication: Bool
     let featureLevel: Int
     let nodes: [NodeView]
+    let toleratedFailures: Int
     let removedNodes: [RemovedNode]
     let groups: Int64
     let leaderless: Int64
@@ -90,9 +91,13 @@ private struct ClusterView: Encodable {
         id = report.id.hex
         requiresAuthentication = image.tenancy.requiresAuthentication
         featureLevel = Int(report.level)
+        let voters = image.controlVoters.map(\.number)
+        let up = health.nodes.count { voters.contains($0.id) && !$0.isDown }
+        toleratedFailures = max(0, up - (voters.count / 2 + 1))
         nodes = report.members.map { member in
             NodeView(
                 member,
+                isVoter: voters.contains(member.id.number),
                 report.nodes.first { $0.id == member.id.number } ?? NodeSummary(),
                 health.nodes.first { $0.id == member.id.number } ?? StopSafetySummary()
             )
@@ -132,13 +137,15 @@ private struct NodeView: Encodable {
     let drained: Bool
     let leaving: Bool
     let learner: Bool
+    let voter: Bool
     let safeToStop: Bool
     let replicas: Int64
     let inSyncReplicas: Int64
     let peerUrls: [String]
     let clientUrls: [String]
 
-    init(_ member: ClusterMember, _ node: NodeSummary, _ safety: StopSafetySummary) {
+    init(_ member: ClusterMember, isVoter: Bool, _ node: NodeSummary, _ safety: StopSafetySummary) {
+        voter = isVoter
         (id, name, learner) = (member.id.number.hex, member.name, member.isLearner)
         (peerUrls, clientUrls) = (member.peerURLs, member.clientURLs)
         brokerId = node.broker > 0 ? node.broker : nil

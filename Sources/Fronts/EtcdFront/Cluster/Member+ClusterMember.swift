@@ -1,15 +1,19 @@
+internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 
 extension Member {
-    init(_ member: ClusterMember) {
+    /// etcd's clients count every member but the learners as a voter, so a standby is listed as a learner.
+    init(_ member: ClusterMember, in image: MetadataImage?) {
+        let isStandby = image?.isStandby(member.id) == true
         self.init(
             id: member.id.number,
             name: member.name,
             peerURLs: member.peerURLs,
             clientURLs: member.clientURLs,
-            isLearner: member.isLearner
+            isLearner: member.isLearner || isStandby,
+            isStandby: isStandby
         )
     }
 }

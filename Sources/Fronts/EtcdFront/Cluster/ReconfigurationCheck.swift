@@ -53,7 +53,7 @@ struct ReconfigurationCheck {
         guard !request.isLearner || !request.isReplacement else { return nil }
         let voting = image.controlVoters
         // A member beyond the control voters changes no quorum, and may be the spare that a repair needs.
-        guard !image.isPlacementEnabled || voting.count < Controller.controlVotersMax else {
+        guard !image.isPlacementEnabled || voting.count < image.controlVoterLimit else {
             return nil
         }
         if !request.isLearner {

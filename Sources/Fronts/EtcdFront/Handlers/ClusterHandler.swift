@@ -150,8 +150,11 @@ final class ClusterHandler: CallHandler {
 
     private func promote(_ id: NodeID, halted: [GroupID], _ call: Call) {
         if let error = check.error(promoting: id, halted: halted) { return calls.fail(call, error) }
-        // A client repeats the call to keep waiting.
-        if check.isBeingPromoted(id) { return awaitVotes(of: id, call) }
+        // A client repeats the call to keep waiting. Tools that promote every listed learner would retry
+        // a standby forever, or remove it, if that failed.
+        if check.isBeingPromoted(id) || context.shard.metadata?.isStandby(id) == true {
+            return awaitVotes(of: id, call)
+        }
         propose(call, .memberPromoted(id), about: id)
     }
 
@@ -204,7 +207,9 @@ final class ClusterHandler: CallHandler {
         let header = calls.header(call, revision: 0)
         let all = context.members
         let local = all.first { $0.id == context.shard.node }
-        let members = (hosts[call.id]?.rewriting(all, local: local) ?? all).map { Member($0) }
+        let members = (hosts[call.id]?.rewriting(all, local: local) ?? all).map {
+            Member($0, in: context.shard.metadata)
+        }
         switch call.method {
         case .memberList: calls.reply(call, MemberListResponse(header: header, members: members))
         case .memberAdd:

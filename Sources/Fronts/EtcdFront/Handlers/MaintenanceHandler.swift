@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
@@ -72,8 +73,10 @@ final class MaintenanceHandler: CallHandler {
         let size = Int64(max(1, machine.keyspace.byteCount))
         var errors = status.leader == nil ? [ErrorMapping.noLeader.message] : []
         errors += machine.keyspace.alarms.members.map(\.text)
+        let header = calls.header(call)
+        let isStandby = context.shard.metadata?.isStandby(NodeID(header.memberID)) == true
         let response = StatusResponse(
-            header: calls.header(call),
+            header: header,
             version: ServerVersion.etcd,
             dbSize: size,
             leader: status.leader?.number ?? 0,
@@ -82,7 +85,7 @@ final class MaintenanceHandler: CallHandler {
             raftAppliedIndex: status.appliedIndex.number,
             errors: errors,
             dbSizeInUse: size,
-            isLearner: calls.isOnLearner(call),
+            isLearner: calls.isOnLearner(call) || isStandby,
             storageVersion: ServerVersion.storage,
             dbSizeQuota: context.shard.quotaBytes.map { Int64($0) } ?? -1,
             downgradeInfo: DowngradeInfo()

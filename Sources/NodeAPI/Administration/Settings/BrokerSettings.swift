@@ -10,7 +10,8 @@ extension ClusterSetting {
 
     /// The feature level below which a node would ignore the setting.
     public var level: FeatureLevel {
-        Self.ofBroker.contains { $0.name == name } || name.hasPrefix("log.local.")
+        if name == ControlVoters.setting { return .integrity }
+        return Self.ofBroker.contains { $0.name == name } || name.hasPrefix("log.local.")
             ? .isolation : .lifecycle
     }
 

@@ -60,7 +60,7 @@ public struct ClusterSetting: Sendable {
     /// All settings; those for the same topic setting are in order of precedence.
     public static let all: [ClusterSetting] =
         [partitionCount, replicationFactor, autoCreation, remoteRegion, remoteDeletionDelay]
-        + ofBalancer + ofBroker
+        + ofBalancer + [controlVoters] + ofBroker
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
 
     private static let durations = [

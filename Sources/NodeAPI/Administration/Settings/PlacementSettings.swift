@@ -44,6 +44,19 @@ extension TopicSettingDefinition {
 }
 
 extension ClusterSetting {
+    static let controlVoters = ClusterSetting(
+        name: ControlVoters.setting,
+        kind: .int,
+        defaultValue: "\(ControlVoters.countDefault)",
+        documentation:
+            "The most members that vote in the control group, and in each keyspace without a "
+            + "replica count of its own.",
+        objection: TopicSettingDefinition.oneOf(
+            "\(ControlVoters.countDefault)",
+            "\(ControlVoters.countMax)"
+        )
+    )
+
     /// The settings that the controller reads as `BalancerSettings`.
     static let ofBalancer: [ClusterSetting] = [
         ClusterSetting(

@@ -88,6 +88,7 @@ struct LocalObservation: Sendable {
     private let survey: HealthSurvey?
     private let upgrade: DescribeUpgradeResponse
     private let hasLeader: Bool
+    private let standbys: [NodeID]
 
     init(_ context: FrontContext) {
         let shard = context.shard
@@ -98,12 +99,17 @@ struct LocalObservation: Sendable {
         survey = HealthSurvey(shard, isConnected: context.host.isConnected)
         upgrade = DescribeUpgradeResponse(shard)
         hasLeader = shard.leader(of: .control) != nil
+        standbys = members.map(\.id).filter { shard.metadata?.isStandby($0) == true }
     }
 
     var facts: ClusterFacts {
         var facts = ClusterFacts(MemberListResponse())
         facts.members = members.map {
-            Member(id: $0.id.number, name: $0.name, isLearner: $0.isLearner)
+            Member(
+                id: $0.id.number,
+                name: $0.name,
+                isLearner: $0.isLearner || standbys.contains($0.id)
+            )
         }
         (facts.source, facts.unreachable) = (node.number, unreachable.map(\.number))
         (facts.health, facts.upgrade, facts.hasQuorum) = (survey?.response, upgrade, hasLeader)

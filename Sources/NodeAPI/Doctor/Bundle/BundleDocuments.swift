@@ -9,6 +9,7 @@ struct MemberDocument: Encodable {
     let peerUrls: [String]
     let clientUrls: [String]
     let learner: Bool
+    let voter: Bool
     let down: Bool
     let featureLevel: Int64?
     let supportedLevel: Int64?
@@ -22,7 +23,8 @@ struct MemberDocument: Encodable {
         id = String(member.id, radix: 16)
         peerUrls = member.peerURLs
         clientUrls = member.clientURLs
-        learner = member.isLearner
+        learner = member.isLearner && !member.isStandby
+        voter = !member.isLearner
         down = facts.downMembers.contains { $0.id == member.id }
         let levels = facts.upgrade?.nodes.first { $0.id == member.id }
         featureLevel = levels?.level

@@ -6,8 +6,8 @@ internal import MartletModel
 extension Checks {
     var quorum: Verdict {
         let down = facts.downMembers
-        let voters = facts.members.count { !$0.isLearner }
-        let spare = voters - down.count { !$0.isLearner } - (voters / 2 + 1)
+        let count = VoterCount(facts.members, down: down.map(\.id))
+        let spare = count.spare
         let outage = "\(facts.names(down)) \(down.count == 1 ? "is" : "are") down"
         let hasLeader = facts.health.map { health in
             !health.unhealthy.contains { $0.isLeaderless && $0.group == GroupID.control.number }
@@ -30,7 +30,9 @@ extension Checks {
             let fix = "start or replace \(facts.names(down)); see docs/operations/node-lost.md"
             return Verdict(.warning, "\(outage); \(margin)", fix: fix)
         }
-        return .ok("\(Format.count(facts.members.count, "member")) up, of which \(spare) can fail")
+        let voting = count.voters < facts.members.count ? "\(count.voters) vote and " : ""
+        let members = Format.count(facts.members.count, "member")
+        return .ok("\(members) up, of which \(voting)\(spare) can fail")
     }
 
     var replication: Verdict {

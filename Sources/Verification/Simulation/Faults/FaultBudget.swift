@@ -149,7 +149,7 @@ final class FaultBudget: SimulationComponent {
             let members = (image.votingMembers + joining).sorted {
                 lost.contains($0) && !lost.contains($1)
             }
-            sets.append(Array(members.prefix(Controller.controlVotersMax)))
+            sets.append(Array(members.prefix(ControlVoters.countDefault)))
         }
         for group in catalog.fixedGroups {
             guard let members = node.members(group) else { continue }

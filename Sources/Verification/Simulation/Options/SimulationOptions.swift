@@ -39,6 +39,9 @@ public struct SimulationOptions: Sendable {
     /// How long between two changes of the members, in nanoseconds; zero: there are none.
     var memberPause: UInt64 = 0
 
+    /// Whether the limit of control voters is raised and lowered between membership changes.
+    var variesVoterLimit = false
+
     /// Whether those changes are replacements, after which the old node never runs again.
     var replacesNodes = false
     /// Whether half of those changes bypass the etcd front and its health checks.

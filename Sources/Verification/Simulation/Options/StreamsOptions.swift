@@ -110,7 +110,7 @@ struct StreamsOptions: Sendable {
 
     /// How many nodes may be lost for good: every group needs a majority of its own.
     func lossesMax(of nodes: Int) -> Int {
-        (min(nodes, isOn ? replicasMin : Controller.controlVotersMax) - 1) / 2
+        (min(nodes, isOn ? replicasMin : ControlVoters.countDefault) - 1) / 2
     }
 }
 

@@ -18,6 +18,7 @@ extension Member: WireMessage, MergingMessage {
             case 26: try reader.read(&peerURLs)
             case 34: try reader.read(&clientURLs)
             case 40: try reader.read(&isLearner)
+            case 8000: try reader.read(&isStandby)
             default: try reader.skip(tag)
             }
         }
@@ -30,6 +31,7 @@ extension Member: WireMessage, MergingMessage {
         length += WireLength.field(1, peerURLs)
         length += WireLength.field(1, clientURLs)
         length += WireLength.field(1, isLearner)
+        length += WireLength.field(2, isStandby)
         return length
     }
 
@@ -39,6 +41,7 @@ extension Member: WireMessage, MergingMessage {
         writer.field(26, peerURLs)
         writer.field(34, clientURLs)
         writer.field(40, isLearner)
+        writer.field(8000, isStandby)
     }
 }
 

@@ -90,7 +90,7 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
                 mark(.leadershipNotTransferred)
             case .refused(.notVoter)
             where options.changesMembers || options.placesSecondKeyspace
-                || options.nodes > Controller.controlVotersMax:
+                || options.nodes > ControlVoters.countDefault:
                 continue
             default:
                 throw Violation(.orderlyStop, "a valid transfer ends with \(completion.result)")

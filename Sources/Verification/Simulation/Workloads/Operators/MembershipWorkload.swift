@@ -37,11 +37,23 @@ final class MembershipWorkload: SimulationComponent, Workload {
         let leader = faultRandom.happens(permille: 700) ? cluster.leader(of: .control) : nil
         let node = leader ?? faultRandom.pick(awake)
         guard node.isAwake(at: now), let image = node.metadata else { return }
+        if options.variesVoterLimit, faultRandom.happens(permille: 400) {
+            return toggleVoterLimit(of: image, on: node)
+        }
         // Group leaders merge two simultaneous changes into one joint configuration.
         for _ in 0..<(faultRandom.happens(permille: 300) ? 2 : 1) {
             guard let change = nextChange(of: image) else { break }
             request(change, on: node)
         }
+    }
+
+    private func toggleVoterLimit(of image: MetadataImage, on node: SimulatedNode) {
+        let raised = TopicSetting(name: ControlVoters.setting, value: "\(ControlVoters.countMax)")
+        let change =
+            image.controlVoterLimit == ControlVoters.countMax
+            ? ClusterConfigChange(removed: [raised.name]) : ClusterConfigChange(settings: [raised])
+        log("node \(node.id) proposes \(change)")
+        node.process?.home.call { $0.propose(.clusterConfigured(change)) }
     }
 
     private func request(_ change: ClusterRecord, on node: SimulatedNode) {

@@ -143,7 +143,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
         }
         let plan = PlacementPlanner.plan(image, observations)
         guard plan.isEmpty else { return Violation(.convergence, "the reconciler leaves \(plan)") }
-        if image.members.count > Controller.controlVotersMax { mark(.grewBeyondFiveNodes) }
+        if image.members.count > ControlVoters.countDefault { mark(.grewBeyondFiveNodes) }
         return PlacementCheck(image, lost: lost).violation
     }
 }

@@ -96,7 +96,7 @@ extension Mutant {
         if journal?.isOfReferences == true { return controlOfReferences(seed: seed) }
         var options =
             if isOfMembership {
-                SimulationOptions(membershipSeed: seed)
+                SimulationOptions(membershipSeed: seed, mayVaryVoters: false)
             } else if groups == .removalSkipsHandover {
                 SimulationOptions(replacementSeed: seed)
             } else if isOfExchangedDisks {

@@ -41,12 +41,13 @@ function status(node) {
   return h("span.chips",
     node.down ? badge("bad", "Down") : badge("ok", "Up"),
     node.learner && badge("info", "Learner"),
+    !node.learner && !node.voter && badge("info", "Standby"),
     node.leaving && badge("warn", "Leaving"),
     node.drained && badge("warn", node.replicas > 0 ? "Draining" : "Drained"));
 }
 
 function placement(cluster, signal) {
-  return bind(cluster, ({ nodes, violations }) => {
+  return bind(cluster, ({ nodes, violations, tolerated_failures: spare }) => {
     const most = Math.max(...nodes.map((node) => node.replicas));
     const columns = [
       column("Node", (node) => [h("strong", nodeName(node)), h("code.subtext", node.id)]),
@@ -62,8 +63,11 @@ function placement(cluster, signal) {
       controlsColumn((node) => !node.leaving && drainButton(node, cluster)),
     ];
     const items = sortedByName(nodes);
+    const voters = nodes.filter((node) => node.voter).length;
     return [
       table({ label: "Nodes", columns, items, key: (node) => node.id }),
+      muted(`Voters: ${voters} of ${plural(nodes.length, "member")}. ` +
+        `The control group's quorum survives ${plural(spare, "more failure")}.`),
       violations.length > 0 && section("Placement violations", table({
         label: "Placement violations",
         items: violations,
