@@ -71,9 +71,9 @@ let table = """
                         Model Records Resilience ServiceModel Sockets CoreMetrics DequeModule
                         Logging NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing
                         InMemoryTracing
-    ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire KafkaWire KeyspaceModel
-                        Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1 NIOPosix NIOSSL
-                        | Streams NIOEmbedded
+    ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire JSON KafkaWire
+                        KeyspaceModel Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1
+                        NIOPosix NIOSSL | Streams NIOEmbedded
     FlagModel           JSON |
     Query               Bytes CSQLite Client ClientCore Compression JSON KafkaWire KeyspaceModel
                         Model Records SchemaDecoding Schemas NIOPosix |

@@ -29,6 +29,9 @@ public struct ConnectionFailure: Error, Sendable, Equatable {
 
         /// Any other TLS error, by BoringSSL's name for it.
         case tls(String)
+
+        /// The node and the one at this endpoint have different cluster identities.
+        case otherCluster(than: Endpoint)
     }
 
     public var endpoint: Endpoint
@@ -98,6 +101,9 @@ extension ConnectionFailure: CustomStringConvertible {
             case .clientCertificateRequired: "the server requires a client certificate"
             case .clientCertificateRejected: "the server rejected the client certificate"
             case .tls(let name): "the TLS handshake failed (\(name))"
+            case .otherCluster(let other):
+                "it belongs to another cluster than \(other); check the endpoints, and whether one "
+                    + "of the nodes was started on an empty data directory"
             }
         return "\(endpoint): \(text)"
     }

@@ -180,7 +180,10 @@ struct Listeners: Sendable {
         let handler = DirectoryHandler { [directory] in
             var answer = directory
             answer.current = current
-            answer.cluster = shard.shard.metadata?.identity ?? ""
+            // A joining node replays a forced cluster's former identity before it registers.
+            if let image = shard.shard.metadata, image.hasStarted(shard.shard.node) {
+                answer.cluster = image.identity ?? ""
+            }
             for node in shard.shard.metadata?.nodes ?? [] where node.broker != .none {
                 answer.brokers[Int(node.broker.number)] = node.name
             }

@@ -1,5 +1,6 @@
 internal import MartletClientCore
 internal import NIOHTTP1
+internal import NIOSSL
 
 /// A client of the admin API that fails over between a cluster's nodes.
 ///
@@ -14,6 +15,7 @@ public actor AdminClient {
 
     private let configuration: Configuration
     private let transport: AdminTransport
+    private let clusterCheck = SingleClusterCheck()
 
     /// The index of the endpoint that the next request is sent to first.
     private var current = 0
@@ -103,6 +105,7 @@ public actor AdminClient {
                 return try await exchange(request, with: endpoints[index], as: credentials)
             } catch {
                 if case .unreachable(let failures) = error {
+                    if case .otherCluster? = failures.first?.reason { throw error }
                     unreachable += failures
                 } else {
                     // Another node would give the same verdict, and has no more quota to offer.
@@ -143,6 +146,16 @@ public actor AdminClient {
         }
     }
 
+    private func verifyCluster() async throws(AdminError) {
+        guard configuration.endpoints.count > 1 else { return }
+        let tls = configuration.tls.flatMap { try? NIOSSLContext(configuration: $0) }
+        do throws(ConnectionFailure) {
+            try await clusterCheck.verify(configuration.endpoints, ClientAccess(tls: tls))
+        } catch {
+            throw .unreachable([error])
+        }
+    }
+
     /// Asks a node without credentials first, so that they are sent only if they are needed and safe.
     private func credentials(for node: Endpoint) async throws(AdminError) -> Credentials? {
         if let isNeeded = needsCredentials[node] {
@@ -163,6 +176,7 @@ public actor AdminClient {
             guard !Task.isCancelled else { throw .cancelled }
             throw .unreachable([ConnectionFailure(node, failure.reason)])
         }
+        try await verifyCluster()
         guard ["login_required", "authenticated"].contains(state.state) else {
             // `disabled` ends when the cluster is secured, so that answer is not kept.
             if state.state == "anonymous" { needsCredentials[node] = false }

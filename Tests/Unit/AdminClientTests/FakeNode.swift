@@ -77,6 +77,7 @@ final class FakeNode: Sendable {
     func stop() async { try? await listener.withLock { $0 }?.close() }
 
     private func reply(to head: HTTPRequestHead) -> Reply {
+        if head.uri == NodeDirectory.path { return .error(404, "not_found") }
         let target = head.uri.trimmingPrefix("/api/v1/")
         let hasLogin = head.headers.contains(name: "Authorization")
         guard target != "session" || hasLogin && !takesCredentials else {

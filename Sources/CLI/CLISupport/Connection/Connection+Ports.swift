@@ -57,6 +57,21 @@ extension Connection {
         return addresses
     }
 
+    /// Like `located`, for health checks: gives slow nodes time to show that they are of another cluster.
+    package func locatedInOneCluster() async throws(ClientError) -> [Endpoint] {
+        let addresses = await located()
+        do throws(ConnectionFailure) {
+            // Every port answers, and the search may have left out a slow node's.
+            try await SingleClusterCheck(patience: .seconds(2)).verify(
+                addresses + given.filter { !addresses.contains($0) },
+                access
+            )
+        } catch {
+            throw .connectionFailed([error])
+        }
+        return addresses
+    }
+
     /// Sets `addresses`, and throws if connecting would be in vain.
     package func locate() async throws(CommandFailure) {
         let deadline = ContinuousClock.now + .seconds(settings.timeoutSeconds)
@@ -115,9 +130,5 @@ extension Connection {
 }
 
 extension KafkaClient {
-    /// Apache Kafka's cluster IDs are not numbers.
-    package func isMartlet() async throws -> Bool {
-        let id: String? = try await metadata(of: []).clusterID
-        return id.flatMap { UInt64($0, radix: 16) } != nil
-    }
+    package func isMartlet() async throws -> Bool { try await metadata(of: []).isFromMartlet }
 }

@@ -23,6 +23,14 @@ struct ConnectionDiagnosis {
         case .untrustedCertificate, .hostnameMismatch, .clientCertificateRequired,
             .clientCertificateRejected:
             return certificate(failure)
+        case .otherCluster(let other):
+            return CommandFailure(
+                failure: "the endpoints belong to two clusters",
+                cause: "\(other) and \(failure.endpoint) have different cluster identities: an "
+                    + "address is wrong, or a node was started on an empty data directory",
+                fix: "run 'martlet cluster status' with each address alone, then correct "
+                    + "\(settings.endpointsOption) or stop that node; see docs/operations/node-lost.md"
+            )
         case .closed, .unexpectedResponse, .timedOut, .tls:
             return await probe(failure.endpoint) ?? unexplained(failure)
         }
@@ -166,6 +174,7 @@ extension ConnectionFailure.Reason {
         case .untrustedCertificate, .hostnameMismatch, .clientCertificateRequired,
             .clientCertificateRejected:
             3
+        case .otherCluster: 4
         }
     }
 }

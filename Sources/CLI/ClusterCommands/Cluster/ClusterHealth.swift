@@ -14,7 +14,7 @@ extension Cluster {
                 Exits with 2 if a group is leaderless or under-replicated, or if a disk, the memory or \
                 an alarm rejects writes, or if a node's report is missing. It also lists the checks \
                 of 'martlet doctor' that are not ok. It needs no quorum, and shows the view of the \
-                first endpoint that responds.
+                first endpoint that can report. Endpoints of two clusters also exit with 2.
 
                 Example:
                   martlet cluster health --node n2 && ssh n2 systemctl restart martlet
@@ -39,17 +39,18 @@ extension Cluster {
             let target = try etcd.target(.cluster)
             let report: HealthReport
             do {
-                report = try await fetch(from: target)
+                report = try await firstReport(from: target)
             } catch let error as ClientError {
                 var failure = await target.explain(error)
                 if let reason = error.reasonForNoReport {
                     failure.error = CLIError(
-                        failure: "the first node that responds cannot report the cluster's health",
+                        failure: "no endpoint can report the cluster's health",
                         cause: reason,
                         fix: "start the other nodes, or ask one with --endpoints; if a log reports "
                             + "damage, see docs/operations/damaged-data.md"
                     )
                 }
+                if error.isFromTwoClusters { failure.exitCode = .degraded }
                 throw failure
             }
             if !report.isComplete {
@@ -76,11 +77,19 @@ extension Cluster {
             if safety.groupsAtRisk > 0 { throw ExitCode.degraded }
         }
 
+        private func firstReport(from target: EtcdTarget) async throws -> HealthReport {
+            try await target.connection.locatedInOneCluster().firstAnswer { endpoint in
+                try await fetch(from: target, at: [endpoint])
+            }
+        }
+
         /// A password login needs a quorum, so this checks for one before it logs in.
-        private func fetch(from target: EtcdTarget) async throws -> HealthReport {
+        private func fetch(
+            from target: EtcdTarget,
+            at addresses: [Endpoint]
+        ) async throws -> HealthReport {
             var anonymous = target.connection.access
             anonymous.user = nil
-            let addresses = await target.connection.located()
             return try await EtcdClient.withConnection(
                 to: addresses,
                 keyspace: target.keyspace,
@@ -151,5 +160,36 @@ extension Cluster {
                 return down.sorted()
             }
         }
+    }
+}
+
+extension [Endpoint] {
+    /// Asks one endpoint after another while they are down, damaged or not ready.
+    ///
+    /// If all fail, the error is that of the first node that responded.
+    fileprivate func firstAnswer<Value>(
+        _ ask: (Endpoint) async throws -> Value
+    ) async throws -> Value {
+        var failures: [ConnectionFailure] = []
+        var rejection: ClientError?
+        for endpoint in self {
+            do {
+                return try await ask(endpoint)
+            } catch ClientError.connectionFailed(let more) {
+                failures += more
+            } catch let error as ClientError where error.isTransient {
+                rejection = rejection ?? error
+            }
+        }
+        throw rejection ?? ClientError.connectionFailed(failures)
+    }
+}
+
+extension ClientError {
+    fileprivate var isFromTwoClusters: Bool {
+        guard case .connectionFailed(let failures) = self,
+            case .otherCluster? = failures.first?.reason
+        else { return false }
+        return true
     }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletDoctor
 import MartletEtcdWire
 import MartletKeyspaceModel
 
@@ -17,6 +18,7 @@ extension Cluster {
 
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, target in
+                _ = try await target.connection.locatedInOneCluster()
                 let list: MemberListResponse = try await client.call(
                     .memberList,
                     MemberListRequest()
@@ -34,11 +36,17 @@ extension Cluster {
                 let sizes = await NodeSizes(client)
                 var rows: [NodeStatus] = []
                 for query in queries { rows.append(await query.value) }
-                let sizeCells = [NodeSizes.header] + rows.map { sizes.cells(of: $0.member.id) }
+                let sizeCells =
+                    [NodeSizes.header + ["VOTE"]]
+                    + rows.map { sizes.cells(of: $0.member.id) + [$0.member.vote] }
                 output.show(
                     .list(rows.map { $0.value.appending(sizes.fields(of: $0.member.id)) }),
                     table: zip(NodeStatus.table(rows), sizeCells).map { $0 + $1 }
                 )
+                if list.members.contains(where: \.isStandby) {
+                    let down = rows.filter { !$0.isHealthy }.map(\.member.id)
+                    Output.note(VoterCount(list.members, down: down).summary(among: rows.count))
+                }
                 for node in nodes where node.isRemoved && node.replicas > 0 {
                     Output.note(
                         "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) "
@@ -112,7 +120,7 @@ private struct NodeStatus {
             if error?.isDenial == true { return "unknown" }
             return member.name.isEmpty ? "not started" : "unreachable"
         }
-        if status.isLearner { return "learner" }
+        if status.isLearner, !member.isStandby { return "learner" }
         return status.leader == member.id ? "leader" : status.leader == 0 ? "no leader" : "follower"
     }
 
@@ -148,7 +156,7 @@ private struct NodeStatus {
             "in_sync_replicas": .integer(summary?.inSync), "error": .optional(error?.description),
             "region": .optional(region), "rack": .optional(rack),
             "drained": .flag(summary?.isDrained == true),
-            "martlet_version": .optional(martletVersion),
+            "martlet_version": .optional(martletVersion), "voter": .flag(!member.isLearner),
         ]
     }
 }

@@ -62,19 +62,38 @@ struct ClusterExaminer {
         return value
     }
 
+    /// The first node that can report the cluster's health, or else the first that responds.
     private func firstResponder() async throws(ClientError) -> (Endpoint, MemberListResponse) {
         var failures: [ConnectionFailure] = []
         var lastError: ClientError?
-        for endpoint in await target.connection.located() {
+        var damaged: (Endpoint, MemberListResponse)?
+        let endpoints = try await target.connection.locatedInOneCluster()
+        for endpoint in endpoints {
             do throws(ClientError) {
-                return (endpoint, try await memberList(at: endpoint, isLinearizable: false))
+                let list = try await memberList(at: endpoint, isLinearizable: false)
+                if endpoints.count == 1 { return (endpoint, list) }
+                if await canReport(at: endpoint) { return (endpoint, list) }
+                damaged = damaged ?? (endpoint, list)
             } catch .connectionFailed(let more) {
                 failures += more
             } catch {
                 lastError = error
             }
         }
-        throw lastError ?? .connectionFailed(failures)
+        guard let damaged else { throw lastError ?? .connectionFailed(failures) }
+        return damaged
+    }
+
+    /// False only if the node says that its data is damaged or still empty.
+    private func canReport(at endpoint: Endpoint) async -> Bool {
+        do {
+            _ = try await EtcdClient.withConnection(to: [endpoint], anonymous) {
+                try await $0.health()
+            }
+            return true
+        } catch {
+            return (error as? ClientError)?.reasonForNoReport == nil
+        }
     }
 
     /// Nil if the node rejects the question.

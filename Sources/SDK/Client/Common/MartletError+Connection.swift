@@ -25,7 +25,7 @@ extension ConnectionFailure.Reason {
         case .untrustedCertificate, .hostnameMismatch, .clientCertificateRequired,
             .clientCertificateRejected:
             true
-        case .network, .timedOut, .closed, .unexpectedResponse, .tls: false
+        case .network, .timedOut, .closed, .unexpectedResponse, .tls, .otherCluster: false
         }
     }
 }

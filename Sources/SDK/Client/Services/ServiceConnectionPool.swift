@@ -47,6 +47,7 @@ final class ServiceConnectionPool: Sendable {
     private let provider: AccessProvider
     private let currentEndpoints: @Sendable () -> [Endpoint]
     private let state: Mutex<State>
+    private let clusterCheck = SingleClusterCheck()
 
     init(_ provider: AccessProvider, first: Int, endpoints: @escaping @Sendable () -> [Endpoint]) {
         self.provider = provider
@@ -169,6 +170,11 @@ final class ServiceConnectionPool: Sendable {
                 )
                 leave(node)
                 continue
+            }
+            do throws(ConnectionFailure) {
+                try await clusterCheck.verify(endpoints, access)
+            } catch {
+                throw ServiceFailure.unreachable([error]).error
             }
             let session = try? ServiceResponse(opened.response).decode(Session.self)
             let isPrivate = access.tls != nil || session?.loginMethods.isEmpty == false

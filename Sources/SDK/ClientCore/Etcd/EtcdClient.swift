@@ -14,7 +14,7 @@ public struct EtcdClient: Sendable {
 
     /// Connects to the first endpoint that responds, and logs in if `access` has a user.
     ///
-    /// All calls use `keyspace`; nil means the default keyspace.
+    /// All calls use `keyspace`; nil means the default keyspace. Endpoints of two clusters are an error.
     public static func connect(
         to endpoints: [Endpoint],
         keyspace: String? = nil,
@@ -28,6 +28,15 @@ public struct EtcdClient: Sendable {
             } catch {
                 failures.append(error)
                 continue
+            }
+            do throws(ConnectionFailure) {
+                let responsive = endpoints.filter { each in
+                    !failures.contains { $0.endpoint == each }
+                }
+                try await SingleClusterCheck().verify(responsive, access)
+            } catch {
+                await client.close()
+                throw .connectionFailed([error])
             }
             do throws(ClientError) {
                 if let user = access.user { try await client.logIn(as: user) }

@@ -12,6 +12,9 @@ public actor KafkaClient {
     private var isBootstrapped = false
     private var isClosed = false
 
+    /// Nil until the brokers are known to be Martlet's; Apache Kafka would log its question as an error.
+    private var clusterCheck: SingleClusterCheck?
+
     /// The callers that wait for a connection which another caller is opening.
     private var connecting: [Endpoint: [CheckedContinuation<Opened, Never>]] = [:]
 
@@ -70,7 +73,12 @@ public actor KafkaClient {
             do throws(KafkaClientError) {
                 let connection = try await anyConnection()
                 let request = MetadataRequest(topics: [], allowAutoTopicCreation: false)
-                learn(from: try await call(request, on: connection))
+                let metadata: MetadataResponse = try await call(request, on: connection)
+                if metadata.isFromMartlet, clusterCheck == nil {
+                    clusterCheck = SingleClusterCheck()
+                }
+                try await verifyCluster()
+                learn(from: metadata)
                 isBootstrapped = true
                 return
             } catch {
@@ -79,6 +87,14 @@ public actor KafkaClient {
         }
         let current = try await settings.currentAccess?() ?? access
         throw current.user == nil && current.token == nil ? .loginRequired : .connectionLost
+    }
+
+    private func verifyCluster() async throws(KafkaClientError) {
+        do throws(ConnectionFailure) {
+            try await clusterCheck?.verify(endpoints, access)
+        } catch {
+            throw .connectionFailed([error])
+        }
     }
 
     /// Closes the shared connections, and opens no more.
@@ -237,6 +253,7 @@ public actor KafkaClient {
 
     private func open(_ endpoint: Endpoint) async throws(KafkaClientError) -> BrokerConnection {
         guard !isClosed else { throw .unreachable("the client has shut down") }
+        try await verifyCluster()
         do throws(KafkaClientError) {
             return try await BrokerConnection.open(endpoint, access, settings)
         } catch {
@@ -310,6 +327,14 @@ public actor KafkaClient {
                 else { throw error }
             }
         }
+    }
+}
+
+extension MetadataResponse {
+    /// Apache Kafka's cluster IDs are not numbers.
+    public var isFromMartlet: Bool {
+        let id: String? = clusterID
+        return id.flatMap { UInt64($0, radix: 16) } != nil
     }
 }
 

@@ -61,6 +61,7 @@ final class ConnectionPool: Sendable {
     private let failovers: Counter
     private let state: Mutex<State>
     private let connectLock = AsyncLock()
+    private let clusterCheck = SingleClusterCheck()
 
     init(_ target: Target, _ configuration: ClientConfiguration, _ telemetry: ClientTelemetry) {
         self.target = target
@@ -253,6 +254,12 @@ final class ConnectionPool: Sendable {
         access.user = nil
         let endpoint = target.endpoints[index]
         let client = try await EtcdClient.connect(to: [endpoint], keyspace: target.keyspace, access)
+        do throws(ConnectionFailure) {
+            try await clusterCheck.verify(target.endpoints, access)
+        } catch {
+            await client.close()
+            throw MartletError(connectionFailures: [error])
+        }
         let connection = NodeConnection(index: index, client: client)
         state.withLock { $0.slots[index].connection = connection }
         drainIfClosed()
