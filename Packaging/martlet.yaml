@@ -1,6 +1,9 @@
 # Settings of the Martlet service. The keys are the flags of `martlet start`; see `man martlet`.
 # Apply changes with `systemctl restart martlet`.
 
+# The service's unit sets marker-file to /var/lib/martlet-marker/started. Once that file exists, the node
+# exits if data-dir is empty, instead of founding a second cluster.
+
 # One node on loopback, without TLS or authentication.
 name: n1
 data-dir: /var/lib/martlet

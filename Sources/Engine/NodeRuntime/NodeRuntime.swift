@@ -67,7 +67,7 @@ public final class NodeRuntime: Sendable {
         case .disconnected(let peer, _): connectedPeers.withLock { $0.removeAll { $0 == peer } }
         case .portClosed(let peer):
             for mailbox in mailboxes { mailbox.post(.task { $0.failOver(from: peer) }) }
-        case .roundTrip, .removed, .refused: break
+        case .roundTrip, .removed, .recognized, .refused: break
         }
         mailbox(of: .home).post(.peerEvent(event))
     }

@@ -37,8 +37,8 @@ public struct Setting: Sendable, Hashable {
 
     /// Martlet's own settings, in the order of the help text.
     public static let all: [Setting] = [
-        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, peerAddresses, rack,
-        region,
+        dev, config, name, dataDirectory, markerFile, cluster, clusterToken, join, peer,
+        peerAdvertised, peerAddresses, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
         adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
@@ -76,6 +76,16 @@ public struct Setting: Sendable, Hashable {
         "data-dir",
         "directory",
         "The data directory. It is created if needed."
+    )
+    static let markerFile = Setting(
+        "marker-file",
+        "file",
+        "A file outside the data directory's volume that the node creates. Once it exists, an empty data directory founds no cluster."
+    )
+    static let clusterToken = Setting(
+        "cluster-token",
+        "text",
+        "With --cluster: tells this cluster from an earlier one with the same node names. It is the same on each founder, and cannot change."
     )
     static let cluster = Setting(
         "cluster",

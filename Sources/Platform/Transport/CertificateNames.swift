@@ -1,4 +1,5 @@
 internal import MartletModel
+internal import MartletSockets
 internal import NIOCore
 internal import NIOSSL
 
@@ -16,6 +17,16 @@ struct CertificateNames {
             return addresses.contains(literal)
         }
         return hostnames.contains { Self.matches(host, pattern: $0) }
+    }
+
+    /// Whether one of the first host names resolves to the source's IP address, as etcd checks a peer's.
+    func resolves(to source: SocketAddress, on loop: any EventLoop) -> EventLoopFuture<Bool> {
+        let lookups = hostnames.filter { !$0.contains("*") }.prefix(Limits.resolvedNamesMax).map {
+            HostLookup(host: $0, port: 0, on: loop).addresses.recover { _ in [] }
+        }
+        return EventLoopFuture.whenAllSucceed(lookups, on: loop).map { found in
+            source.ipAddress.map(CertificateNames(addresses: found.flatMap { $0 }).covers) == true
+        }
     }
 
     /// A wildcard is allowed once, in the first label, and never matches a dot.

@@ -34,6 +34,9 @@ public enum Limits {
     /// Different sentences about refused connections that are remembered so as not to repeat them.
     static let rememberedRefusalsMax = 64
 
+    /// The host names of an unknown node's certificate that are looked up.
+    static let resolvedNamesMax = 8
+
     /// How long a refusal is not told again: a misconfigured peer dials every second.
     static let refusalRepeatSeconds: Int64 = 60
 

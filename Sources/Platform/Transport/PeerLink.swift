@@ -23,6 +23,7 @@ final class PeerLink: Sendable {
     /// How a further lane opens, and the IP address that lane 0 has reached; nil on lane 0.
     private let lane: (preface: LanePreface, host: String)?
     private let otherLanes = Mutex<[PeerLink]>([])
+    private let lastFailure = Mutex<String?>(nil)
 
     /// On the link's loop only.
     private struct State {
@@ -35,7 +36,6 @@ final class PeerLink: Sendable {
         var pause: TimeAmount
         var isStopped = false
         var isFlushing = false
-        var lastComplaint: String?
 
         /// When the last connection was opened, and how many refusals after it may still be reported.
         var openedAt = NIODeadline.distantPast
@@ -66,6 +66,9 @@ final class PeerLink: Sendable {
             $0.reduce(queue.withLock { $0.droppedCount }) { $0 + $1.droppedCount }
         }
     }
+
+    /// Why the last attempt to connect failed; nil if it succeeded.
+    var failure: String? { lastFailure.withLock { $0 } }
 
     func start() { loop.execute { self.dial() } }
 
@@ -195,8 +198,8 @@ final class PeerLink: Sendable {
 
     /// Says why there is no connection, once for each reason in a row.
     private func complain(_ reason: String) {
-        guard !state.value.isStopped, state.value.lastComplaint != reason else { return }
-        state.value.lastComplaint = reason
+        guard !state.value.isStopped, failure != reason else { return }
+        lastFailure.withLock { $0 = reason }
         tell(.refused("node \(peer.node.hex) at \(peer.host):\(peer.port): \(reason)"))
     }
 }
@@ -215,7 +218,7 @@ extension PeerLink {
         }
         state.value.channel = channel
         state.value.pause = settings.timings.redialMin
-        state.value.lastComplaint = nil
+        lastFailure.withLock { $0 = nil }
         state.value.openedAt = .now()
         state.value.refusalsToReport = Limits.refusalsReportedMax
         queue.withLock { $0.open() }

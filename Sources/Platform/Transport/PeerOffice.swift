@@ -10,6 +10,7 @@ final class PeerOffice: Sendable {
     let cluster: ClusterID
     let formerClusters: [ClusterID]
     let own: NodeID
+    let advertisedHost: String?
     let timings: PeerTimings
     let deliver: @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void
     let roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
@@ -20,10 +21,12 @@ final class PeerOffice: Sendable {
     let loops: [any EventLoop]
     private let lanesByToken = Mutex<[UInt64: AcceptedLanes]>([:])
     private let connectionsMax: Int
+    private let hasClusterToken: Bool
     private let directory: Mutex<Directory>
     private let tell: @Sendable (PeerFact) -> Void
     private let open = Mutex(OpenConnections())
     private let refusals = Mutex(RecentRefusals())
+    private let examined = Mutex(RecentRefusals())
     private let knownDirectories = Mutex<ClusterDirectories?>(nil)
     private let helloHandlers = Mutex<[NodeID: @Sendable () -> Void]>([:])
 
@@ -42,6 +45,8 @@ final class PeerOffice: Sendable {
         cluster = settings.cluster
         formerClusters = settings.formerClusters
         own = settings.own
+        advertisedHost = settings.advertisedHost
+        hasClusterToken = settings.hasClusterToken
         timings = settings.timings
         roster = settings.roster
         inheritedSettings = settings.inheritedSettings
@@ -74,6 +79,25 @@ final class PeerOffice: Sendable {
             if $0.peers.contains(where: { $0.node == node }) { return .welcome }
             return $0.removed.contains(node) ? .removed : .unknown
         }
+    }
+
+    /// Whether to read the first heartbeat of a node that would be rejected, which may be a former peer.
+    ///
+    /// Its cluster ID may differ, because a restored or forced cluster's does not follow from the settings.
+    func shouldExamine(_ hello: PeerHello) -> Bool {
+        guard directories?.examinesUnknownNodes == true, hello.target == own, hello.source != own,
+            hello.versions.overlaps(PeerHello.spokenVersions),
+            hello.cluster == cluster ? verdict(on: hello.source) == .unknown : !hasClusterToken
+        else { return false }
+        return !examined.withLock { $0.isRecent(hello.source.hex, at: .now()) }
+    }
+
+    /// Ends the examination of a node, whose next connections get the usual answer.
+    func finishExamining(_ node: NodeID, greeting: PeerGreeting?) {
+        if let greeting, let fact = directories?.recognition(in: greeting, from: node) {
+            tell(fact)
+        }
+        _ = examined.withLock { $0.isNews(node.hex, at: .now()) }
     }
 
     /// The host name or IP address at which this node dials the peer.
@@ -194,10 +218,12 @@ struct OpenConnections {
 struct RecentRefusals {
     private var toldAt: [String: NIODeadline] = [:]
 
+    func isRecent(_ reason: String, at now: NIODeadline) -> Bool {
+        toldAt[reason].map { now - $0 < .seconds(Limits.refusalRepeatSeconds) } ?? false
+    }
+
     mutating func isNews(_ reason: String, at now: NIODeadline) -> Bool {
-        if let last = toldAt[reason], now - last < .seconds(Limits.refusalRepeatSeconds) {
-            return false
-        }
+        guard !isRecent(reason, at: now) else { return false }
         if toldAt.count >= Limits.rememberedRefusalsMax { toldAt = [:] }
         toldAt[reason] = now
         return true

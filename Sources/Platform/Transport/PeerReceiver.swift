@@ -12,11 +12,14 @@ final class PeerReceiver: ChannelInboundHandler {
     typealias Lane = (number: Int, siblings: AcceptedLanes)
 
     private enum State {
-        /// Becomes `receiving` or `answeringQuery` with a valid hello, or `closed`.
+        /// Becomes `receiving`, `examining` or `answeringQuery` with a valid hello, or `closed`.
         case awaitingHello
 
         /// Further input is ignored until the joining node closes the connection.
         case answeringQuery
+
+        /// A node that is not a peer was accepted until its first heartbeat; nothing is delivered.
+        case examining(NodeID)
 
         case receiving(from: NodeID)
         case closed
@@ -69,7 +72,11 @@ final class PeerReceiver: ChannelInboundHandler {
         if case .closed = state { return }
         var bytes = unwrapInboundIn(data).readableBytesView
         if case .awaitingHello = state { receiveHello(in: &bytes, context) }
-        if case .receiving(let node) = state { receiveFrames(in: &bytes, from: node, context) }
+        switch state {
+        case .receiving(let node), .examining(let node):
+            receiveFrames(in: &bytes, from: node, context)
+        case .awaitingHello, .answeringQuery, .closed: return
+        }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -95,6 +102,10 @@ final class PeerReceiver: ChannelInboundHandler {
                     context,
                     "the certificate of node \(hello.source.hex) does not name '\(host)'"
                 )
+            }
+            if lane == nil, office.shouldExamine(hello) {
+                state = .examining(hello.source)
+                return answer(hello, .welcome, as: hello.cluster, context)
             }
             let verdict = office.verdict(on: hello.source)
             if let lane, lane.siblings.node != hello.source {
@@ -218,6 +229,11 @@ final class PeerReceiver: ChannelInboundHandler {
             close(context, "node \(node.hex) sent a corrupt frame: \(error)")
             return false
         }
+        if case .examining = state {
+            guard let greeting = PeerScreen.greeting(in: frame) else { return true }
+            finishExamining(node, greeting: greeting, context)
+            return false
+        }
         switch screen?.examine(frame, from: node, office.directories) {
         case nil: office.deliver(node, frame, lane?.number ?? 0)
         case .undecided?: break
@@ -234,6 +250,26 @@ final class PeerReceiver: ChannelInboundHandler {
         return true
     }
 
+    /// The heartbeat can stop this node, so it counts only if the certificate is that of a node.
+    private func finishExamining(
+        _ node: NodeID,
+        greeting: PeerGreeting,
+        _ context: ChannelHandlerContext
+    ) {
+        let office = self.office
+        let hosts = office.hosts + [office.advertisedHost].compactMap(\.self)
+        if hasCertificate(for: hosts, context) {
+            office.finishExamining(node, greeting: greeting)
+        } else if let certificate = tls?.peerCertificate, let source = context.remoteAddress {
+            // An empty directory knows no member's host name.
+            CertificateNames(certificate).resolves(to: source, on: context.eventLoop).whenSuccess {
+                office.finishExamining(node, greeting: $0 ? greeting : nil)
+            }
+        }
+        state = .closed
+        context.close(promise: nil)
+    }
+
     private func closeIfSilent(_ context: ChannelHandlerContext) {
         let silence = NIODeadline.now() - lastHeard
         switch state {
@@ -243,7 +279,7 @@ final class PeerReceiver: ChannelInboundHandler {
         case .answeringQuery:
             guard silence >= office.timings.silence else { return }
             close(context, "a joining node did not close its connection")
-        case .receiving(let node):
+        case .receiving(let node), .examining(let node):
             guard silence >= office.timings.silence else { return }
             close(context, "timed out waiting for data from node \(node.hex)")
         case .closed:

@@ -15,6 +15,12 @@ public struct ClusterDirectories: Sendable {
     /// Until then the node may be a member that was wiped, and must believe any peer that says so.
     let isEstablished: Bool
 
+    /// Whether the node founded its cluster on an empty directory, and that may have been an accident (ADR 87).
+    public var isProvisionalFounder = false
+
+    /// Whether the directory's history, which is known in full, has no other member.
+    public var hasAlwaysBeenAlone = false
+
     public init(of node: NodeID, own: Incarnation, registered: [NodeID: Incarnation]) {
         self.own = own
         self.registered = registered
@@ -26,6 +32,17 @@ public struct ClusterDirectories: Sendable {
         if let heard = greeting.heard?.life, heard.isKnown, heard.incarnation != own { return true }
         guard greeting.life.isKnown, let expected = registered[node] else { return false }
         return greeting.life.incarnation != expected
+    }
+
+    /// Whether a node that is not a peer may prove that this one has lost its data.
+    var examinesUnknownNodes: Bool { isProvisionalFounder || hasAlwaysBeenAlone }
+
+    /// The reason to stop, if the heartbeat of a node that is not a peer gives one.
+    func recognition(in greeting: PeerGreeting, from node: NodeID) -> PeerFact? {
+        guard let heard = greeting.heard?.life, heard.isKnown else { return nil }
+        let isSame = heard.incarnation == own
+        guard isSame ? hasAlwaysBeenAlone : isProvisionalFounder else { return nil }
+        return .recognized(by: node, withSameDirectory: isSame)
     }
 
     /// Whether a peer's verdict "removed" concerns this node's cluster.
@@ -65,7 +82,8 @@ struct PeerScreen {
         return directories.isForeign(greeting, from: node) ? .foreign : .admitted(held + [frame])
     }
 
-    private static func greeting(in frame: ByteSlice) -> PeerGreeting? {
+    /// The first heartbeat in a frame whose checksum was verified.
+    static func greeting(in frame: ByteSlice) -> PeerGreeting? {
         guard var reader = try? PeerFrameReader(frame, isSound: true) else { return nil }
         while let item = try? reader.next() {
             if case .greeting(let greeting) = item { return greeting }

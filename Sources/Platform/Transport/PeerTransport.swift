@@ -137,6 +137,12 @@ public final class PeerTransport: Network, Sendable {
 
     private func link(of node: NodeID) -> PeerLink? { links.withLock { $0.ofPeers[node] } }
 
+    /// The address that is dialled for the node, and why the last attempt failed; nil if it succeeded.
+    public func connectionFailure(of node: NodeID) -> String? {
+        guard let link = link(of: node), let failure = link.failure else { return nil }
+        return "\(link.peer.host):\(link.peer.port): \(failure)"
+    }
+
     /// Frames that were not sent, as there was no connection or the queue was full.
     public var droppedFrameCount: UInt64 {
         links.withLock { $0.ofPeers.values.reduce(0) { $0 &+ $1.droppedCount } }

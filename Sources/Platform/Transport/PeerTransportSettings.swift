@@ -20,6 +20,12 @@ public struct PeerTransportSettings: Sendable {
     /// The clusters that this node left by force; their nodes are told that they were removed.
     public var formerClusters: [ClusterID] = []
 
+    /// Whether `cluster` was chosen to differ from an earlier one's, whose nodes are then never believed.
+    public var hasClusterToken = false
+
+    /// The host by which other nodes reach this one.
+    public var advertisedHost: String?
+
     /// The number of accepted connections that may be open at once.
     public var connectionsMax = Limits.acceptedConnectionsMax
 

@@ -65,6 +65,7 @@ public final class Node: Sendable {
             shards: try given.shardRequest(nodeCount: nodeCount),
             keys: keys?.directoryKeys
         )
+        try given.markStarted()
         if let keys { log.tell(keys.logRecord) }
         let cipher = keys?.cipher
         let configuration = try await ForcedStart(

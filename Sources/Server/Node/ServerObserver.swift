@@ -25,6 +25,7 @@ final class ServerObserver: ShardObserver {
         var cacheTrimmer: HeapTrimmer
         var memory: MemoryMonitor
         var exposure: ExposureWarning
+        var startup: StartupLog
     }
 
     private let shardLabel: String
@@ -75,6 +76,7 @@ final class ServerObserver: ShardObserver {
             trim: Heap.trim
         )
         if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
+        if let record = housekeeping?.startup.tick(shard) { log.tell(record) }
     }
 
     func report(_ event: RuntimeEvent) {
@@ -89,6 +91,9 @@ final class ServerObserver: ShardObserver {
             if let warning = housekeeping?.peers.observe(fact) { log.tell(warning) }
             if let record = fact.record { log.tell(record) }
             if case .removed = fact { onEnd(.removed) }
+            if case .recognized(let node, let isSame) = fact {
+                onEnd(.recognized(by: node, withSameDirectory: isSame))
+            }
         case .diskPressureChanged(let pressure, let availableBytes):
             logChange(to: pressure, availableBytes: availableBytes)
         case .outdated:

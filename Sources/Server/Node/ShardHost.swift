@@ -168,7 +168,10 @@ final class ShardHost: Sendable {
                 map: recovered.map,
                 resources: recovered.resources
             )
-            if id == .home { transport?.screenPeers(of: shard) }
+            if id == .home {
+                let founders = configuration.emptyFounders
+                transport?.screenPeers(by: ClusterDirectories(of: shard, founders: founders))
+            }
             let started = ShardRuntime(shard, of: runtime, environment: environment)
             started.front(TunnelFront.self).kafka = started.front(KafkaFront.self)
             return started
@@ -225,7 +228,8 @@ final class ShardHost: Sendable {
             cache: services.cache,
             cacheTrimmer: HeapTrimmer(allowedBytes: configuration.cache.memoryBytes),
             memory: MemoryMonitor(configuration.memory),
-            exposure: ExposureWarning(configuration)
+            exposure: ExposureWarning(configuration),
+            startup: StartupLog(transport: transport)
         )
     }
 }

@@ -16,6 +16,9 @@ public enum PeerFact: Sendable, Equatable {
     /// This node was removed from the cluster, says a peer: it is to stop.
     case removed(by: NodeID)
 
+    /// A node that is not a peer knows this one from a cluster that its data directory has lost: it is to stop.
+    case recognized(by: NodeID, withSameDirectory: Bool)
+
     /// No connection came about, or an accepted one was closed; a sentence that says why.
     case refused(String)
 }

@@ -114,7 +114,8 @@ import Testing
     }
 
     /// Nodes 5 to 8 stand for members that were lost for good after node 4 was admitted.
-    @Test func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters() {
+    @Test(arguments: [FeatureLevel.newest, .recovery])
+    func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters(level: FeatureLevel) {
         let lives = (1...8).map { NodeLife(incarnation: Incarnation($0 * 11), batch: 5) }
         let cluster = TestCluster(nodes: 3, spares: 5, lives: lives)
         for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
@@ -122,6 +123,9 @@ import Testing
         let members = (1...4).map { MemberRecord(id: NodeID($0), peerURLs: ["http://n\($0):1"]) }
         cluster[1].shard.propose(.membersFounded(Array(members.prefix(3))))
         cluster.tick(patience)
+        var record = NodeRecord(id: NodeID(1), name: "n1", peerAddress: "", clientURLs: [])
+        record.level = level
+        cluster[1].shard.propose(.nodeRegistered(record))
         cluster[1].shard.propose(.memberAdded(members[3]))
         cluster.tick(patience)
         let leader = cluster[1].shard.status(.control)?.leader
@@ -129,6 +133,7 @@ import Testing
         cluster[4].isDeafTo = Set(cluster.nodes.filter { $0 != leader })
         cluster.tick(4 * patience)
         #expect(!cluster[4].shard.isJournalConfirmed, "the leader alone is no majority")
+        #expect(cluster[4].shard.startupWait == .admittingMembers)
         cluster[4].isDeafTo = []
         cluster.tick(4 * patience)
         #expect(cluster[4].shard.metadata?.member(NodeID(4)) != nil)

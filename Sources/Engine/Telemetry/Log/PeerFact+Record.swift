@@ -15,6 +15,8 @@ extension PeerFact {
             LogRecord(.warn, "peer connection failed", [.text("reason", reason)])
         case .removed(let peer):
             LogRecord(.error, "this node was removed from the cluster", [.node("peer", peer)])
+        case .recognized(let peer, _):
+            LogRecord(.error, "this node belongs to another node's cluster", [.node("peer", peer)])
         case .roundTrip, .portClosed: nil
         }
     }

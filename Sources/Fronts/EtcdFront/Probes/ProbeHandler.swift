@@ -206,8 +206,13 @@ final class ProbeHandler {
         -> ProbeResponse
     {
         let health = health(of: group)
-        let response = route.response(health, readFailure: readFailure)
+        var response = route.response(health, readFailure: readFailure)
         guard group == .defaultKeyspace else { return response }
+        if case .probe(let probe) = route, probe.checks.count > 1, response.status != 200,
+            let wait = context.shard.startupWait
+        {
+            response.body += "waiting for \(wait.subject)\nfix: \(wait.fix)\n"
+        }
         if case .health = route { counters.recordHealth(isHealthy: response.status == 200) }
         if case .probe(let probe) = route {
             for check in probe.checks {

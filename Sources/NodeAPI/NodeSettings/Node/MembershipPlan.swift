@@ -7,6 +7,7 @@ struct MembershipPlan {
     private(set) var peerTLS: PeerTLSFiles?
     private(set) var members: [NodeConfiguration.Member] = []
     private(set) var peerAddresses: [NodeConfiguration.Member] = []
+    private(set) var clusterToken: String?
     private(set) var join: [Address] = []
     private(set) var joinsByTLS = false
     private(set) var etcdBootstrap: NodeConfiguration.EtcdBootstrap?
@@ -35,6 +36,7 @@ struct MembershipPlan {
             peerAddresses.append(try member(item, isURL: false, after: peerAddresses))
         }
         try readJoin()
+        try readClusterToken()
         guard settings.style == .etcd else { return }
         let state: InitialState = try settings[EtcdSettings.initialState]?.word() ?? .new
         let token = settings[EtcdSettings.initialToken]?.text
@@ -184,6 +186,18 @@ struct MembershipPlan {
             )
         }
         return NodeConfiguration.Member(name: pair[0], peer: address)
+    }
+
+    private mutating func readClusterToken() throws(CLIError) {
+        guard let value = settings.nonEmpty(.clusterToken) else { return }
+        guard settings[.cluster] != nil else {
+            throw CLIError(
+                failure: "\(value.label) requires --cluster",
+                cause: "only the founders derive the cluster's ID from it",
+                fix: "remove it; with --initial-cluster, use --initial-cluster-token"
+            )
+        }
+        clusterToken = value.text
     }
 
     private mutating func readJoin() throws(CLIError) {

@@ -7,6 +7,9 @@ public struct NodeConfiguration: Sendable {
     public var name: String
     public var dataDirectory: String
 
+    /// A file whose existence shows that the node has run before, even if its data directory is empty.
+    public var markerFile: String?
+
     /// At least one serves etcd; there may be none for Kafka or HTTP.
     public var listeners: [ListenerConfiguration]
 
@@ -50,6 +53,12 @@ public struct NodeConfiguration: Sendable {
 
     /// The nodes named in the settings, including this one, sorted by name.
     public var members: [Member]
+
+    /// `--cluster-token`; see `token`.
+    var clusterToken: String?
+
+    /// The text that makes the cluster's ID differ from that of another cluster with the same names.
+    public var token: String? { etcdBootstrap?.token ?? clusterToken }
 
     /// Peer addresses or etcd endpoints of the cluster to join; empty unless `--join` is set.
     public var join: [Address] = []
@@ -275,7 +284,7 @@ public struct NodeConfiguration: Sendable {
         var text = "cluster:" + members.map(\.name).joined(separator: ",")
         if let origin {
             text += "\nrestored:\(origin)"
-        } else if let token = etcdBootstrap?.token {
+        } else if let token {
             text += "\ntoken:\(token)"
         }
         return ClusterID(Fingerprint.of(text))

@@ -23,6 +23,8 @@ extension Settings {
         node.peerAddresses = membership.peerAddresses
         node.peerAdvertised = membership.peerAdvertised
         node.peerTLS = membership.peerTLS
+        node.markerFile = try markerFile(outside: membership.dataDirectory)
+        node.clusterToken = membership.clusterToken
         node.join = membership.join
         node.joinsByTLS = membership.joinsByTLS
         node.etcdBootstrap = membership.etcdBootstrap
@@ -75,6 +77,20 @@ extension Settings {
             self,
             usesTLS: node.peerTLS != nil,
             hasPeerAddress: node.peer != nil
+        )
+    }
+
+    /// An empty value turns off a marker file that a source of lower priority names.
+    private func markerFile(outside directory: String) throws(CLIError) -> String? {
+        guard let value = nonEmpty(.markerFile) else { return nil }
+        let file = try path(value)
+        guard file.hasPrefix("/") == directory.hasPrefix("/"),
+            file.split(separator: "/").starts(with: directory.split(separator: "/"))
+        else { return file }
+        throw CLIError(
+            failure: "\(value.label) is inside the data directory \(directory)",
+            cause: "it would be lost together with the data",
+            fix: "name a file on another volume, such as the root file system"
         )
     }
 

@@ -22,7 +22,10 @@ extension NodeConfiguration {
             )
         }
         var configuration = try await discovered()
-        guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return configuration }
+        guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else {
+            try checkFirstStart()
+            return configuration
+        }
         let cluster = ClusterJoin(node: configuration, tls: tls)
         let admission = try await cluster.admission()
         configuration.admission = admission

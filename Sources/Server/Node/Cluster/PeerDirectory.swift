@@ -25,6 +25,7 @@ final class PeerDirectory {
 
     private let named: [NodeConfiguration.Member]
     private let firstPeers: [PeerEntry]
+    private let founders: [NodeID]
     private let transport: PeerTransport?
     private var shown: [PeerAddress] = []
     private var searches: [Search] = []
@@ -32,7 +33,8 @@ final class PeerDirectory {
     private var hasCheckedNames = false
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
-    private var source: (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID])?
+    private var source:
+        (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID], isReplaying: Bool)?
 
     /// Writes down who has joined, where the settings name nobody.
     private let noteJoiners: ((String) -> Void)?
@@ -48,6 +50,7 @@ final class PeerDirectory {
         self.noteJoiners = configuration.foundsAlone ? noteJoiners : nil
         named = configuration.peerAddresses
         firstPeers = configuration.firstPeers
+        founders = configuration.emptyFounders
         self.transport = transport
         shown = firstPeers.map {
             PeerAddress(node: $0.node, host: $0.address.host, port: $0.address.port)
@@ -56,12 +59,13 @@ final class PeerDirectory {
 
     /// Updates the transport if the shard's peers or their addresses have changed.
     func passTick(of shard: Shard) {
-        let current = (shard.metadataVersion, shard.peers, shard.removedNodes)
+        let isReplaying = shard.controlPlane.cluster.isReplaying
+        let current = (shard.metadataVersion, shard.peers, shard.removedNodes, isReplaying)
         let hasAdvanced = advanceSearches()
         if let source, source == current, !hasAdvanced { return }
         let formerRemoved = source?.removedNodes ?? []
         source = current
-        transport?.screenPeers(of: shard)
+        transport?.screenPeers(by: ClusterDirectories(of: shard, founders: founders))
         searches = shard.peers.map { addresses(of: $0, on: shard) }.filter { !$0.isEmpty }.map {
             list in
             searches.first { $0.addresses == list } ?? Search(addresses: list)

@@ -1,4 +1,3 @@
-internal import MartletGroups
 internal import MartletNodeSettings
 internal import MartletModel
 internal import NIOCore
@@ -29,6 +28,8 @@ extension PeerTransport {
             tls: tls
         )
         settings.formerClusters = configuration.formerClusters
+        settings.hasClusterToken = configuration.token != nil
+        settings.advertisedHost = configuration.peerAdvertised?.host
         settings.connectionsMax = Descriptors.budget.peerConnections
         settings.inheritedSettings = KafkaAuthModes(of: configuration).text
         settings.roster = { home.loop.submit { home.runtime.roster } }
@@ -41,12 +42,6 @@ extension PeerTransport {
             },
             tell: { runtime.report($0) }
         )
-    }
-
-    /// Takes the members' data directories from the home shard; the first call must precede `listen`.
-    func screenPeers(of shard: Shard) {
-        let (own, registered) = (shard.life.incarnation, shard.controlPlane.disks.registered)
-        screenPeers(by: ClusterDirectories(of: shard.node, own: own, registered: registered))
     }
 
     /// Listens and starts to dial.
