@@ -86,7 +86,8 @@ extension ClusterSample {
         isSecured =
             image.tenancy.requiresAuthentication
             || shard.keyspace(.defaultKeyspace)?.isGuarded == true
-            || state.isReplaying && !state.hasAppliedKnownCommits || !image.hasStarted(shard.node)
+            || !shard.readiness.mayAnswer || !image.hasStarted(shard.node)
+            || shard.readiness(of: .defaultKeyspace)?.mayAnswer == false
         mayAskPeers = state.commonLevel >= .tenancy
         controlVoters = shard.members(.control)?.voters ?? []
     }

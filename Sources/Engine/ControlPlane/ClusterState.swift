@@ -1,7 +1,7 @@
 public import MartletController
 public import MartletModel
 internal import MartletRaftCore
-internal import MartletReplication
+public import MartletReplication
 
 /// What the home shard knows of the cluster, as a value that it publishes to the other shards.
 ///
@@ -29,6 +29,7 @@ struct NodeKnowledge: Sendable, Equatable {
     var startIndex = LogIndex.zero
     var isReplaying = true
     var hasAppliedKnownCommits = false
+    var readiness = Readiness.awaitingLeader
 
     /// The control group's voters if its leader has announced newer ones than the log has; else empty.
     var announcedVoters: [NodeID] = []
@@ -108,6 +109,16 @@ public final class ClusterState {
     ///
     /// The rest of the replay needs a quorum. Meanwhile, placed groups that are intact on disk may be opened.
     public var hasAppliedKnownCommits: Bool { view.local.hasAppliedKnownCommits }
+
+    /// The readiness of the control group's replica, as of `image`.
+    public var readiness: Readiness { control?.replica.readiness ?? view.local.readiness }
+
+    /// Whether this node, `own`, should vote in the control group, and is a learner there or is being repaired.
+    public func lacksControlVote(_ own: NodeID) -> Bool {
+        image.controlVoters.contains(own)
+            && (startIndex == LogIndex(.max)
+                || !committedControlConfiguration.voters.contains(ReplicaID(own.number)))
+    }
 
     var membersVersion: UInt64 { control?.machine.membersVersion ?? view.membersVersion }
 

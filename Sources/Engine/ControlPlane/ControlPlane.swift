@@ -226,6 +226,7 @@ public final class ControlPlane {
             features.update()
             peersChanged()
         }
+        cluster.local.readiness = cluster.readiness
         publisher?.flush()
     }
 

@@ -27,6 +27,8 @@ public final class Shard {
     /// Updated by a driver that runs the shard on a real thread.
     public var load = ShardLoad()
 
+    var pauses = PauseCheck()
+
     private let settings: ShardSettings
     private let output = EffectBuffer()
     private let manager: ReplicaManager
@@ -143,6 +145,7 @@ public final class Shard {
     public func advance(to now: Instant) {
         guard engine.beginTick(at: now) else { return }
         controlPlane.tick()
+        confirmMetadataAfterPause()
         scrubber.tick()
         manager.tick()
         partitions.tick()

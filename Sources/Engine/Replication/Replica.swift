@@ -41,6 +41,7 @@ public final class Replica {
     var awaitsBatchDeadline = false
     var forwarding = ForwardingState()
     var reads: ReadQueue
+    var catchUp = CatchUp()
     var transfer: PendingTransfer?
     var repair = RepairState()
 
@@ -74,6 +75,9 @@ public final class Replica {
     public var leaderNode: NodeID? { raft.leader.map { NodeID($0.number) } }
 
     public var hasKnownLeader: Bool { raft.leader != nil }
+
+    /// Whether clients may be answered from this replica; maintained only if it `isReadOnFollowers`.
+    public var readiness: Readiness { catchUp.readiness }
 
     /// The number of commands from this node that wait for their outcome.
     public var openProposalCount: Int { proposals.openCount }
@@ -124,6 +128,7 @@ public final class Replica {
     /// Whether nothing but Raft needs ticks.
     var isIdle: Bool {
         !waitsForLeader && transfer == nil && snapshots.isIdle && machine.isIdle(in: self)
+            && readiness != .catchingUp
     }
 }
 

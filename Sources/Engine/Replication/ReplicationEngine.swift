@@ -19,6 +19,7 @@ public final class ReplicationEngine {
     public let repair: ReplicaRepair
     public let proposals: ProposalPipeline
     public let reads: ReadIndexPipeline
+    public let readiness: ReadinessTracker
     public let snapshots: SnapshotScheduler
     public let snapshotSender: SnapshotSender
     public let snapshotInstaller: SnapshotInstaller
@@ -52,7 +53,8 @@ public final class ReplicationEngine {
         journal = JournalWriter(context)
         repair = ReplicaRepair(context, journal: journal)
         proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
-        reads = ReadIndexPipeline(context, peers: peers, repair: repair)
+        readiness = ReadinessTracker(context, repair: repair)
+        reads = ReadIndexPipeline(context, peers: peers, repair: repair, readiness: readiness)
         snapshots = SnapshotScheduler(context, journal: journal)
         snapshotSender = SnapshotSender(context, peers: peers, scheduler: snapshots)
         snapshotInstaller = SnapshotInstaller(
@@ -109,6 +111,7 @@ public final class ReplicationEngine {
         replica.snapshots.savedIndex = restored.snapshot.index
         if let time = machine.time { replica.time.observe(time, at: .zero) }
         replica.time.begin(at: context.now)
+        readiness.didOpen(replica, storedCommit: restored.hardState.commitIndex)
         replicas.insert(replica)
         defer { machine.didOpen(replica) }
         if let log = stored.intactLog {
@@ -179,7 +182,11 @@ public final class ReplicationEngine {
         case .read(_, let sequence): reads.receiveRequest(sequence, from: node, in: replica)
         case .readReply(_, let sequence, let index):
             reads.finishRound(sequence, at: index, in: replica)
-        case .snapshotChunk(_, let chunk): snapshotInstaller.receive(chunk, from: node, in: replica)
+        case .snapshotChunk(_, let chunk):
+            if chunk.term >= replica.raft.term, chunk.mark.index > replica.raft.commitIndex {
+                readiness.didFallBehind(replica)
+            }
+            snapshotInstaller.receive(chunk, from: node, in: replica)
         case .snapshotProgress(_, let progress):
             snapshotSender.receive(progress, from: node, in: replica)
         case .greeting, .promise, .leads, .note:
@@ -216,6 +223,7 @@ public final class ReplicationEngine {
             return
         }
         replica.raft.step(message)
+        readiness.didReceive(message, in: replica)
     }
 
     private func send(_ messages: [Message], in replica: Replica) {
@@ -232,7 +240,11 @@ public final class ReplicationEngine {
 // Time.
 extension ReplicationEngine {
     /// Updates the clock that timestamps commands, without running a tick.
-    public func noteTime(_ now: Instant) { context.now = max(context.now, now) }
+    public func noteTime(_ now: Instant) {
+        guard now > context.now else { return }
+        if nextTickAt != nil { readiness.didPass(nanoseconds: now.number - context.now.number) }
+        context.now = now
+    }
 
     /// Updates the clock.
     ///
@@ -275,6 +287,7 @@ extension ReplicationEngine {
         proposals.tick(replica)
         replica.stageTimer?.sweep(replica, at: context.tick)
         reads.tick(replica)
+        readiness.tick(replica)
         replica.machine.tick(replica)
         snapshotInstaller.tick(replica)
         snapshotSender.tick(replica)
@@ -329,6 +342,7 @@ extension ReplicationEngine {
         if replica.raft.commitIndex > replica.raft.durableIndex { journal.noteOvertaken(replica) }
         reportLeadership(replica)
         repair.finishIfComplete(replica)
+        readiness.update(replica)
         journal.noteCommit(of: replica)
         transfers.update(replica)
         reportConfiguration(replica)

@@ -38,6 +38,15 @@ public enum ReplicationLimits {
     /// Election timeouts without a leader after which a damaged replica is reported as halted.
     static let electionsUntilHalted = 4
 
+    /// Election timeouts without a word from a leader after which a replica is cut off.
+    static let electionsUntilCutOff = 3
+
+    /// The same for a replica that has yet to catch up, while a majority of the voters is up.
+    static let electionsUntilCutOffFromMajority = 15
+
+    /// The most read indexes that a follower reaches before it counts as caught up.
+    static let catchUpPassesMax = 4
+
     /// The longest that a stopping node tries to transfer its leaderships: 10 seconds.
     ///
     /// That is well within the grace periods of Kubernetes and systemd.

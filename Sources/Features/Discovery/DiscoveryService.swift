@@ -19,7 +19,9 @@ public struct DiscoveryService: Sendable {
         self.hosts = hosts
         let holders = QueryHolders()
         let zone = ServiceZone(domain: domain, hosts: hosts) { [dnsQueries] name in
-            guard let image = await node.metadata() else { return nil }
+            guard let image = await node.servingMetadata(within: Limits.dnsLoadTime) else {
+                return nil
+            }
             holders.follow(image.tenancy)
             // Anyone can send queries, so those for a tenant without a catalogue start no view.
             guard let tenant = image.tenancy[name: name], !tenant.isSuspended,

@@ -41,9 +41,10 @@ public final class SchemaRegistry: APIRoutes {
     ///
     /// Unless it `isCurrent`, it may lack the latest changes, and then costs no round trip.
     func snapshot(ofTenant name: String, isCurrent: Bool) async throws -> RegistrySnapshot? {
-        guard let tenant = await views.keyspace.node.metadata()?.tenancy[name: name]?.id else {
-            return nil
+        guard let image = await views.keyspace.node.servingMetadata() else {
+            throw APIError(.unavailable, "the node has not caught up with the cluster")
         }
+        guard let tenant = image.tenancy[name: name]?.id else { return nil }
         let snapshot =
             try await isCurrent
             ? views.current(as: .maintenance(in: tenant), from: "") : views.cached(of: tenant)

@@ -18,8 +18,6 @@ public final class CacheFront: ProtocolFront {
         var forwarded: UInt64 = 0
     }
 
-    private static let trustRetryNanoseconds: UInt64 = 250_000_000
-
     let context: FrontContext
     let node: CacheNode
     let router: Router<CacheFront>
@@ -30,11 +28,8 @@ public final class CacheFront: ProtocolFront {
     var counters = Counters()
     var buffers: BudgetAccount
 
-    /// Whether a linearizable read has confirmed the metadata, whose tenants and ACLs may be old until then.
-    private(set) var isTrusted = false
     private(set) var isShuttingDown = false
     private var hasSeenIsolationLevel = false
-    private var nextTrustRead = Instant.zero
     private var storage = StorageGauge()
 
     private(set) var sessions: [UInt64: CacheSession] = [:]
@@ -83,7 +78,6 @@ public final class CacheFront: ProtocolFront {
             storage.tick(context.shard, node, at: now)
         }
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
-        if !isTrusted { confirmMetadata(at: now) }
         if reviewedVersion != context.shard.metadataVersion {
             reviewedVersion = context.shard.metadataVersion
             for session in sessions.values { session.reviewAccess() }
@@ -124,6 +118,9 @@ public final class CacheFront: ProtocolFront {
         page.write(.cacheForwarded, counters.forwarded)
         if keeper != nil { node.writeMetrics(into: &page) }
     }
+
+    /// Whether the node's metadata may decide logins and ACLs.
+    var isTrusted: Bool { context.shard.readiness.mayAnswer }
 
     /// Whether all nodes know locks, databases, scripts and all types of values.
     var hasIsolationLevel: Bool {
@@ -190,14 +187,6 @@ public final class CacheFront: ProtocolFront {
 
     private func complete(_ number: UInt64, _ result: BatchResult) {
         completions.removeValue(forKey: number)?(result)
-    }
-
-    private func confirmMetadata(at now: Instant) {
-        guard now >= nextTrustRead else { return }
-        nextTrustRead = now + Self.trustRetryNanoseconds
-        context.shard.controlPlane.requests.readControl { [weak self] in
-            if $0 == .readable { self?.isTrusted = true }
-        }
     }
 }
 

@@ -73,6 +73,7 @@ public final class EtcdFront: ProtocolFront {
     public func advance(to now: Instant) {
         context.advance(to: now)
         context.sync.tick()
+        context.gate.tick()
         identifier.tick()
         dispatcher.tick()
         forwarding.tick()
@@ -105,6 +106,7 @@ public final class EtcdFront: ProtocolFront {
             dispatcher.deliver(effects.watches)
         }
         if !effects.droppedGroups.isEmpty { dispatcher.drop(effects.droppedGroups) }
+        context.gate.turnEnded()
         flush()
     }
 

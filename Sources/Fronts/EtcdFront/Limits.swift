@@ -86,7 +86,7 @@ public enum Limits {
     /// The entries of each of a shard's caches of callers and keyspace names; a full cache starts over.
     static let cachedCallersMax = 20_000
 
-    /// Calls of one shard that wait for the metadata to be brought up to date.
+    /// Calls of one shard that wait for the metadata to be brought up to date, or for a replica to catch up.
     static let metadataWaitersMax = 50_000
 
     /// How often one connection's denied calls may bring the metadata up to date.

@@ -34,6 +34,7 @@ final class ShardContext {
     let tracer: RequestTracer
     let access: AccessControl
     private(set) lazy var sync = MetadataSync(self)
+    private(set) lazy var gate = ReadinessGate(self)
     var counters = FrontCounters()
     var traffic = TrafficTable()
 
@@ -261,6 +262,7 @@ extension ShardContext {
     func discardCallbacks() {
         (continuations, metadataWaiters) = (SlotTable(), [])
         sync.discardCallbacks()
+        gate.discardCallbacks()
     }
 
     /// Checks an OIDC token off the shard, and calls `completion` on this shard.

@@ -71,6 +71,9 @@ public enum Limits {
     /// The upper bound of an ElectLeaders request's timeout.
     static let electionNanosecondsMax: UInt64 = 10_000_000_000
 
+    /// How long a request waits for the node to catch up before its connection is closed.
+    static let catchUpNanosecondsMax: UInt64 = 6_000_000_000
+
     /// How long a client may take to authenticate on a listener that requires it.
     static let loginNanosecondsMax: UInt64 = 30_000_000_000
 

@@ -61,9 +61,23 @@ public struct LocalNode: Sendable {
         throw CancellationError()
     }
 
-    /// The cluster's metadata as this node has applied it; nil until it has any.
+    /// The cluster's metadata as this node has applied it, which may be old; nil until it has any.
     public func metadata() async -> MetadataImage? {
         try? await loop.submit { home().shard.metadata }.get()
+    }
+
+    /// The metadata, once it may decide responses to clients; nil if the node is not ready within `limit`.
+    public func servingMetadata(within limit: Duration = .seconds(6)) async -> MetadataImage? {
+        let deadline = ContinuousClock.now + limit
+        while true {
+            let state = try? await loop.submit { (home().shard.readiness, home().shard.metadata) }
+                .get()
+            guard let (readiness, image) = state else { return nil }
+            if readiness.mayAnswer { return image }
+            guard readiness.isPending, ContinuousClock.now < deadline,
+                (try? await Task.sleep(for: .milliseconds(25))) != nil
+            else { return nil }
+        }
     }
 
     /// Returns a client for a caller that has been authenticated, or for an anonymous one.

@@ -22,7 +22,9 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
             if let group = await keyspace.group(of: tenant) {
                 isAbsent = false
                 try? await keyspace.maintain(tenant) { try await follow(group, with: $0) }
-            } else if !isAbsent, await keyspace.node.metadata()?.tenancy[tenant] != nil {
+            } else if !isAbsent, await keyspace.node.servingMetadata()?.tenancy[tenant] != nil,
+                await keyspace.group(of: tenant) == nil
+            {
                 isAbsent = true
                 await publish(ViewSnapshot())
             }

@@ -292,11 +292,12 @@ import Testing
     @Test func tokensEndWithThePasswordAndWithTime() throws {
         let (node, client) = try Self.guarded()
         let ann = try Self.logIn(client, "ann", "a")
-        node.pass(milliseconds: 50)
+        node.memory.clock.milliseconds += 50
         let unused = try Self.logIn(client, "ann", "a")
         let read = RangeRequest(key: "a")
         // Used every four minutes, it is good for ever; the other one for five.
         for _ in 0..<3 {
+            node.memory.clock.milliseconds += 240_000
             node.pass(milliseconds: 240_000)
             #expect(try client.call(.range, read, fields: ann).status == .ok)
         }
@@ -308,6 +309,19 @@ import Testing
         let wrong = try client.call(.authenticate, AuthenticateRequest(name: "ann", password: "a"))
         #expect(wrong.message.contains("authentication failed"))
         _ = try Self.logIn(client, "ann", "new")
+    }
+
+    /// The keyspace's own time has not advanced, as after a restart of an idle cluster.
+    @Test func tokensExpireWhileTheKeyspacesTimeStandsStill() throws {
+        let (node, client) = try Self.guarded()
+        let access = try #require(node.keyspace?.access)
+        let login = Login(try #require(access.user(named: "ann")).login)
+        let former = LoginToken(login: login, issuedAt: .groupTime(.zero))
+        let fields = [("token", former.text(signedBy: access.tokenKey))]
+        let (ann, read) = (try Self.logIn(client, "ann", "a"), RangeRequest(key: "a"))
+        node.memory.clock.milliseconds += 301_000
+        #expect(Self.said(try client.call(.range, read, fields: ann)) == Self.ended)
+        #expect(Self.said(try client.call(.range, read, fields: fields)) == Self.ended)
     }
 
     /// Also those of an earlier time in which it was on.
@@ -344,7 +358,8 @@ import Testing
         let (node, client) = try Self.guarded()
         let access = try #require(node.keyspace?.access)
         for (later, status) in [(0 as UInt64, GRPCStatusCode.unauthenticated), (1, .ok)] {
-            let token = LoginToken(login: Login(access.revision + later), issuedAt: .zero)
+            let now = LoginToken.IssueTime.wallClock(node.memory.clock.milliseconds)
+            let token = LoginToken(login: Login(access.revision + later), issuedAt: now)
                 .text(signedBy: access.tokenKey)
             let fields = [("token", token)]
             #expect(try client.call(.status, StatusRequest(), fields: fields).status == status)
@@ -396,13 +411,19 @@ import Testing
 }
 
 @Suite struct LoginTokenTests {
-    private static let token = LoginToken(login: Login(12), issuedAt: GroupTime(1 << 40))
+    private static let token = LoginToken(login: Login(12), issuedAt: .wallClock(1 << 40))
 
     @Test func itIsKnownByItsSignature() {
         let text = ByteSlice(Self.token.text(signedBy: "key"))
         #expect(LoginToken(text, signedBy: "key") == Self.token)
         #expect(LoginToken(text, signedBy: "other") == nil)
         #expect(LoginToken(text, signedBy: "") == nil)
+    }
+
+    @Test func theFormOfEarlierReleasesIsUnchanged() {
+        let token = LoginToken(login: Login(12), issuedAt: .groupTime(GroupTime(255)))
+        let text = token.text(signedBy: "key")
+        #expect(text.hasPrefix("c.ff.") && LoginToken(ByteSlice(text), signedBy: "key") == token)
     }
 
     @Test func whateverIsChangedItIsNone() {

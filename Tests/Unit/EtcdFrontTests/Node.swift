@@ -15,6 +15,7 @@ import MartletTelemetry
 import Synchronization
 
 @testable import MartletEtcdFront
+@testable import MartletReplication
 
 /// A node with the etcd front on the real runtime, in memory and on a manual clock.
 final class Node {
@@ -55,9 +56,7 @@ final class Node {
         )
         guard isAlone else {
             // The node has lost its leader, unless it has just started and never had one.
-            for front in fronts where !isStarting {
-                front.context.sync.complete(SlotID(number: 0), .readable)
-            }
+            if !isStarting { assumeCaughtUp() }
             pass(milliseconds: 100)
             return
         }
@@ -138,6 +137,16 @@ final class Node {
     func becomeLearner() {
         overrides.isLearner.store(true, ordering: .relaxed)
         pass(milliseconds: 50)
+    }
+
+    /// As if a leader had confirmed the replicas, and had then been lost.
+    func assumeCaughtUp() {
+        for replica in shard.engine.replicas { shard.engine.readiness.didCatchUp(replica) }
+    }
+
+    /// As if the node had been complete before it started.
+    func assumeComplete() {
+        for replica in shard.engine.replicas { replica.catchUp.completeIndex = .zero }
     }
 
     func disconnectPeers() { overrides.arePeersConnected.store(false, ordering: .relaxed) }

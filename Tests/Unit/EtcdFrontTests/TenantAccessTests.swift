@@ -292,7 +292,7 @@ import Testing
         shardCount: Int
     ) throws {
         let node = Node(isAlone: false, isStarting: true, shardCount: shardCount)
-        node.disconnectPeers()
+        node.assumeComplete()
         let client = try TestClient(node)
         let (read, write) = (client.open(.range), client.open(.put))
         client.http.finishRequest(read, RangeRequest(key: "k", serializable: true).encoded)
@@ -309,7 +309,7 @@ import Testing
 
     @Test func aNodeThatCatchesUpDoesNotBlamePermissions() throws {
         let node = Node(isAlone: false, isStarting: true)
-        node.disconnectPeers()
+        node.assumeComplete()
         node.pass(milliseconds: 3_500)
         let client = try TestClient(node)
         let watch = try client.watch([])

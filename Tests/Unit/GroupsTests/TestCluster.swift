@@ -6,6 +6,7 @@ import MartletJournal
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletPeerWire
 import MartletRaftCore
 import MartletStreams
 
@@ -50,6 +51,9 @@ final class TestCluster {
         /// Does not hear these nodes.
         var isDeafTo: Set<NodeID> = []
 
+        /// Decides which items of the frames for this member are lost.
+        var losesItem: ((PeerItem) -> Bool)?
+
         /// Called once, as soon as this member hears of a leader, before its next turn.
         var onLeader: (() -> Void)?
 
@@ -62,6 +66,13 @@ final class TestCluster {
         init(_ shard: Shard) {
             self.shard = shard
             batch = shard.life.batch
+        }
+
+        func filter(_ frame: ByteSlice, from source: NodeID) -> ByteSlice {
+            guard let losesItem, var reader = try? PeerFrameReader(frame) else { return frame }
+            var writer = PeerFrameWriter(source: source)
+            while let item = try? reader.next() { if !losesItem(item) { writer.append(item) } }
+            return writer.finish().joined
         }
 
         /// What a start would find of `appended`, where no snapshot was taken.
@@ -239,7 +250,7 @@ final class TestCluster {
             guard !target.isCutOff, !target.isDeaf, !target.isDeafTo.contains(node) else {
                 continue
             }
-            target.shard.receive(frame.bytes.joined, from: node)
+            target.shard.receive(target.filter(frame.bytes.joined, from: node), from: node)
             if let body = target.onLeader, target.shard.status(.defaultKeyspace)?.leader != nil {
                 target.onLeader = nil
                 body()

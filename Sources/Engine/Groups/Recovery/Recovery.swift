@@ -194,7 +194,6 @@ public enum Recovery {
                 commitIndex: state.commitIndex
             )
         }
-        hardState.commitIndex = max(hardState.commitIndex, mark.index)
         hardState.term = max(hardState.term, mark.term)
         var replica = RecoveredReplica(
             id: seed.id,

@@ -84,7 +84,11 @@ public final class JournalWriter {
     func noteCommit(of replica: Replica) { commits.note(replica) }
 
     func add(_ persist: Persist, of replica: Replica) {
-        if let state = persist.hardState { replica.recordedCommit = state.commitIndex }
+        var persist = persist
+        if let state = persist.hardState {
+            replica.recordedCommit = replica.catchUp.recordable(state.commitIndex)
+            persist.hardState?.commitIndex = replica.recordedCommit
+        }
         guard replica.bulkMachine == nil else {
             return add(BulkBacklog.Write(persist, of: replica.id, at: replica.slot))
         }

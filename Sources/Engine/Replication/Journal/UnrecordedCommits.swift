@@ -38,6 +38,6 @@ struct UnrecordedCommits {
 
     /// Beyond the durable index, the disk may still hold entries that have been replaced.
     private static func durableCommit(of replica: Replica) -> LogIndex {
-        min(replica.raft.commitIndex, replica.raft.durableIndex)
+        replica.catchUp.recordable(min(replica.raft.commitIndex, replica.raft.durableIndex))
     }
 }

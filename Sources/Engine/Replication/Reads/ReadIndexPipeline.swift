@@ -9,8 +9,15 @@ public final class ReadIndexPipeline {
     private let context: ReplicationContext
     private let peers: PeerMessenger
     private let repair: ReplicaRepair
+    private let readiness: ReadinessTracker
 
-    init(_ context: ReplicationContext, peers: PeerMessenger, repair: ReplicaRepair) {
+    init(
+        _ context: ReplicationContext,
+        peers: PeerMessenger,
+        repair: ReplicaRepair,
+        readiness: ReadinessTracker
+    ) {
+        self.readiness = readiness
         self.context = context
         self.peers = peers
         self.repair = repair
@@ -28,7 +35,9 @@ public final class ReadIndexPipeline {
 
     /// Opens one round for the waiting reads: in Raft on the leader, and otherwise with the leader.
     func openRound(_ replica: Replica) {
-        guard replica.reads.hasWaiting, let leader = replica.leaderNode else { return }
+        guard replica.reads.hasWaiting || readiness.needsRound(replica),
+            let leader = replica.leaderNode
+        else { return }
         if replica.isLeader {
             submit(replica.reads.openRound(at: context.tick), in: replica)
         } else if replica.reads.mayAskLeader(at: context.tick) {
@@ -48,6 +57,7 @@ public final class ReadIndexPipeline {
 
     /// Ends a round with its read index, or with nil if the leader could not confirm it.
     func finishRound(_ number: UInt64, at index: LogIndex?, in replica: Replica) {
+        if let index { readiness.didConfirm(round: number, at: index, in: replica) }
         let follower =
             if let index {
                 replica.reads.confirm(number, at: index)

@@ -36,7 +36,7 @@ struct ReadQueue {
     private var confirmed: [ConfirmedRound] = []
 
     /// Rises over restarts too, so that a late answer never confirms a later read.
-    private var nextNumber: UInt64
+    private(set) var nextNumber: UInt64
 
     /// No new round is asked of another node before this tick, lest refusals go round in circles.
     private var asksAgainAt = Tick.zero

@@ -14,7 +14,7 @@ extension ActiveCalls {
     func denial(of call: Call) -> GRPCStatus? {
         let (caller, policy) = (call.caller, call.method.policy)
         guard policy != .open else { return nil }
-        if call.isProvisional, context.sync.isCatchingUp { return ErrorMapping.noLeader }
+        if call.isProvisional, context.gate.isReplacingMetadata { return ErrorMapping.noLeader }
         guard caller.isChecked == context.access.isRequired || caller.identity.isBackup else {
             return ErrorMapping.securityChanged
         }
@@ -41,7 +41,7 @@ extension ActiveCalls {
 
     /// The status that ends a stream or a waiting call that may not go on.
     func interruption(of call: Call) -> GRPCStatus {
-        call.isProvisional && context.sync.isCatchingUp
+        call.isProvisional && context.gate.isReplacingMetadata || isReplaying(to: call)
             ? ErrorMapping.catchingUp : ErrorMapping.rightsChanged
     }
 
@@ -82,7 +82,7 @@ extension ActiveCalls {
     /// Whether the caller may still read the keys of these events.
     func mayRead(_ events: [Event], _ call: Call) -> Bool {
         guard !events.isEmpty else { return true }
-        guard denial(of: call) == nil else { return false }
+        guard denial(of: call) == nil, !isReplaying(to: call) else { return false }
         guard let machine = machine(call), machine.isGuarded else { return true }
         return (try? machine.keyspace.authorize(events, by: call.login)) != nil
     }
@@ -125,7 +125,7 @@ extension ActiveCalls {
 
     /// Fails a provisional write without a leader, which could commit before the metadata has caught up.
     func mayPropose(_ call: Call) -> Bool {
-        guard call.isProvisional, !context.sync.isConfirmed, !context.hasLeader(call.group) else {
+        guard call.isProvisional, !context.gate.wasCurrent, !context.hasLeader(call.group) else {
             return true
         }
         fail(call, ErrorMapping.noLeader)
@@ -145,6 +145,11 @@ extension ActiveCalls {
         guard isFull else { return true }
         context.quotas.noteThrottled(call.request.identity)
         return false
+    }
+
+    /// Whether a call that a cut-off replica admitted would now see old changes under old permissions.
+    private func isReplaying(to call: Call) -> Bool {
+        call.wasCutOff && context.shard.readiness(of: call.group) == .catchingUp
     }
 
     /// Everyone is an admin of a cluster that has neither kind of authentication.

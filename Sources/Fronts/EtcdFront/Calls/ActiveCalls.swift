@@ -39,6 +39,9 @@ final class Call: Sendable {
 
     /// See `CallHead.isProvisional`.
     let isProvisional: Bool
+
+    /// See `CallHead.wasCutOff`.
+    let wasCutOff: Bool
     let request: RequestContext
     let role: Role
 
@@ -59,6 +62,7 @@ final class Call: Sendable {
         self.login = login
         caller = head.caller
         isProvisional = head.isProvisional
+        wasCutOff = head.wasCutOff
         self.request = request
         self.role = role
         self.holder = holder

@@ -28,6 +28,8 @@ final class CallDispatcher {
     private let cluster: ClusterHandler
     private let tenants: TenantsHandler
     private let diagnostics: DiagnosticsHandler
+    private let health: HealthHandler
+    private var heldCalls = HeldCalls()
 
     /// The handler of each method, indexed by the method's raw value.
     private let handlers: [any CallHandler]
@@ -55,17 +57,18 @@ final class CallDispatcher {
         cluster = ClusterHandler(calls)
         tenants = TenantsHandler(calls, responses)
         diagnostics = DiagnosticsHandler(calls, responses)
+        health = HealthHandler(calls)
         let byFamily: [APIFamily: any CallHandler] = [
             .kv: kv, .watch: watch, .cluster: cluster,
             .lease: LeaseHandler(calls, responses, authenticator),
-            .auth: AuthHandler(calls, responses),
+            .auth: AuthHandler(calls, responses, authenticator),
             .maintenance: MaintenanceHandler(calls, responses),
             .keyspaces: KeyspacesHandler(calls, responses),
             .kafkaUsers: KafkaUsersHandler(calls, responses),
             .tenants: tenants, .diagnostics: diagnostics,
             .concurrency: ConcurrencyHandler(calls, recipes),
             .imports: ImportHandler(calls),
-            .health: HealthHandler(calls),
+            .health: health,
             .reflection: ReflectionHandler(calls),
         ]
         handlers = EtcdMethod.allCases.compactMap { byFamily[$0.family] }
@@ -88,6 +91,8 @@ final class CallDispatcher {
         {
             return forward(head, StoredCallMetadata(metadata, for: head.method), from: origin)
         }
+        var head = head
+        head.wasCutOff = context.shard.readiness(of: head.group) == .cutOff
         let call: Call
         do throws(GRPCStatus) {
             let principal =
@@ -184,6 +189,33 @@ final class CallDispatcher {
 
     /// Handles a message from a session on another shard.
     func receive(_ input: CallInput, from address: CallAddress) {
+        guard !heldCalls.hold(input, from: address) else { return }
+        if case .open(let head, let metadata) = input {
+            let need = ReadinessGate.Need(
+                method: head.method,
+                group: head.group,
+                requiresLeader: metadata.requiresLeader
+            )
+            guard context.gate.admits(need) else { return hold(input, from: address, until: need) }
+        }
+        execute(input, from: address)
+    }
+
+    private func hold(_ open: CallInput, from address: CallAddress, until need: ReadinessGate.Need)
+    {
+        heldCalls.begin(with: open, from: address)
+        context.gate.wait(for: need) { [unowned self] failure in
+            let (inputs, isWanted) = heldCalls.release(address)
+            if failure == nil, isWanted {
+                for input in inputs { execute(input, from: address) }
+                return
+            }
+            for input in inputs { context.budgets.requests.add(-input.cost, for: address.holder) }
+            if let failure, isWanted { calls.end(CallOrigin.remote(address), failure) }
+        }
+    }
+
+    private func execute(_ input: CallInput, from address: CallAddress) {
         context.budgets.requests.add(-input.cost, for: address.holder)
         if case .open(let head, let metadata) = input {
             open(head, metadata, from: .remote(address))
@@ -274,6 +306,7 @@ final class CallDispatcher {
         recipes.tick()
         cluster.tick()
         diagnostics.tick()
+        health.tick()
         forwarder.tick()
         authenticator.tick()
     }
@@ -316,6 +349,12 @@ final class CallDispatcher {
     private func admitRequest(of call: Call, byteCount: Int) -> Bool {
         let (method, policy) = (call.method, call.method.policy)
         guard policy != .open else { return true }
+        // The replica may have fallen behind since the call was opened. A renewal is decided by the log.
+        let need = ReadinessGate.Need(method: method, group: call.group, mayForward: false)
+        if method != .leaseKeepAlive, let status = context.gate.rejection(of: need) {
+            calls.end(call, status)
+            return false
+        }
         guard method.right == .rootOfCluster || reauthorize(call) else { return false }
         // Their handlers admit these, by what the request contains.
         if method == .range || method == .txn || method == .watch { return true }

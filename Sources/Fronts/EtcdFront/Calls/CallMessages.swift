@@ -38,8 +38,11 @@ struct CallHead: Sendable {
     var timeoutNanoseconds: UInt64?
     var caller: Caller
 
-    /// Whether an isolated node admitted the call by metadata that no leader has confirmed.
+    /// Whether the node admitted the call by metadata that no leader has confirmed since its start.
     var isProvisional: Bool
+
+    /// Whether the keyspace's replica was cut off when the executing half opened the call.
+    var wasCutOff = false
 
     /// Nil unless the call is sampled.
     var span: ServerSpan?

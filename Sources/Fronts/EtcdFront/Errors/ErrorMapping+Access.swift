@@ -26,6 +26,12 @@ extension ErrorMapping {
             + "(a write may have been applied)"
     )
 
+    /// The request had no effect.
+    static let notCaughtUp = GRPCStatus(
+        .unavailable,
+        "martlet: the node has not caught up with the cluster; retry, or use another node"
+    )
+
     static let issuerUnavailable = GRPCStatus(
         .unavailable,
         "martlet: cannot get the keys of the token's issuer; retry the request"

@@ -112,8 +112,9 @@ final class InboundLinks {
     }
 
     private func state(of group: GroupID) -> HolderState {
-        guard !context.admission.isShuttingDown, context.sync.isTrusted,
-            locator.hasUsableReplica(of: group)
+        guard !context.admission.isShuttingDown, context.shard.readiness.mayAnswer,
+            locator.hasUsableReplica(of: group), let replica = context.shard.readiness(of: group),
+            replica.mayAnswer || replica == .halted
         else {
             return .draining
         }
@@ -184,6 +185,9 @@ final class InboundLinks {
             let status = GRPCStatus.unknownMethod(open.path, services: EtcdMethod.services)
             return link.send(.output(.end(status)), of: number)
         }
+        if let status = context.gate.rejection(of: .init(method: method, group: group)) {
+            return link.send(.output(.end(status)), of: number)
+        }
         guard link.openCalls.count < Limits.callsPerLinkMax else {
             return link.send(
                 .output(.end(method.failure(ErrorMapping.tooManyRequests))),
@@ -196,7 +200,7 @@ final class InboundLinks {
             arrivedAt: context.moment,
             timeoutNanoseconds: open.timeoutNanoseconds,
             caller: open.caller,
-            isProvisional: !context.sync.isConfirmed,
+            isProvisional: !context.gate.wasCurrent,
             span: open.trace.flatMap(beginSpan)
         )
         guard

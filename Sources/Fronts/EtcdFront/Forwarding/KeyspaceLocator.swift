@@ -44,6 +44,9 @@ struct KeyspaceLocator {
     func shouldForward(_ group: GroupID) -> Bool {
         guard let replica = shard.engine.replicas[group] else { return isPlaced(group) }
         guard isUsable(replica) else { return true }
+        if replica.placement.replicas != nil, shard.engine.readiness.isFarBehind(replica) {
+            return true
+        }
         guard replica.placement.leaving.contains(shard.node) else { return false }
         return placement(of: group).map { placement in
             placement.replicas.contains { rank(of: $0, in: placement) == .established }

@@ -39,12 +39,14 @@ final class AuthHandler: CallHandler {
     private let calls: ActiveCalls
     private let context: ShardContext
     private let responses: ResponseWriter
+    private let authenticator: Authenticator
     private var queries = SlotMap<Query>()
 
     /// Verified logins whose token waits for the keyspace's first signing key.
     private var pendingLogins = SlotMap<Login>()
 
-    init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter, _ authenticator: Authenticator) {
+        self.authenticator = authenticator
         self.calls = calls
         self.responses = responses
         context = calls.context
@@ -329,7 +331,7 @@ final class AuthHandler: CallHandler {
         guard context.access.tenancy[tenant]?.isSuspended == false else {
             return calls.fail(call, ErrorMapping.tenantSuspended)
         }
-        let token = LoginToken(login: login, issuedAt: context.shard.groupTime(call.group))
+        let token = LoginToken(login: login, issuedAt: authenticator.issueTime(in: call.group))
         let text = TokenKind.prefix(of: tenant) + token.text(signedBy: access.tokenKey)
         calls.reply(call, AuthenticateResponse(header: calls.header(call), token: text))
     }

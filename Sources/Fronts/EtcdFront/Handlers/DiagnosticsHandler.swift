@@ -63,10 +63,9 @@ final class DiagnosticsHandler: CallHandler {
     }
 
     private func collect(_ call: Call, _ request: CollectReportsRequest) {
-        // A replica that is empty or damaged does not know whether authentication is enabled.
-        guard let users = context.shard.status(.defaultKeyspace), !users.isDamaged,
-            users.appliedIndex > .zero, context.shard.metadata?.isFounded == true
-        else { return calls.fail(call, ErrorMapping.noLeader) }
+        guard context.shard.metadata?.isFounded == true else {
+            return calls.fail(call, ErrorMapping.noLeader)
+        }
         guard calls.authorize(call) else { return }
         let authority = calls.authority(of: call)
         let isTenantRequest =

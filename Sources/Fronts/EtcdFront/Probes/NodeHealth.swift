@@ -9,6 +9,12 @@ struct NodeHealth: Equatable {
     /// The names of the active alarms.
     var alarms: [String] = []
 
+    /// Whether the node should vote, and is still a learner in a Raft group or is being repaired.
+    var lacksVote = false
+
+    /// Why the node does not serve clients yet; nil if it does.
+    var obstacle: String?
+
     var isCorrupt: Bool { alarms.contains(AlarmType.corrupt.name) }
 
     /// The first alarm whose name is not excluded; nil if there is none.

@@ -73,7 +73,7 @@ final class ProbeHandler {
         _ metadata: RequestMetadata,
         completion: @escaping (ProbeResponse?, MetricsAudience) -> Void
     ) {
-        context.sync.awaitTrust(requiresLeader: false) { [unowned self] failure in
+        context.gate.wait(for: .init()) { [unowned self] failure in
             guard failure == nil, context.access.isRequired else {
                 return completion(failure.map(ProbeResponse.init), .anonymous)
             }
@@ -139,7 +139,8 @@ final class ProbeHandler {
                     { front, reply in front.probes.check(route, in: group, reply: reply) },
                     completion: reply
                 )
-            case .failure(let error): reply(ProbeResponse(error))
+            case .failure(let error):
+                reply(ProbeResponse(context.gate.rejection(of: .init()) ?? error))
             }
         }
     }
@@ -178,7 +179,8 @@ final class ProbeHandler {
         in group: GroupID,
         reply: @escaping (ProbeResponse) -> Void
     ) {
-        let own = NodeHealth(hasLeader: false, isLearner: context.isLearner)
+        var own = health(of: group)
+        (own.hasLeader, own.alarms) = (false, [])
         guard route.dependsOnReplica else { return reply(route.response(own, readFailure: nil)) }
         inspector.inspect(group, isLinearizable: route.needsRead(own)) { report in
             var health = own
@@ -194,8 +196,23 @@ final class ProbeHandler {
         NodeHealth(
             hasLeader: context.hasLeader(group),
             isLearner: context.isLearner,
-            alarms: context.shard.keyspace(group)?.keyspace.alarms.names ?? []
+            alarms: context.shard.keyspace(group)?.keyspace.alarms.names ?? [],
+            lacksVote: context.shard.lacksVote(in: group),
+            obstacle: obstacle(in: group)
         )
+    }
+
+    private func obstacle(in group: GroupID) -> String? {
+        if let status = context.gate.rejection(of: .init(method: .range, group: group)) {
+            return status.message
+        }
+        guard group == .defaultKeyspace else { return nil }
+        guard context.gate.hasNodeStarted else { return "other keyspaces are catching up" }
+        // Clients find the node by the addresses in its record.
+        guard let image = context.shard.metadata, image.isFounded,
+            image.member(context.shard.node) != nil, !image.hasStarted(context.shard.node)
+        else { return nil }
+        return "the node has not registered with the cluster"
     }
 
     private func response(

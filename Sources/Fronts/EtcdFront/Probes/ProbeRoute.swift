@@ -145,7 +145,7 @@ enum ProbeRoute: Equatable {
             } else if !isSerializable, !health.hasLeader {
                 "RAFT NO LEADER"
             } else {
-                readFailure.map { "RANGE ERROR:\($0)" } ?? ""
+                (readFailure ?? health.obstacle).map { "RANGE ERROR:\($0)" } ?? ""
             }
         let isHealthy = reason.isEmpty
         var body = Array("{\"health\":\"\(isHealthy)\",\"reason\":".utf8)
@@ -182,8 +182,12 @@ extension ProbeRoute.Probe {
         switch check {
         case .dataCorruption: health.isCorrupt ? "alarm activated: CORRUPT" : nil
         case .linearizableRead: readFailure
-        case .nonLearner: health.isLearner ? "not supported for learner" : nil
-        case .serializableRead: nil
+        case .nonLearner:
+            health.isLearner
+                ? "not supported for learner"
+                : health.lacksVote ? "the node does not vote yet" : nil
+        // A node that is catching up is alive, and a restart would only set it back.
+        case .serializableRead: name == "livez" ? nil : health.obstacle
         }
     }
 }

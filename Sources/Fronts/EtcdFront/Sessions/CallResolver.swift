@@ -48,11 +48,22 @@ final class CallResolver {
         self.identifier = identifier
     }
 
+    /// Throws if the node takes no such call now, from a connection that runs so many recipes.
+    func checkAvailability(of method: EtcdMethod, besideRecipes count: Int) throws(GRPCStatus) {
+        if context.admission.isShuttingDown { throw ErrorMapping.stopped }
+        // Old metadata may list the node as a learner although it has been promoted since.
+        if context.isLearner, !method.isServedByLearner {
+            throw context.gate.rejection(of: .init(method: method)) ?? ErrorMapping.learner
+        }
+        if method.runsRecipe, count >= Limits.recipesPerConnectionMax { throw .tooManyInQueue }
+    }
+
     /// The call's target, or nil if `resolve` must find it; that includes most calls that are denied.
     func lookUp(_ query: CallQuery, _ metadata: some CallMetadata) throws(GRPCStatus) -> CallTarget?
     {
         let (policy, unchecked) = (query.method.policy, Caller(host: query.host))
-        guard query.method != .authenticate, context.sync.isTrusted || policy == .open else {
+        guard query.method != .authenticate, context.shard.readiness.mayAnswer || policy == .open
+        else {
             return nil
         }
         guard query.qualifiedKeyspace == nil else { return nil }
@@ -86,7 +97,8 @@ final class CallResolver {
         completion: @escaping Completion
     ) {
         guard query.method.policy != .open else { return resolveUnchecked(query, completion) }
-        context.sync.awaitTrust(requiresLeader: metadata.requiresLeader) { [unowned self] in
+        let need = ReadinessGate.Need(method: query.method, requiresLeader: metadata.requiresLeader)
+        context.gate.wait(for: need) { [unowned self] in
             if let failure = $0 { return completion(.failure(failure)) }
             if !context.access.isRequired, isOIDC(metadata.token) {
                 return context.sync.confirm { [unowned self] failure in
@@ -104,11 +116,11 @@ final class CallResolver {
     /// Resolves an `Authenticate` call, whose tenant is the prefix of the user name in its request.
     func resolveLogin(
         _ query: CallQuery,
+        _ metadata: StoredCallMetadata,
         request: ByteSlice,
-        requiresLeader: Bool,
         completion: @escaping Completion
     ) {
-        context.sync.awaitTrust(requiresLeader: requiresLeader) { [unowned self] in
+        context.gate.wait(for: .init(requiresLeader: metadata.requiresLeader)) { [unowned self] in
             if let failure = $0 { return completion(.failure(failure)) }
             // Otherwise a lagging node would tell the client that it needs no token.
             context.sync.refresh { [unowned self] in
@@ -131,13 +143,34 @@ final class CallResolver {
         }
     }
 
+    /// Calls `completion` once this shard's replica of the target may answer, or with the reason to give up.
+    func awaitReplica(
+        of target: CallTarget,
+        _ query: CallQuery,
+        _ metadata: StoredCallMetadata,
+        completion: @escaping Completion
+    ) {
+        let need = ReadinessGate.Need(
+            method: query.method,
+            group: target.group,
+            requiresLeader: metadata.requiresLeader
+        )
+        context.gate.wait(for: need) { completion($0.map { .failure($0) } ?? .success(target)) }
+    }
+
     private func resolveUnchecked(_ query: CallQuery, _ completion: @escaping Completion) {
         if let name = query.qualifiedKeyspace {
             // Everyone is an admin of a cluster that has neither kind of authentication.
             return context.ask(.home) { front, reply in
-                reply(front.context.shard.keyspace(.defaultKeyspace)?.isGuarded == false)
-            } completion: { [unowned self] (isOpen: Bool) in
-                findKeyspace(name, query, of: Caller(host: query.host), isAdmin: isOpen, completion)
+                let home = front.context
+                home.gate.wait(for: .init(method: .range, group: .defaultKeyspace)) {
+                    [unowned home] failure in
+                    reply((failure, home.shard.keyspace(.defaultKeyspace)?.isGuarded == false))
+                }
+            } completion: { [unowned self] (state: (failure: GRPCStatus?, isOpen: Bool)) in
+                if let failure = state.failure { return completion(.failure(failure)) }
+                let caller = Caller(host: query.host)
+                findKeyspace(name, query, of: caller, isAdmin: state.isOpen, completion)
             }
         }
         keyspaces.resolve(query.keyspace) { result in

@@ -173,7 +173,7 @@ extension ClientConnection {
         )
         let target: CallTarget?
         do throws(GRPCStatus) {
-            try checkAvailability(of: method)
+            try front.resolver.checkAvailability(of: method, besideRecipes: recipeCount)
             target = try front.resolver.lookUp(query, metadata)
         } catch {
             context.tracer.end(trace, slowNanoseconds: nil) {
@@ -190,17 +190,16 @@ extension ClientConnection {
             route(call, to: target, query, metadata)
         } else if method == .authenticate {
             logins.insert((query, StoredCallMetadata(metadata, for: method)), for: call)
-        } else if let release = charges.beginResolving() {
-            let stored = StoredCallMetadata(metadata, for: method)
-            front.resolver.resolve(query, stored) { [self] result in
-                release()
-                if query.refreshesMetadata {
-                    nextRefresh = context.now + Limits.metadataRefreshNanoseconds
-                }
-                resume(call, result, query, stored)
-            }
         } else {
-            end(call, ErrorMapping.tooManyRequests)
+            let stored = StoredCallMetadata(metadata, for: method)
+            suspend(call, query, stored) { resume in
+                front.resolver.resolve(query, stored) { [self] result in
+                    if query.refreshesMetadata {
+                        nextRefresh = context.now + Limits.metadataRefreshNanoseconds
+                    }
+                    resume(result)
+                }
+            }
         }
         return entries.contains(call) ? call : nil
     }
@@ -295,26 +294,24 @@ extension ClientConnection {
         if let method = entries[call]?.method { abort(call, method.failure(status)) }
     }
 
-    private func checkAvailability(of method: EtcdMethod) throws(GRPCStatus) {
-        if context.admission.isShuttingDown { throw ErrorMapping.stopped }
-        if context.isLearner, !method.isServedByLearner { throw ErrorMapping.learner }
-        if method.runsRecipe, recipeCount >= Limits.recipesPerConnectionMax {
-            throw .tooManyInQueue
-        }
-    }
-
-    /// Continues a call whose caller and keyspace had to be resolved asynchronously.
-    private func resume(
+    /// Continues a call once `resolve` has called back.
+    private func suspend(
         _ call: SlotID,
-        _ result: Result<CallTarget, GRPCStatus>,
         _ query: CallQuery,
-        _ metadata: StoredCallMetadata
+        _ metadata: StoredCallMetadata,
+        until resolve: (@escaping CallResolver.Completion) -> Void
     ) {
-        switch result {
-        case .success(let target):
-            route(call, to: target, query, metadata)
-            forwardHeldRequests(of: call)
-        case .failure(let status): end(call, status)
+        guard let release = charges.beginResolving() else {
+            return end(call, ErrorMapping.tooManyRequests)
+        }
+        resolve { [self] result in
+            release()
+            switch result {
+            case .success(let target):
+                route(call, to: target, query, metadata)
+                forwardHeldRequests(of: call)
+            case .failure(let status): end(call, status)
+            }
         }
     }
 
@@ -327,6 +324,15 @@ extension ClientConnection {
     ) {
         guard let entry = entries[call] else { return }
         let (group, caller) = (resolved.group, resolved.caller)
+        let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
+        if target == context.router.shard,
+            !context.gate.admits(.init(method: entry.method, group: group))
+        {
+            let stored = StoredCallMetadata(metadata, for: entry.method)
+            return suspend(call, query, stored) {
+                front.resolver.awaitReplica(of: resolved, query, stored, completion: $0)
+            }
+        }
         tracer.identify(call, as: caller.identity)
         recorder.note(caller.identity)
         if entry.method.family == .kafkaUsers,
@@ -361,12 +367,11 @@ extension ClientConnection {
             arrivedAt: entry.begun,
             timeoutNanoseconds: query.timeoutNanoseconds,
             caller: caller,
-            isProvisional: !context.sync.isConfirmed,
+            isProvisional: !context.gate.wasCurrent,
             span: tracer.span(of: call),
             holder: holder,
             connection: caller.isClusterIdentity ? nil : recorder.tracked
         )
-        let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
         affinity.noteCall(on: target == context.router.shard ? nil : target)
         guard target == context.router.shard else {
             entries[call]?.route = .remote(target)
@@ -395,16 +400,8 @@ extension ClientConnection {
             bufferedBytes += message.count + Limits.hopOverheadBytes
             enforceBufferLimits(call)
             guard let (query, metadata) = logins.remove(call) else { return }
-            guard let release = charges.beginResolving() else {
-                return end(call, ErrorMapping.tooManyRequests)
-            }
-            front.resolver.resolveLogin(
-                query,
-                request: held[0],
-                requiresLeader: metadata.requiresLeader
-            ) { [self] in
-                release()
-                resume(call, $0, query, metadata)
+            suspend(call, query, metadata) {
+                front.resolver.resolveLogin(query, metadata, request: held[0], completion: $0)
             }
         }
     }

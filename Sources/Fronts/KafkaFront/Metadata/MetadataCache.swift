@@ -10,7 +10,6 @@ final class MetadataCache {
     private let shard: Shard
     private let defaults: KafkaFrontSettings
     private var version: UInt64?
-    private var lacksOwnMember = false
 
     private let topicIndex = TopicIndex()
     private var brokerIndex = (source: [NodeRecord](), value: BrokerIndex())
@@ -28,14 +27,6 @@ final class MetadataCache {
     var topics: TopicIndex {
         refresh()
         return topicIndex
-    }
-
-    /// Whether this node is joining and has not yet applied its own addition.
-    ///
-    /// Its metadata may then predate the authentication requirement.
-    var isJoining: Bool {
-        refresh()
-        return lacksOwnMember
     }
 
     var brokers: BrokerIndex {
@@ -88,9 +79,6 @@ final class MetadataCache {
         let current = shard.metadataVersion
         guard current != version, let image = shard.metadata else { return }
         version = current
-        lacksOwnMember =
-            image.isFounded && image.member(shard.node) == nil
-            && !image.removed.contains { $0.id == shard.node }
         if image.clusterSettings != settings.stored {
             settings = ClusterSettings(image.clusterSettings)
             connectionLimits = ConnectionLimits(settings)

@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 public import MartletSessions
@@ -124,10 +125,11 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         guard client != nil, phase == .serving else { return }
-        let limits = limits
+        let (limits, now) = (limits, context.environment.clock.now)
+        context.shard.noteTime(now)
         lastActivity = context.now
         context.counters.receivedBytes &+= UInt64(bytes.count)
-        front.login.readCertificate(of: self)
+        readCertificate()
         // A client may send nothing after its login but one long request.
         if holder == .unauthenticated, !assignHolder(for: login.identity(at: context.now)) {
             return abort()
@@ -136,7 +138,6 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = needsLogin ? limits.loginBytes : limits.requestBytes
-        let now = context.environment.clock.now
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { request in
                 if backlog.isEmpty, canStartRequest, !mustWait(request) {
@@ -190,7 +191,6 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     /// Whether the listener or the cluster rejects anonymous requests.
     var requiresLogin: Bool {
         listener.requiresPassword || context.quotas.tenancy.requiresAuthentication
-            || context.metadata.isJoining
     }
 
     /// Whether a login is required and the client has no valid one.
@@ -307,6 +307,12 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             if needsLogin { context.quotas.noteRejectedConnection(.share) }
             return abort()
         }
+        // The protocol has no error that fits every request. Clients reconnect, and try other brokers.
+        if !mayAnswer, let (_, arrivedAt) = backlog.first,
+            now >= arrivedAt + Limits.catchUpNanosecondsMax
+        {
+            return close()
+        }
         if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
         if isWaitingForNode { lastActivity = now }
         // A client that reads slowly is not idle.
@@ -329,11 +335,20 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             && replies.waitingBytes + reservedBytes < Limits.queuedBytesMax
             && !(isProducer && front.appender.shouldPauseProducers(of: holder))
             && (pendingBytes == 0 || context.sessions.pending.available(to: holder) > 0)
-            && !gate.isHolding(at: context.now)
+            && !gate.isHolding(at: context.now) && (backlog.isEmpty || mayAnswer)
     }
+
+    /// Whether the node's metadata may decide requests; until it may, only ApiVersions is answered.
+    private var mayAnswer: Bool { context.shard.readiness.mayAnswer }
+
+    /// The metadata has the rules that map a certificate to a user.
+    private func readCertificate() { if mayAnswer { front.login.readCertificate(of: self) } }
 
     /// Whether a quota, a share, the audit log or overload delays the request; shutdown waits for none.
     private func mustWait(_ request: ByteSlice) -> Bool {
+        guard mayAnswer else {
+            return login.isRaw || RequestDispatcher.api(of: request) != .apiVersions
+        }
         guard !login.isRaw, !context.admission.isShuttingDown else { return false }
         if request.count > Limits.bulkRequestBytes,
             context.sessions.pending.available(to: holder) <= 0
@@ -362,6 +377,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             return false
         }
         backlog.removeFirst()
+        readCertificate()
         if channel != nil || RequestDispatcher.api(of: request) != .fetch {
             start(request, arrivedAt: arrivedAt)
         }

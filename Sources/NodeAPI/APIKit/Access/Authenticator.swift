@@ -75,13 +75,15 @@ public struct Authenticator: Sendable {
 
     /// A caller without an identity, whose metadata tells whether it needs one.
     public func anonymousCaller(on connection: HTTPConnection) async throws(APIError) -> Caller {
-        var image = await node.metadata()
-        // A node that has just started may not know yet that the cluster was secured.
-        if image?.tenancy.requiresAuthentication != true, !allowsAnonymous {
-            image = await refresh()
+        guard var image = await node.servingMetadata() else {
+            throw APIError(
+                .unavailable,
+                "the node has not caught up with the cluster: retry, or use another node"
+            )
         }
-        guard let image else {
-            throw APIError(.unavailable, "the node has not joined its cluster yet")
+        // The cluster may have just been secured through another node.
+        if !image.tenancy.requiresAuthentication, !allowsAnonymous {
+            image = await refresh() ?? image
         }
         return caller(.anonymous, host: connection.host, image)
     }

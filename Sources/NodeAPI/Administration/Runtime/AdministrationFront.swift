@@ -113,6 +113,10 @@ public final class AdministrationFront: ProtocolFront {
             context.shard.metadata?.tenancy.requiresAuthentication != true && topics == nil
         refresh(to: operation.freshness, needsUsers: needsUsers) { [unowned self] error in
             if let error { return completion(.failure(error)) }
+            if needsUsers, context.shard.readiness(of: .defaultKeyspace)?.mayAnswer == false {
+                let problem = "the keyspace default has not caught up on this node, or is halted"
+                return completion(.failure(OperationError(.unavailable, problem)))
+            }
             pendingCount += 1
             runner.perform(operation) { [unowned self] result in
                 pendingCount -= 1

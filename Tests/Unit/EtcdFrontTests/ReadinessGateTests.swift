@@ -1,0 +1,88 @@
+import MartletBytes
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
+import MartletSessions
+import Testing
+
+@testable import MartletEtcdFront
+@testable import MartletReplication
+
+@Suite struct ReadinessGateTests {
+    private static let read = RangeRequest(key: "k", serializable: true)
+
+    /// The node has its metadata, and its replica of the keyspace has a leader that it lags behind.
+    private func laggingNode(shardCount: Int) throws -> Node {
+        let node = Node(isAlone: false, isStarting: true, shardCount: shardCount)
+        node.shard.engine.readiness.didCatchUp(try #require(node.shard.engine.replicas[.control]))
+        node.hear(leader: NodeID(0x5eee))
+        node.pass(milliseconds: 50)
+        return node
+    }
+
+    @Test(arguments: [1, 3]) func callsWaitForTheReplica(shardCount: Int) throws {
+        let node = try laggingNode(shardCount: shardCount)
+        let client = try TestClient(node)
+        let (read, watch) = (client.open(.range), client.open(.watch))
+        client.http.finishRequest(read, Self.read.encoded)
+        try client.say(WatchRequest(requestUnion: .createRequest(.init(key: "k"))), on: watch)
+        node.pass(milliseconds: 500)
+        try client.exchange()
+        #expect(client.reply(read).status == nil && client.reply(watch).messages.isEmpty)
+        node.assumeCaughtUp()
+        node.pass(milliseconds: 50)
+        try client.exchange()
+        #expect(client.reply(read).status == .ok && client.reply(watch).messages.count == 1)
+    }
+
+    @Test(arguments: [1, 3]) func aLongWaitEndsWithARetriableError(shardCount: Int) throws {
+        let node = try laggingNode(shardCount: shardCount)
+        let client = try TestClient(node)
+        let read = client.open(.range)
+        client.http.finishRequest(read, Self.read.encoded)
+        try client.exchange()
+        for _ in 0..<13 {
+            node.hear(leader: NodeID(0x5eee))
+            node.pass(milliseconds: 500)
+        }
+        try client.exchange()
+        #expect(client.reply(read).ending == ErrorMapping.notCaughtUp)
+        #expect(node.front.context.budgets.requests.used == 0)
+    }
+
+    @Test func aNodeThatWasNeverCompleteOnlyDescribesItself() throws {
+        let node = Node(isAlone: false, isStarting: true)
+        node.pass(milliseconds: 20_000)
+        let client = try TestClient(node)
+        #expect(try client.call(.range, Self.read).ending == ErrorMapping.noLeader)
+        #expect(try client.call(.status, StatusRequest()).status == .ok)
+        #expect(try client.call(.memberList, MemberListRequest()).status == .ok)
+    }
+
+    @Test func probesFailUntilTheReplicaAnswers() throws {
+        let node = try laggingNode(shardCount: 1)
+        let client = try TestClient(node)
+        func statuses() -> [Int] {
+            var statuses: [Int] = []
+            for path in [
+                "/livez", "/readyz?exclude=linearizable_read", "/health?serializable=true",
+            ] {
+                node.home.probe(ProbeRequest(method: "GET", target: path)) {
+                    statuses.append($0.status)
+                }
+            }
+            return statuses
+        }
+        func health() throws -> HealthCheckResponse {
+            try client.call(.healthCheck, HealthCheckRequest())
+        }
+        #expect(statuses() == [200, 503, 503])
+        #expect(try health().status == .notServing)
+        node.assumeCaughtUp()
+        node.pass(milliseconds: 50)
+        #expect(statuses() == [200, 200, 200])
+        #expect(try health().status == .serving)
+    }
+}
