@@ -62,6 +62,8 @@ public enum Invariant: String, Sendable, CaseIterable {
 
     /// A keyspace forgets by itself only what it is not to keep.
     case historyRetention = "K3"
+    /// A replica answers only once it has caught up, or while it is cut off and has been complete.
+    case readiness = "K4"
 
     /// A watch's events come in revision order, none twice.
     case watchOrder = "W1"

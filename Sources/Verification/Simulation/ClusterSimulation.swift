@@ -81,7 +81,7 @@ public final class ClusterSimulation {
         host.observe(
             with: [
                 faults.replacements, monitors.storage, faults.disks, monitors.streams,
-                monitors.keyspaces, monitors.raft, disruptor,
+                monitors.keyspaces, monitors.raft, disruptor, ReadinessMonitor(catalog: catalog),
             ] + workloads
         )
     }

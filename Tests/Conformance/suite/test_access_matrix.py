@@ -58,16 +58,18 @@ def table(protocol):
 
 class Site:
     def __init__(self, cluster):
-        (self.node,) = cluster.nodes
+        self.node = cluster.nodes[0]
         self.key = SigningKey(cluster.folder, "key")
         (cluster.folder / "jwks.json").write_text(key_set(self.key))
-        self.node.flags += oidc_flags(cluster.folder / "jwks.json")
+        self.flags = oidc_flags(cluster.folder / "jwks.json")
         (cluster.folder / "store").mkdir()
-        self.node.flags += ["--metrics-public-names", "--backup-store", cluster.folder / "store"]
-        tenants = cache.with_cache(cluster)
+        self.flags += ["--metrics-public-names", "--backup-store", cluster.folder / "store"]
+        for node in cluster.nodes:
+            node.flags += self.flags
+        self.tenants = tenants = cache.with_cache(cluster)
         self.root = tenants.root
         self.tls, self.serials = self.root.ssl_context(), itertools.count()
-        self.hosts = map(str, ipaddress.ip_network("127.1.0.0/16").hosts())
+        self.hosts = itertools.cycle(list(map(str, ipaddress.ip_network("127.1.0.0/16").hosts())))
         self.api = self.client(self.token("default", self.root.login))
         self.descriptors = DescriptorPool(ProtoReflectionDescriptorDatabase(tenants.admin.etcd().channel))
         self.variables = {"login": self.root.login, "password": self.root.password, "hash": "A" * 43 + "="}

@@ -6,6 +6,7 @@ struct ObservedShard {
     var statuses: [GroupID: GroupStatus] = [:]
     /// The applied index at which each state machine was last compared with its other replicas.
     var comparedIndexes: [GroupID: LogIndex] = [:]
+    var sightings: [GroupID: ReadinessMonitor.Sighting] = [:]
     /// Whether a storage job was submitted or completed since the last turn.
     var isStorageChanged = true
     /// Whether an append was running when the current turn began.

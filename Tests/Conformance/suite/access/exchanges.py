@@ -25,7 +25,17 @@ replicaId: -1, timeoutMs: 30000, partitionMaxBytes: 9999, principal: 'User:u', h
 permissionType: 3, entityType: user}""")
 
 
+class LoginError(Exception):
+    """The protocol's own login, which precedes the request, has failed."""
+
+    def __init__(self, answer):
+        super().__init__(answer)
+        self.answer = answer
+
+
 class Exchange:
+    """Without a token, the request is anonymous."""
+
     detail = None
 
     def __init__(self, site, row, token):
@@ -36,7 +46,11 @@ class Exchange:
         site.tls.set_alpn_protocols(["h2"] if isinstance(self, GRPC) else [])
         self.socket = site.tls.wrap_socket(plain, server_hostname=address[0])
         self.file = self.socket.makefile("rb")
-        self.request = self.prepare(row, token)
+        try:
+            self.request = self.prepare(row, token)
+        except BaseException:
+            self.__exit__()
+            raise
 
     def __enter__(self):
         return self
@@ -69,6 +83,10 @@ class Exchange:
             and re.search("permission denied|invalid auth token", str(self.detail))
         )
 
+    def expect_login(self):
+        if (answer := self.answer()) != "ok":
+            raise LoginError(answer)
+
     def read(self, count):
         if len(data := self.file.read(count)) < count:
             raise ConnectionError
@@ -92,7 +110,8 @@ class GRPC(Exchange):
             ":authority": "localhost",
             ":path": f"/{row.operation}",
         }
-        self.h2.send_headers(1, [*head.items(), ("content-type", "application/grpc"), ("token", token)])
+        head |= {"content-type": "application/grpc"} | ({"token": token} if token else {})
+        self.h2.send_headers(1, list(head.items()))
         self.h2.send_data(1, struct.pack(">bi", 0, len(body)) + body, end_stream=True)
         return self.h2.data_to_send()
 
@@ -114,11 +133,12 @@ class HTTP(Exchange):
 
     def prepare(self, row, token):
         return self.encode(
-            row.operation, f"Bearer {token}", json.dumps(self.site.fields(row)) if row.body else ""
+            row.operation, token and f"Bearer {token}", json.dumps(self.site.fields(row)) if row.body else ""
         )
 
     def encode(self, line, authorization, body):
-        head = f"{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {authorization}\r\n"
+        head = f"{line} HTTP/1.1\r\nHost: localhost\r\n"
+        head += f"Authorization: {authorization}\r\n" if authorization else ""
         head += f"If-None-Match: {self.site.variables['etag']}\r\n" if "wait_ms" in line else ""
         return f"{head}Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
 
@@ -151,14 +171,18 @@ class Kafka(Exchange):
     # Fields of responses that later rows refer to.
     remembered = ("producerId", "topicId")
 
-    def prepare(self, row, token):
+    def log_in(self, token):
         handshake = SaslHandshakeRequest(version=1, mechanism="OAUTHBEARER")
         handshake.with_header(0, "matrix")
         self.api = APIS["SaslAuthenticate"]
         self.socket.sendall(handshake.encode(header=True, framed=True))
         self.frame()
         self.socket.sendall(self.api.frame({"authBytes": f"n,,\1auth=Bearer {token}\1\1"}))
-        assert self.answer() == "ok"
+        self.expect_login()
+
+    def prepare(self, row, token):
+        if token:
+            self.log_in(token)
         batch = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1000)
         batch.append(None, None, b"value")
         batch.close()
@@ -179,9 +203,10 @@ class Cache(Exchange):
     port, refusals = "resp", ("NOPERM", "closed")
 
     def prepare(self, row, token):
-        self.socket.sendall(f"AUTH {token}\r\n".encode())
-        assert self.answer() == "ok"
-        return f"{row.operation} {row.body.replace('$token', token)}\r\n".encode()
+        if token:
+            self.socket.sendall(f"AUTH {token}\r\n".encode())
+            self.expect_login()
+        return f"{row.operation} {row.body.replace('$token', token or 'none')}\r\n".encode()
 
     def answer(self):
         self.detail = self.read(1) + self.file.readline()

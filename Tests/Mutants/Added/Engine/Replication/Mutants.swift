@@ -10,6 +10,12 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// A read is served as soon as its round is confirmed, applied or not.
     case readIgnoresAppliedIndex
 
+    /// A follower counts as caught up once it knows its read index, before it has applied that far.
+    case catchUpEndsEarly
+
+    /// A replica without a leader answers although it has never been complete.
+    case incompleteReplicaAnswers
+
     /// A follower serves a linearizable read without asking the leader.
     case followerReadsLocally
 

@@ -23,4 +23,7 @@ public enum EtcdMutant: CaseIterable, Sendable {
 
     /// An abandoned Lock or Campaign call deletes its key although a retry has claimed it.
     case lockCleanupIsNotFenced
+
+    /// A call is served as soon as the node has its metadata, by a replica that has not caught up.
+    case callsDoNotWaitForTheReplica
 }

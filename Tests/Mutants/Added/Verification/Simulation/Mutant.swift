@@ -208,6 +208,14 @@ extension Mutant {
         case .etcd(.lockCleanupIsNotFenced):
             options = SimulationOptions(locksSeed: options.seed)
             options.level = .newest
+        case .etcd(.callsDoNotWaitForTheReplica), .groups(.catchUpEndsEarly):
+            options.concentrateOnCatchingUp(faults: [.kill, .quickRestart])
+            (options.nodes, options.founders) = (3, 3)
+        case .groups(.incompleteReplicaAnswers):
+            // A joining node is cut off before it has caught up.
+            options = SimulationOptions(membershipSeed: options.seed)
+            options.concentrateOnCatchingUp(faults: [.partitions, .kill])
+            options.memberPause = 100_000_000
         case .kafka(.loginIsNotRequired):
             options.streams.requiresLogin = true
             options.level = .newest
@@ -429,6 +437,16 @@ extension SimulationOptions {
         network = .calm
         faultSeconds = 5
         clientPause = 10_000_000
+    }
+
+    /// Replicas catch up slowly, while impatient clients try every node.
+    fileprivate mutating func concentrateOnCatchingUp(faults: [FaultClass]) {
+        concentrate(on: faults)
+        (keyspaces, clients, watchers) = (1, 6, 2)
+        clientMovesPermille = 1_000
+        clientPatience = 50_000_000
+        faultPause = 200_000_000
+        sendEntryByEntry()
     }
 
     fileprivate mutating func concentrateOnTransactions(faults: [FaultClass]) {

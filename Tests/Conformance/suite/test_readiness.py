@@ -1,0 +1,250 @@
+"""A node answers as a settled node would, or with a retriable error, while it catches up.
+
+The sweep sends the rows of access/*.txt to one node while it restarts, joins, resumes after a pause, installs
+a snapshot and changes its leader. Before each phase, the cluster changes what these callers may do:
+
+    anonymous   has no credentials
+    revoked     an admin whose token was revoked while the node was away
+    stranger    a user without ACLs, in a tenant that was created while the node was away
+    admin       the admin of that tenant, who sends the rows that only read
+"""
+
+import http.client
+import itertools
+import re
+import signal
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from copy import copy
+
+import grpc
+import pytest
+
+from access.exchanges import EXCHANGES, LoginError
+from harness import cache, rpc, wait_until
+from harness.admin import add_http_listeners
+from harness.cluster import PASSWORD, USER
+from test_access_matrix import Site, table
+
+KAFKA_RETRIABLE = {"5", "6", "7", "14", "15", "16", "41", "74", "75", "78"}
+RETRIABLE = {"etcd": {"14"}, "gateway": {"503"}, "http": {"503"}, "kafka": KAFKA_RETRIABLE}
+RETRIABLE |= {"cache": {"CLUSTERDOWN", "TRYAGAIN"}}
+READS = re.compile(
+    r"^GET |^GET$|^MGET$|^Metadata|^Fetch|^List|^Describe|/(Range|Watch|Status|List\w+)$|/range$|/watch$"
+)
+# Long polls, and rows that name what earlier rows of the matrix create.
+SKIPPED_READS = re.compile(r"wait_ms|changes|Share|Transactions")
+BULK = bytes(1_000_000)
+
+
+def attempt(site, protocol, row, token):
+    """The answer, or None if the client should retry."""
+    try:
+        with EXCHANGES[protocol](site, row, token) as exchange:
+            answer = exchange.finish()
+    except LoginError as error:
+        return None if error.answer in RETRIABLE[protocol] else f"login: {error.answer}"
+    except (OSError, http.client.HTTPException):
+        return None
+    # As in etcd, locks and elections report every error with the same code.
+    is_unavailable = answer in ("2", "500") and re.search("leader|caught|timed", str(exchange.detail))
+    return None if is_unavailable or answer in RETRIABLE[protocol] | {"closed"} else answer
+
+
+class Sweep:
+    """Three secured nodes, of which the first stays up. `stride` selects every nth row."""
+
+    def __init__(self, cluster, stride):
+        self.cluster, self.site, self.stride = cluster, Site(cluster), stride
+        self.site.create_tenant("old")
+        self.phases = itertools.count()
+
+    def at(self, node):
+        site = copy(self.site)
+        site.node = node
+        # An exchange sets the context's ALPN protocols, so threads cannot share one.
+        site.tls = site.root.ssl_context()
+        return site
+
+    def change_access(self):
+        """Return the requests of a phase: its protocol, row, caller and token."""
+        site, phase = self.site, next(self.phases)
+        tenant = f"late{phase}"
+        tokens = {"anonymous": None, "revoked": site.token("old")}
+        tokens |= {"stranger": site.token(tenant, "nobody"), "admin": site.token(tenant)}
+        wait_until(lambda: site.api.post("revocations", {"token": tokens["revoked"]}), ignore=Exception)
+        site.create_tenant(tenant)
+        return [
+            (protocol, row, caller, token)
+            for protocol in EXCHANGES
+            for index, row in enumerate(table(protocol))
+            for caller, token in tokens.items()
+            if (index + phase) % self.stride == 0 and self.applies(row, caller)
+        ]
+
+    @staticmethod
+    def applies(row, caller):
+        is_read = READS.search(row.operation) and not SKIPPED_READS.search(row.operation)
+        return caller != "admin" or row.caller == "tenant" and is_read
+
+    @contextmanager
+    def checking(self, node, requests):
+        """Send the requests to the node until the block has ended and each has been sent once."""
+        seen, is_over = {}, threading.Event()
+
+        def send(share):
+            site = self.at(node)
+            for count, index in enumerate(itertools.cycle(share)):
+                if is_over.is_set() and count >= len(share):
+                    return
+                protocol, row, _, token = requests[index]
+                if (answer := attempt(site, protocol, row, token)) is None:
+                    time.sleep(0.01)
+                else:
+                    seen.setdefault(index, set()).add(answer)
+
+        # Each protocol and caller has a thread, so that all of them meet the node's first moments.
+        shares = {}
+        for index, (protocol, _, caller, _) in enumerate(requests):
+            shares.setdefault((protocol, caller), []).append(index)
+        with ThreadPoolExecutor(len(shares)) as pool:
+            senders = [pool.submit(send, share) for share in shares.values()]
+            try:
+                yield
+                node.wait_ready()
+            finally:
+                is_over.set()
+            for sender in senders:
+                sender.result()
+        assert len(seen) > len(requests) / 4, "the node answered too few requests"
+        self.compare(node, requests, seen)
+
+    def compare(self, node, requests, seen):
+        sites, wrong = [self.at(node), self.at(self.site.node)], []
+        for index, answers in seen.items():
+            protocol, row, caller, token = requests[index]
+            # Only a partition's leader and a group's coordinator answer some Kafka requests.
+            for site in [*sites, *sites]:
+                if answers:
+                    answers = answers - {attempt(site, protocol, row, token)}
+            if answers:
+                wrong.append(f"{protocol} {row.operation} by {caller}: {sorted(answers)}")
+        assert not wrong, "\n".join(wrong)
+
+    def write_backlog(self, count):
+        for _ in range(count):
+            self.site.api.put("keyspaces/default/key", {"value": {"data": "x" * 500_000}}, key="backlog")
+
+    def restart(self, backlog=10):
+        node = self.cluster.nodes[2]
+        node.stop()
+        self.write_backlog(backlog)
+        with self.checking(node, self.change_access()):
+            node.start(wait=False)
+
+    def join(self):
+        node = self.cluster.new_node()
+        node.flags += self.site.flags
+        cache.add_listeners(node)
+        add_http_listeners(node)
+        requests = self.change_access()
+        wait_until(lambda: self.site.tenants.admin.cli("cluster", "add", node.peer), ignore=AssertionError)
+        with self.checking(node, requests):
+            node.start(wait=False)
+
+    def rejoin(self):
+        node = self.cluster.nodes[2]
+        node.process.send_signal(signal.SIGSTOP)
+        # A shorter pause is ordinary replication lag.
+        time.sleep(4)
+        self.write_backlog(10)
+        with self.checking(node, self.change_access()):
+            node.process.send_signal(signal.SIGCONT)
+
+    def install_snapshot(self):
+        self.restart(backlog=600)
+        assert "installed a snapshot" in self.cluster.nodes[2].log
+
+    def change_leader(self):
+        requests = self.change_access()
+        first, *others = self.cluster.nodes[:3]
+        # Each leader of the node's groups is lost once.
+        for node in others:
+            with self.checking(first, requests):
+                node.kill()
+                first.wait_ready()
+                node.start()
+
+
+def test_a_sample_of_the_matrix_while_a_node_restarts(make_cluster):
+    Sweep(make_cluster(3, secured=True, start=False), stride=6).restart()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("phase", ["restart", "join", "rejoin", "install_snapshot", "change_leader"])
+def test_the_whole_matrix(make_cluster, phase):
+    getattr(Sweep(make_cluster(3, secured=True, start=False), stride=1), phase)()
+
+
+def retrying(call):
+    """Repeat a call while the node is unavailable, and return its result or its other error."""
+
+    def outcome():
+        try:
+            return [call()]
+        except grpc.RpcError as error:
+            return error.code() != grpc.StatusCode.UNAVAILABLE and [error.code()]
+
+    return wait_until(outcome, "an answer", 120, interval=0.005)[0]
+
+
+def enable_authentication(cluster):
+    for words in (
+        ["user", "add", f"{USER}:{PASSWORD}"],
+        ["user", "grant-role", USER, "root"],
+        ["auth", "enable"],
+    ):
+        wait_until(lambda words=words: cluster.etcdctl(*words), words[0], ignore=AssertionError)
+    cluster.auth_enabled = True
+
+
+def test_a_joining_member_needs_a_login_and_is_ready_once_it_votes(make_cluster):
+    cluster = make_cluster(1)
+    founder, client = cluster.nodes[0], cluster.etcd()
+    client.put(b"secret", b"value")
+    for number in range(20):
+        client.put(b"bulk/%d" % number, BULK)
+    enable_authentication(cluster)
+    node = cluster.new_node()
+    wait_until(lambda: cluster.cli("cluster", "add", node.peer), "cluster add", ignore=AssertionError)
+    anonymous = cluster.etcd(node, login=False)
+    node.start(wait=False)
+    assert retrying(lambda: anonymous.get(b"secret", serializable=True)) == grpc.StatusCode.INVALID_ARGUMENT
+    node.wait_ready()
+    # Of two voters, neither commits alone.
+    client = cluster.etcd(founder)
+    node.kill()
+    with pytest.raises(grpc.RpcError):
+        client.kv.Put(rpc.PutRequest(key=b"alone"), timeout=2)
+
+
+def test_a_restarted_member_watches_from_now_and_rejects_expired_tokens(make_cluster):
+    cluster = make_cluster(3, flags=["--auth-token-ttl", "3"])
+    cluster.cli("keyspace", "create", "plain")
+    enable_authentication(cluster)
+    token, issued_at = cluster.etcd().metadata, time.monotonic()
+    node, writer = cluster.nodes[2], cluster.etcd(keyspace="plain")
+    node.stop()
+    for number in range(20):
+        revision = retrying(lambda number=number: writer.put(b"bulk/%d" % number, BULK)).header.revision
+    time.sleep(max(0, issued_at + 4 - time.monotonic()))
+
+    reader, holder = cluster.etcd(node, keyspace="plain"), cluster.etcd(node, login=False)
+    holder.metadata.extend(token)
+    request = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))
+    node.start(wait=False)
+    assert retrying(lambda: next(reader.watch.Watch(iter([request])))).header.revision == revision
+    assert retrying(lambda: holder.get(b"key")) == grpc.StatusCode.UNAUTHENTICATED
