@@ -1,4 +1,4 @@
-public import MartletControlPlane
+internal import MartletControlPlane
 internal import MartletController
 public import MartletModel
 internal import MartletRaftCore

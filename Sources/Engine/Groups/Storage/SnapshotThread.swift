@@ -121,12 +121,13 @@ public final class SnapshotThread<Storage: Disk> {
         guard report.isPassDone else { return .scrubbed(report) }
         scrubSuspectsFirst()
         while report.hasRoom(within: byteCount), let (group, number) = unscrubbed.popLast() {
-            let known = partitions.manifest(of: group)
+            var manifest = partitions.manifest(of: group)
             do throws(StorageError) {
-                guard let manifest = known == nil ? try savedSegments(of: group) : known else {
-                    continue
+                if manifest == nil {
+                    manifest = try savedSegments(of: group)
+                    if manifest != nil { report.fileCount += 1 }
                 }
-                if known == nil { report.fileCount += 1 }
+                guard let manifest else { continue }
                 let count = try partitions.verify(number, of: group, manifest)
                 failedReads = 0
                 guard let count else { continue }
@@ -143,7 +144,9 @@ public final class SnapshotThread<Storage: Disk> {
                 break
             } catch {
                 failedReads = 0
-                report.finding = .segment(group, manifest.segments[number].baseOffset, error)
+                // The scrubber has reported a snapshot that cannot be read.
+                guard let segment = manifest?.segments[number] else { continue }
+                report.finding = .segment(group, segment.baseOffset, error)
                 unscrubbed.append((group, number + 1))
             }
         }
