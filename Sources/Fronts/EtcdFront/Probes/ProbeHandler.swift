@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
