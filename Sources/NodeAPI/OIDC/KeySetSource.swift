@@ -74,7 +74,10 @@ enum KeySetSource: Sendable {
                 to: url,
                 headers: headers,
                 maxBodyBytes: Limits.keySetBytesMax,
-                timeout: .seconds(Limits.fetchSeconds)
+                timeout: .seconds(Limits.fetchSeconds),
+                // Logins may be waiting, so this bridges only a moment's failure.
+                retries: RetrySchedule(maxAttempts: 3, window: .seconds(2)),
+                isTransient: { $0.asksForRetry }
             )
         } catch {
             throw KeySetError(

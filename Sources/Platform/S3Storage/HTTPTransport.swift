@@ -7,9 +7,21 @@ internal import NIOHTTP1
 
 extension OutboundResponse {
     /// The body as XML, without the whitespace that servers send first to keep a slow call alive.
-    var document: XMLTree? {
+    var document: XMLTree? { try? XMLTree(parsing: trimmedBody) }
+
+    /// Whether the body is the beginning of a document with the root element `name`, and no more.
+    func isTruncatedDocument(named name: String) -> Bool {
+        let body = trimmedBody
+        let beginsLikeOne = ["<?xml", "<" + name].contains { opening in
+            let count = min(body.count, opening.utf8.count)
+            return body[0..<count] == ByteSlice(opening)[0..<count]
+        }
+        return beginsLikeOne && document == nil
+    }
+
+    private var trimmedBody: ByteSlice {
         let start = (0..<body.count).first { body[$0] > 0x20 } ?? body.count
-        return try? XMLTree(parsing: body[start..<body.count])
+        return body[start..<body.count]
     }
 }
 

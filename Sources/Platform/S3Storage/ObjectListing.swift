@@ -24,8 +24,16 @@ struct ObjectListing {
                 modifiedMilliseconds: modified.milliseconds
             )
         }
-        isTruncated = root.isTruncated
-        continuationToken = root["NextContinuationToken"]?.text
+        let count = objects.count
+        if let announced = root["KeyCount"].flatMap({ Int($0.text.trimmed) }), announced > count {
+            throw ObjectStoreError(
+                .unavailable,
+                "the listing has \(count) of its \(announced) keys"
+            )
+        }
+        let token = root["NextContinuationToken"]?.text
+        isTruncated = root["IsTruncated"] == nil ? token?.isEmpty == false : root.isTruncated
+        continuationToken = token
     }
 
     /// Decodes as a form field, because S3 encodes a space as `+`.

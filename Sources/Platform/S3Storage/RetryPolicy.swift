@@ -1,3 +1,5 @@
+internal import MartletOutboundHTTP
+
 /// How long one request may take, and how often it is repeated after a transient failure.
 struct RetryPolicy: Sendable {
     var maxAttempts = 7
@@ -23,11 +25,7 @@ struct RetryPolicy: Sendable {
         baseTimeout + min(maxPayloadTimeout, .seconds(count / minBytesPerSecond))
     }
 
-    /// Returns a random pause, so that clients that failed together do not retry together.
-    ///
-    /// Returns nil if no attempt should follow.
-    func backoff(afterAttempt attempt: Int, elapsed: Duration) -> Duration? {
-        let pause = firstBackoff * (1 << (attempt - 1)) * Double.random(in: 0.25...1)
-        return attempt < maxAttempts && elapsed + pause < retryWindow ? pause : nil
+    var schedule: RetrySchedule {
+        RetrySchedule(maxAttempts: maxAttempts, window: retryWindow, firstBackoff: firstBackoff)
     }
 }

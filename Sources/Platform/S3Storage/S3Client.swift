@@ -26,6 +26,14 @@ struct S3Request {
 
     /// Whether the server may work for minutes before it finishes the response.
     var isSlow = false
+
+    /// Whether the body may be an error document, as when a call fails after its status 200 was sent.
+    func mayHaveFailed(despite response: OutboundResponse) -> Bool {
+        guard response.body.count <= ServiceError.maxBytes else { return isSlow }
+        // An object may have any content, but comes with its ETag.
+        return dataBytes == nil
+            || response.status == 200 && !response.headers.contains(name: "etag")
+    }
 }
 
 /// Signs and sends S3 requests, and retries those that fail transiently.
@@ -55,7 +63,10 @@ struct S3Client: Sendable {
                 return try decode(try await exchange(request, payloadHash: payloadHash))
             } catch {
                 guard error.isTransient,
-                    let pause = policy.backoff(afterAttempt: attempt, elapsed: .now - start)
+                    let pause = policy.schedule.backoff(
+                        afterAttempt: attempt,
+                        elapsed: .now - start
+                    )
                 else { throw describe(error, of: request, attempts: attempt) }
                 guard (try? await Task.sleep(for: pause)) != nil else { throw .cancelled }
                 attempt += 1
@@ -73,11 +84,21 @@ struct S3Client: Sendable {
         named name: String,
         _ request: S3Request
     ) async throws(ObjectStoreError) -> XMLTree {
+        try await document(named: name, request) { $0 }
+    }
+
+    /// Passes the document to `decode`, whose errors are retried too.
+    func document<Value>(
+        named name: String,
+        _ request: S3Request,
+        decode: (XMLTree) throws(ObjectStoreError) -> Value
+    ) async throws(ObjectStoreError) -> Value {
         try await send(request) { (response) throws(ObjectStoreError) in
-            if let root = response.document, root.name == name { return root }
-            // A slow call sends its status first, so a failing server can only cut the body short.
+            if let root = response.document, root.name == name { return try decode(root) }
+            // A server that fails after it has sent the status can only cut the body short.
+            let isCut = request.isSlow || response.isTruncatedDocument(named: name)
             throw ObjectStoreError(
-                request.isSlow ? .unavailable : .misconfigured,
+                isCut ? .unavailable : .misconfigured,
                 "the response is not a \(name) document",
                 fix: "check that --object-store-endpoint is the server's S3 port"
             )
@@ -85,10 +106,12 @@ struct S3Client: Sendable {
     }
 
     /// Makes one attempt, and a second one if the credentials were rejected and have changed since.
+    ///
+    /// A HEAD request is also repeated after status 400, which may be a RequestTimeout without its code.
     private func exchange(
         _ request: S3Request,
         payloadHash: String,
-        mayRenew: Bool = true
+        mayRepeat: Bool = true
     )
         async throws(ObjectStoreError) -> OutboundResponse
     {
@@ -110,18 +133,23 @@ struct S3Client: Sendable {
                 "\(configuration.scheme)://\(configuration.host)\(path)\(query.isEmpty ? "" : "?")\(query)",
             headers: headers,
             body: request.body,
-            maxBodyBytes: request.dataBytes ?? HTTPTransport.maxDocumentBytes,
+            maxBodyBytes: max(
+                request.dataBytes ?? HTTPTransport.maxDocumentBytes,
+                ServiceError.maxBytes
+            ),
             timeout: policy.timeout(forBytes: bytes)
         )
-        // A slow call can fail after its status 200 was sent, with an error document as the body.
-        if response.isSuccess, !request.isSlow { return response }
+        if response.isSuccess, !request.mayHaveFailed(despite: response) { return response }
         let error = ServiceError(response, secrets: identity.secrets)
         if response.isSuccess, error.code.isEmpty { return response }
         if request.method == .HEAD, response.status == 404 {
             throw ObjectStoreError(.notFound, error.summary)
         }
-        if mayRenew, error.rejectsCredentials, await credentials.replace(rejected: identity) {
-            return try await exchange(request, payloadHash: payloadHash, mayRenew: false)
+        if mayRepeat, error.rejectsCredentials {
+            let isRenewed = await credentials.replace(rejected: identity)
+            if isRenewed || request.method == .HEAD && response.status == 400 {
+                return try await exchange(request, payloadHash: payloadHash, mayRepeat: false)
+            }
         }
         throw error.objectStoreError(action: request.action)
     }

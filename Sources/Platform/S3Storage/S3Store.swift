@@ -81,11 +81,20 @@ public struct S3Store: ObjectStore {
         request.headers["range"] = "bytes=\(range.lowerBound)-\(range.upperBound - 1)"
         return try await client.send(request) { (response) throws(ObjectStoreError) in
             let count = response.body.count
-            let returned = "bytes \(range.lowerBound)-\(range.lowerBound + count - 1)/"
-            guard
-                response.headers.first(name: "content-range")?.hasPrefix(returned)
-                    ?? (range.lowerBound == 0 || count == 0)
-            else { throw ObjectStoreError(.rejected, "the server returned another range") }
+            guard count <= range.count else {
+                throw ObjectStoreError(
+                    .tooLarge,
+                    "the response is larger than \(range.count) bytes"
+                )
+            }
+            let announced = response.headers.first(name: "content-range")
+            let start = "bytes \(range.lowerBound)-"
+            guard announced?.hasPrefix(start) ?? (range.lowerBound == 0 || count == 0) else {
+                throw ObjectStoreError(.rejected, "the server returned another range")
+            }
+            guard announced?.hasPrefix("\(start)\(range.lowerBound + count - 1)/") != false else {
+                throw ObjectStoreError(.unavailable, "the response is incomplete")
+            }
             guard count == range.count else { throw .invalidRange(range, of: key) }
             return response.body
         }
@@ -100,7 +109,9 @@ public struct S3Store: ObjectStore {
                     let size = response.headers.first(name: "content-length").flatMap({ Int($0) }),
                     let time = response.headers.first(name: "last-modified"),
                     let modified = Date(httpDate: time)
-                else { throw ObjectStoreError(.rejected, "the response has no valid size or time") }
+                else {
+                    throw ObjectStoreError(.unavailable, "the response has no valid size or time")
+                }
                 return ObjectInfo(key: key, size: size, modifiedMilliseconds: modified.milliseconds)
             }
         } catch {
@@ -126,9 +137,9 @@ public struct S3Store: ObjectStore {
         ]
         request.query["start-after"] = after.map { configuration.prefix + $0 }
         while true {
-            let listing = try ObjectListing(
-                try await client.document(named: "ListBucketResult", request)
-            )
+            let listing = try await client.document(named: "ListBucketResult", request) {
+                (root) throws(ObjectStoreError) in try ObjectListing(root)
+            }
             let objects = listing.objects.compactMap { listed -> ObjectInfo? in
                 guard let key = configuration.key(ofListed: listed.key), ObjectKey.isValid(key),
                     key.utf8.starts(with: prefix.utf8), !key.utf8.elementsEqual((after ?? "").utf8)

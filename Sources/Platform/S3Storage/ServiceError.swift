@@ -5,6 +5,8 @@ internal import NIOHTTP1
 
 /// An error response from S3 or STS.
 struct ServiceError {
+    /// The largest error document that is looked for in a response with the status of a success.
+    static let maxBytes = 16 << 10
     private static let maxTextCharacters = 200
 
     let status: Int
@@ -17,6 +19,7 @@ struct ServiceError {
 
     /// The bucket's region, if the response names it.
     private let region: String?
+    private let hasTransientStatus: Bool
 
     /// Reads the error document, and removes `secrets` in case the server echoes them.
     init(_ response: OutboundResponse, secrets: [String]) {
@@ -28,6 +31,7 @@ struct ServiceError {
         let root = response.document
         let error = root?.name == "Error" ? root : root?["Error"]
         status = response.status
+        hasTransientStatus = response.asksForRetry
         let code = error?["Code"]?.text ?? ""
         var message = clean(error?["Message"]?.text ?? "")
         if message.last == "." { message.removeLast() }
@@ -51,8 +55,10 @@ struct ServiceError {
         let codes = [
             "InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout", "IncompleteBody",
             "OperationAborted", "ConditionalRequestConflict", "Throttling", "IDPCommunicationError",
+            "ThrottlingException", "RequestLimitExceeded",
         ]
-        return codes.contains(code) || [408, 429].contains(status) || status >= 500 && status != 501
+        // The response to a HEAD request has no code that would tell one conflict from another.
+        return codes.contains(code) || hasTransientStatus || code.isEmpty && status == 409
     }
 
     /// Classifies the response to an S3 request that needs the IAM permission `action`.
@@ -63,6 +69,8 @@ struct ServiceError {
 
     private func diagnosis(action: String) -> (ObjectStoreError.Kind, fix: String?) {
         switch (code, status) {
+        // An overloaded or failing server does not know what exists.
+        case _ where isTransient: return (.unavailable, "check the server's health and load")
         case ("NoSuchKey", _), ("NoSuchUpload", _): return (.notFound, nil)
         case (_, 416): return (.invalidRange, nil)
         case ("EntityTooLarge", _): return (.tooLarge, nil)
@@ -88,7 +96,6 @@ struct ServiceError {
             return (.accessDenied, "renew the session token")
         case (_, 401), (_, 403):
             return (.accessDenied, "check the credentials, and allow them \(action) on the bucket")
-        case _ where isTransient: return (.unavailable, "check the server's health and load")
         case ("", _):
             return (.misconfigured, "check that --object-store-endpoint is the server's S3 port")
         default: return (.rejected, nil)

@@ -26,6 +26,54 @@ import Testing
         #expect(down.requests.count == RetryPolicy().maxAttempts)
     }
 
+    @Test func aReplyThatMeansRetryIsNeitherSuccessNorAbsence() async throws {
+        let replies: [Reply] = [
+            .error(200, "InternalError"), .error(503, "NoSuchKey"), .error(400, "RequestTimeout"),
+            .error(409, "OperationAborted"), Reply(status: 409), Reply(status: 429),
+        ]
+        let found = Reply(headers: ["last-modified": "Sun, 06 Nov 1994 08:49:37 GMT"])
+        for reply in replies {
+            let server = try await MockServer(
+                reply,
+                Reply(),
+                reply,
+                Reply(),
+                reply,
+                Reply(body: "x"),
+                reply,
+                Reply(body: "x"),
+                reply,
+                found
+            )
+            let store = try server.store()
+            try await store.put("k", "x")
+            try await store.delete("k")
+            #expect(try await store.get("k") == "x")
+            #expect(try await store.get("k", range: 0..<1) == "x")
+            #expect(try await store.head("k") != nil)
+            #expect(server.requests.count == 10)
+        }
+    }
+
+    @Test func anObjectMayLookLikeAnError() async throws {
+        var reply = Reply.error(200, "InternalError")
+        reply.headers["etag"] = "1"
+        let server = try await MockServer(reply)
+        #expect(try await server.store().get("k").text == reply.body)
+    }
+
+    @Test(arguments: [
+        "", "<?xml version=\"1.0\"?><ListBucketRes", "<ListBucketResult><Contents>",
+        "<ListBucketResult><KeyCount>1</KeyCount></ListBucketResult>",
+    ])
+    func anIncompleteListingIsNotAnEmptyOne(body: String) async throws {
+        let server = try await MockServer(Reply(body: body))
+        let error = await failure {
+            _ = try await server.store().list(prefix: "", after: nil, limit: 1)
+        }
+        #expect(error?.isTransient == true && server.requests.count == RetryPolicy().maxAttempts)
+    }
+
     @Test func aDenialIsFinalAndShowsNoSecretOrEscapeSequence() async throws {
         let server = try await MockServer(.error(403, "AccessDenied", "t0ken hunter2&#10;\u{9b}2J"))
         let error = try #require(await failure { try await server.store().delete("k") })

@@ -89,9 +89,8 @@ struct MetadataService: Sendable {
                 timeout: Self.timeout
             )
             if response.isSuccess { return TextFile.decode(response.body.array).trimmed }
-            let isTransient = response.status == 429 || response.status >= 500
             throw ObjectStoreError(
-                isTransient ? .unavailable : .accessDenied,
+                response.asksForRetry ? .unavailable : .accessDenied,
                 "HTTP \(response.status)"
             )
         }

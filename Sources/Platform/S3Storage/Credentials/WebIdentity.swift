@@ -90,9 +90,9 @@ struct WebIdentity: Sendable {
     )
         throws(ObjectStoreError) -> (credentials: AWSCredentials, expiry: Date)
     {
+        let error = ServiceError(response, secrets: [token])
+        guard !error.isTransient else { throw ObjectStoreError(.unavailable, error.summary) }
         guard response.isSuccess else {
-            let error = ServiceError(response, secrets: [token])
-            guard !error.isTransient else { throw ObjectStoreError(.unavailable, error.summary) }
             let fix =
                 "check the token's audience and expiry, AWS_ROLE_ARN and the role's trust policy"
             throw ObjectStoreError(.accessDenied, error.summary, fix: fix)
@@ -107,7 +107,9 @@ struct WebIdentity: Sendable {
             )
         else {
             let fix = "check AWS_ENDPOINT_URL_STS"
-            throw ObjectStoreError(.rejected, "the response contains no credentials", fix: fix)
+            let isCut = response.isTruncatedDocument(named: "AssumeRoleWithWebIdentityResponse")
+            let kind: ObjectStoreError.Kind = isCut ? .unavailable : .rejected
+            throw ObjectStoreError(kind, "the response contains no credentials", fix: fix)
         }
         return (credentials, expiry)
     }

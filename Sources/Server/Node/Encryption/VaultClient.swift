@@ -6,7 +6,7 @@ internal import MartletOutboundHTTP
 internal import NIOHTTP1
 internal import NIOSSL
 
-/// Calls Vault's HTTP API in one namespace, and logs in when it has no valid token.
+/// Calls Vault's HTTP API in one namespace, logs in when it has no valid token, and retries.
 actor VaultClient {
     struct Response: Sendable {
         let status: Int
@@ -25,6 +25,14 @@ actor VaultClient {
         }
     }
 
+    /// Long enough for a standby to catch up, or to take over from the active server.
+    private static let retries = RetrySchedule(maxAttempts: 8, window: .seconds(20))
+
+    /// A standby redirects (307), or has yet to replicate a write such as a new token (412).
+    ///
+    /// 472 and 473 come from a recovery secondary and a performance standby behind a load balancer.
+    private static let standbyStatuses = [307, 412, 472, 473]
+    private static let healthPath = "sys/health"
     private static let timeout = Duration.seconds(15)
     private static let responseBytesMax = 1 << 20
     private static let messageCharactersMax = 300
@@ -60,7 +68,7 @@ actor VaultClient {
 
     /// Asks without a token; it is no failure if a namespace or a proxy does not serve the path.
     func requireUnsealed() async throws(CLIError) {
-        let response = try await send("sys/health", nil, token: nil, hiding: nil)
+        let response = try await send(Self.healthPath, nil, token: nil, hiding: nil)
         guard response.status >= 500 else { return }
         throw CLIError(
             failure: "Vault at \(settings.address) is sealed or unavailable",
@@ -113,6 +121,16 @@ actor VaultClient {
         )
     }
 
+    /// Whether the server is sealed, overloaded or a standby, or its body was cut short.
+    private static func isTransient(_ response: OutboundResponse) -> Bool {
+        guard response.status == 200 else {
+            return response.asksForRetry || standbyStatuses.contains(response.status)
+        }
+        let body = response.body.array
+        return (body.first ?? UInt8(ascii: "{")) == UInt8(ascii: "{")
+            && (try? BoundedDecoder().parse(body)) == nil
+    }
+
     private func send(
         _ path: String,
         _ body: [String: String]?,
@@ -131,7 +149,10 @@ actor VaultClient {
                 headers: headers,
                 body: ByteSlice(bytes),
                 maxBodyBytes: Self.responseBytesMax,
-                timeout: Self.timeout
+                timeout: Self.timeout,
+                retries: Self.retries,
+                // The health check reports a standby with these statuses, and that is no failure.
+                isTransient: { path == Self.healthPath ? $0.status >= 500 : Self.isTransient($0) }
             )
         } catch {
             throw CLIError(
