@@ -19,12 +19,15 @@ extension FuzzTarget {
         (summary.id, summary.catalog) = ("1", "1/1")
         let objects = ["1/1": BackupManifest.Object(size: 3, sha256: "00")]
         let whole = (try? BackupManifest(summary: summary, objects: objects).encoded()) ?? .empty
-        return [whole[0..<whole.count - 65]]
+        return [whole[0..<whole.count - 65], "martlet backup index 1\n1 1/1\n"]
     }
 
-    /// The input gets a valid checksum, without which nothing is parsed.
+    /// The input is a manifest or an index. It gets a valid checksum, without which nothing is parsed.
     private static func manifest(_ input: ByteSlice, _ run: FuzzRun) {
-        let bytes = ByteSlice(input.array + (input.sha256Text + "\n").utf8)
+        let bytes = input.withChecksumLine
+        if let index = BackupIndex(decoding: bytes) {
+            run.expect(BackupIndex(decoding: index.encoded) == index, "an index came back changed")
+        }
         guard let manifest = try? BackupManifest(decoding: bytes, id: "1") else { return }
         run.expect(
             (try? BackupManifest(decoding: manifest.encoded(), id: "1"))?.summary

@@ -12,6 +12,10 @@ final class MemoryStore: ObjectStore {
 
         /// Writes fail once this many more have succeeded.
         var writesLeft = Int.max
+
+        /// Whether a listing, and a read of one object, omit an object that exists.
+        var isUnlisted: @Sendable (_ key: String) -> Bool = { _ in false }
+        var isHidden: @Sendable (_ key: String) -> Bool = { _ in false }
     }
 
     let state = Mutex(State())
@@ -42,18 +46,21 @@ final class MemoryStore: ObjectStore {
     }
 
     func get(_ key: String, range: Range<Int>?) async throws(ObjectStoreError) -> ByteSlice {
-        guard let bytes = self[key] else { throw ObjectStoreError(.notFound, key) }
+        guard !isHidden(key), let bytes = self[key] else { throw ObjectStoreError(.notFound, key) }
         return bytes[range ?? 0..<bytes.count]
     }
 
-    func head(_ key: String) async throws(ObjectStoreError) -> ObjectInfo? { info(key) }
+    func head(_ key: String) async throws(ObjectStoreError) -> ObjectInfo? {
+        isHidden(key) ? nil : info(key)
+    }
 
     func list(
         prefix: String,
         after: String?,
         limit: Int
     ) async throws(ObjectStoreError) -> ObjectPage {
-        let found = keys.filter { $0.hasPrefix(prefix) && $0 > after ?? "" }
+        let isUnlisted = state.withLock { $0.isUnlisted }
+        let found = keys.filter { $0.hasPrefix(prefix) && $0 > after ?? "" && !isUnlisted($0) }
         let page = found.prefix(limit)
         return ObjectPage(
             objects: page.compactMap(info),
@@ -69,6 +76,8 @@ final class MemoryStore: ObjectStore {
 
     func abortUploads(prefix: String, olderThan age: Duration) async throws(ObjectStoreError) -> Int
     { 0 }
+
+    private func isHidden(_ key: String) -> Bool { state.withLock { $0.isHidden }(key) }
 
     private func info(_ key: String) -> ObjectInfo? {
         state.withLock { $0.objects[key] }.map {

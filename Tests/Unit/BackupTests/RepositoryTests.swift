@@ -39,7 +39,7 @@ import Testing
     @Test(arguments: [nil, NamedWrapper()])
     func anyDamageToAnyObjectIsDetected(wrapper: NamedWrapper?) async throws {
         let id = try await backUp(["first", "second"], at: 1, wrapper: wrapper).id
-        for key in store.keys {
+        for key in store.keys where key != BackupRepository.indexKey {
             let original = try #require(store[key])
             var damages: [ByteSlice?] = [nil, .empty, original[0..<original.count - 1]]
             for position in stride(from: 0, to: original.count, by: 7) {
@@ -81,7 +81,7 @@ import Testing
         #expect(try await texts(of: second.id) == ["shared", "new"])
         #expect(dataKeys.count == 3)
         try await repository.delete([second.id])
-        #expect(store.keys == [])
+        #expect(store.keys == [BackupRepository.indexKey])
     }
 
     @Test func aRunningBackupKeepsTheChunksOfItsDeletedParent() async throws {
@@ -99,7 +99,7 @@ import Testing
         #expect(try await repository.delete([first.id]) == nil)
         store.state.withLock { $0.time += BackupLimits.leaseMilliseconds }
         try await repository.delete([])
-        #expect(store.keys == [])
+        #expect(store.keys == [BackupRepository.indexKey])
     }
 
     @Test func anUnreadableManifestStopsTheCollection() async throws {
@@ -108,7 +108,71 @@ import Testing
         await #expect(throws: BackupError.self) { try await repository.delete([]) }
         #expect(dataKeys.count == 2)
         try await repository.delete([first.id])
-        #expect(store.keys == [])
+        #expect(store.keys == [BackupRepository.indexKey])
+    }
+
+    /// Each bit of `fault` removes one kind of evidence for the two remaining backups.
+    @Test(arguments: 0..<32) func noMissingEvidenceCostsAnotherBackup(fault: Int) async throws {
+        var ids: [String] = []
+        for second in Int64(1)...3 {
+            ids.append(try await backUp(["shared", "\(second)"], at: second).id)
+        }
+        let (first, others) = (ids[0], Array(ids[1...]))
+        let (manifests, data) = (BackupRepository.manifests, BackupRepository.data)
+        let hasNoIndex = fault & 1 != 0
+        var unlisted = fault & 2 == 0 ? [] : others.map { manifests + $0 }
+        if fault & 4 != 0 { unlisted += others.map { data + $0 } }
+        if fault & 8 != 0 { unlisted.append(BackupRepository.leases) }
+        let hidden = fault & 16 == 0 ? [] : others.map { manifests + $0 }
+        // Nothing at all would show that the other backups exist.
+        guard !hasNoIndex || fault & 2 == 0 || fault & (4 | 16) == 0 else { return }
+        if hasNoIndex { store[BackupRepository.indexKey] = nil }
+        store.state.withLock { [unlisted] state in
+            state.isUnlisted = { key in unlisted.contains { key.hasPrefix($0) } }
+            state.isHidden = { hidden.contains($0) }
+        }
+        let freed = try? await repository.delete([first])
+        #expect((freed != nil) == (fault & (8 | 16) == 0))
+        store.state.withLock { ($0.isUnlisted, $0.isHidden) = ({ _ in false }, { _ in false }) }
+        #expect(try await texts(of: others[0]) == ["shared", "2"])
+        #expect(try await texts(of: others[1]) == ["shared", "3"])
+    }
+
+    @Test func aMissingManifestStopsTheCollectionUntilItsBackupIsDeleted() async throws {
+        let lost = try await backUp(["old"], at: 1)
+        store[BackupRepository.manifests + lost.id] = nil
+        #expect(try await repository.expectedIDs() == [lost.id])
+        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        await #expect(throws: BackupError.self) { try await repository.discardUploads(of: lost.id) }
+        #expect(dataKeys.count == 2)
+        try await repository.delete([lost.id])
+        #expect(dataKeys == [])
+    }
+
+    @Test func theIndexFollowsAReleaseThatIgnoresIt() async throws {
+        let deleted = try await backUp(["old"], at: 1)
+        let stale = store[BackupRepository.indexKey]
+        let added = try await backUp(["new"], at: 2)
+        store[BackupRepository.indexKey] = stale
+        for key in store.keys where key.contains(deleted.id) { store[key] = nil }
+        try await repository.delete([])
+        #expect(try await repository.index()?.catalogs == [added.id: added.catalog])
+    }
+
+    @Test func aDamagedIndexStopsTheCollectionUntilTheNextBackup() async throws {
+        let first = try await backUp(["old"], at: 1)
+        store[BackupRepository.indexKey] = "damaged"
+        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        let second = try await backUp(["new"], at: 2)
+        #expect(try await repository.index()?.catalogs.keys.sorted() == [first.id, second.id])
+    }
+
+    @Test func anIndexOfFormatOneIsRead() {
+        let stored = ByteSlice(
+            "martlet backup index 1\n1-a 1-a/3\n7814be160dee503153e51d804dbfb7db5b4cc211f4d0d448421c67d5a7d9f03f\n"
+        )
+        #expect(BackupIndex(decoding: stored)?.catalogs == ["1-a": "1-a/3"])
+        #expect(BackupIndex(decoding: stored)?.encoded == stored)
     }
 
     @Test func aLostChunkIsUploadedAgain() async throws {
@@ -162,7 +226,7 @@ import Testing
         try await repository.delete([first.id])
         #expect(try await repository.discardUploads(of: first.id) == 0)
         try await repository.delete([second.id])
-        #expect(store.keys == [])
+        #expect(store.keys == [BackupRepository.indexKey])
     }
 
     @Test func slowCutsGetTheLongestPauseAndThenFailWithTheReason() throws {

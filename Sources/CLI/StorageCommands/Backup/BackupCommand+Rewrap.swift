@@ -28,7 +28,11 @@ extension BackupCommand {
             try await store.withBackups { repository in
                 let old = try BackupKeyWrapper(sources.old)
                 let new = try BackupKeyWrapper(sources.new ?? sources.old)
-                for id in ids.isEmpty ? try await repository.ids() : ids {
+                let selected = ids.isEmpty ? try await repository.expectedIDs() : ids
+                if selected.isEmpty {
+                    Output.warn("\(repository.location) has no backups: check its name and mount")
+                }
+                for id in selected {
                     do {
                         guard try await repository.manifest(id).summary.key != nil else { continue }
                         try await repository.rewrap(id, from: old, to: new)

@@ -173,7 +173,7 @@ extension BackupCommand {
             try confirmation.ask("Permanently delete backup \(id)?")
             let freed = try await store.withBackups { (repository) -> Int? in
                 // An interrupted backup has uploads, but no manifest.
-                if try await !repository.ids().contains(id),
+                if try await !repository.contains(id),
                     let freed = try await repository.discardUploads(of: id), freed > 0
                 {
                     return freed

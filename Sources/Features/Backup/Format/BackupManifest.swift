@@ -68,7 +68,6 @@ public struct BackupManifest: Sendable, Equatable {
     }
 
     private static let newline = UInt8(ascii: "\n")
-    private static let trailerBytes = 2 * SHA256.byteCount + 1
 
     public var summary: BackupSummary
     var objects: [String: Object] = [:]
@@ -80,8 +79,7 @@ public struct BackupManifest: Sendable, Equatable {
         for (name, object) in objects.sorted(by: { $0.key < $1.key }) {
             bytes += "\(name) \(object.size) \(object.sha256)\n".utf8
         }
-        bytes += (ByteSlice(bytes).sha256Text + "\n").utf8
-        return ByteSlice(bytes)
+        return ByteSlice(bytes).withChecksumLine
     }
 }
 
@@ -89,8 +87,7 @@ extension BackupManifest {
     /// Checks and decodes the manifest that is stored under `id`.
     public init(decoding bytes: ByteSlice, id: String) throws(BackupError) {
         struct Version: Decodable { var format: Int }
-        let body = bytes[0..<max(0, bytes.count - Self.trailerBytes)]
-        guard bytes[body.count..<bytes.count] == ByteSlice(body.sha256Text + "\n") else {
+        guard let body = bytes.withoutChecksumLine else {
             throw .damaged(id, "its manifest is truncated or modified")
         }
         let lines = body.array.split(separator: Self.newline)
@@ -121,7 +118,7 @@ extension BackupManifest {
         guard objects[summary.catalog] != nil else { throw invalid }
     }
 
-    private static func isValidName(_ name: String) -> Bool {
+    static func isValidName(_ name: String) -> Bool {
         let parts = name.split(separator: "/", omittingEmptySubsequences: false)
         return parts.count == 2 && parts.allSatisfy(BackupSummary.isValidID)
     }
@@ -133,6 +130,15 @@ extension ByteSlice {
         let digits = Array("0123456789abcdef".utf8)
         let text = SHA256.of(self).array.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
         return String(decoding: text, as: UTF8.self)
+    }
+
+    /// These bytes, followed by a line with their SHA-256.
+    var withChecksumLine: ByteSlice { ByteSlice(array + [UInt8]((sha256Text + "\n").utf8)) }
+
+    /// The reverse of `withChecksumLine`; nil if the checksum is wrong.
+    var withoutChecksumLine: ByteSlice? {
+        let body = self[0..<Swift.max(0, count - (2 * SHA256.byteCount + 1))]
+        return self[body.count..<count] == ByteSlice(body.sha256Text + "\n") ? body : nil
     }
 }
 

@@ -3,13 +3,15 @@ public import MartletObjectStorage
 
 /// The backups in an object store; none of its operations needs a cluster or a key.
 ///
-///     backups/manifests/ID     written last
+///     backups/manifests/ID     written after the data
+///     backups/index            see `BackupIndex`
 ///     backups/data/ID/NUMBER   chunks and catalogs, which later backups may share
 ///     backups/leases/NAME      jobs in progress
 ///     backups/stores/ID        the random identity that a cluster gave the store
 ///     backups/jobs/            see `JobStore`
 public struct BackupRepository: Sendable {
     static let manifests = "backups/manifests/"
+    static let indexKey = "backups/index"
     static let data = "backups/data/"
     static let leases = "backups/leases/"
 
@@ -24,16 +26,6 @@ public struct BackupRepository: Sendable {
     }
 
     public var location: String { store.location }
-
-    /// The IDs of the finished backups, oldest first to the second.
-    public func ids() async throws -> [String] {
-        var ids: [String] = []
-        try await store.forEachObject(prefix: Self.manifests) { object in
-            let id = object.key.dropFirst(Self.manifests.count)
-            if BackupSummary.isValidID(id) { ids.append(String(id)) }
-        }
-        return ids
-    }
 
     /// Reads and checks a manifest.
     ///
@@ -83,6 +75,15 @@ public struct BackupRepository: Sendable {
         try await store.forEachObject(prefix: Self.data) { found in
             let name = String(found.key.dropFirst(Self.data.count))
             if objects[name]?.size == found.size { absent.remove(name) }
+        }
+        // The listing may be incomplete. Once this many are confirmed, the rest changes no verdict.
+        var confirmedCount = 0
+        for name in absent.sorted() where confirmedCount < BackupLimits.reportedObjectsMax {
+            if try await store.head(Self.data + name)?.size == objects[name]?.size {
+                absent.remove(name)
+            } else {
+                confirmedCount += 1
+            }
         }
         return absent
     }

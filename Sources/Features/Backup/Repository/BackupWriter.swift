@@ -115,7 +115,7 @@ public actor BackupWriter {
         return name
     }
 
-    /// Waits for the uploads, checks that every object exists, and writes the manifest.
+    /// Waits for the uploads, checks that every object exists, and writes the manifest and the index.
     public func finish(_ catalog: BackupCatalog) async throws -> BackupSummary {
         summary.catalog = try await upload(try BackupJSON.encode(catalog))
         while !uploads.isEmpty { try await awaitUpload() }
@@ -151,6 +151,7 @@ public actor BackupWriter {
             mayHaveManifest = error.isTransient || error.kind == .cancelled
             throw error
         }
+        try await repository.addToIndex(summary)
         return summary
     }
 

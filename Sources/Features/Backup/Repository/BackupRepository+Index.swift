@@ -1,0 +1,100 @@
+internal import MartletBytes
+internal import MartletObjectStorage
+
+extension BackupRepository {
+    /// The IDs of the finished backups, oldest first to the second.
+    public func ids() async throws -> [String] {
+        try await ids(including: readableIndex())
+    }
+
+    /// Like `ids()`, with the backups that must exist although their manifests are not found.
+    ///
+    /// It also lists the data, and so finds backups that neither the index nor the listing has.
+    public func expectedIDs() async throws -> [String] {
+        let index = try await index()
+        var expected = Set(try await ids(including: index))
+        var folders: Set<String> = []
+        try await store.forEachObject(prefix: Self.data) { folders.insert(Self.uploader(of: $0)) }
+        for id in folders.subtracting(expected) where try await hasManifest(id) {
+            expected.insert(id)
+        }
+        for (id, catalog) in index?.catalogs ?? [:] where !expected.contains(id) {
+            if try await store.head(Self.data + catalog) != nil { expected.insert(id) }
+        }
+        return expected.sorted()
+    }
+
+    /// Whether the backup was finished and has not been deleted, even if its manifest is missing.
+    public func contains(_ id: String) async throws -> Bool {
+        if try await hasManifest(id) { return true }
+        return try await readableIndex()?.catalogs[id] != nil
+    }
+
+    /// The listed manifests, and those of `index` that exist although they are not listed.
+    func ids(including index: BackupIndex?) async throws -> [String] {
+        var ids: Set<String> = []
+        var after: String?
+        while true {
+            let limit = ObjectLimits.maxPageKeys
+            let page = try await store.list(prefix: Self.manifests, after: after, limit: limit)
+            for object in page.objects {
+                let id = object.key.dropFirst(Self.manifests.count)
+                if BackupSummary.isValidID(id) { ids.insert(String(id)) }
+            }
+            // Without an index, only an empty page shows that the listing did not end early.
+            let last = index == nil ? page.objects.last?.key : nil
+            guard let next = page.next ?? last, next > after ?? "" else { break }
+            after = next
+        }
+        for (id, _) in index?.catalogs ?? [:] where !ids.contains(id) {
+            if try await hasManifest(id) { ids.insert(id) }
+        }
+        return ids.sorted()
+    }
+
+    func hasManifest(_ id: String) async throws -> Bool {
+        guard BackupSummary.isValidID(id) else { return false }
+        return try await store.head(Self.manifests + id) != nil
+    }
+
+    /// The ID of the backup that uploaded an object under `data`.
+    static func uploader(of object: ObjectInfo) -> String {
+        String(object.key.dropFirst(data.count).prefix { $0 != "/" })
+    }
+
+    /// Returns nil if the store has no index, and throws `BackupError` if it is damaged.
+    func index() async throws -> BackupIndex? {
+        guard let bytes = try await read(Self.indexKey) else { return nil }
+        if let index = BackupIndex(decoding: bytes) { return index }
+        throw BackupError(
+            failure: "cannot tell which backups \(location) must have",
+            cause: "\(Self.indexKey) is damaged",
+            fix: "take a backup, which writes it again, or delete that object"
+        )
+    }
+
+    /// Adds a backup whose manifest has been written, and any others that the index lacks.
+    func addToIndex(_ summary: BackupSummary) async throws {
+        let known = try await readableIndex()
+        let others = try await ids(including: known).filter {
+            $0 != summary.id && known?.catalogs[$0] == nil
+        }
+        let added = try await summaries(of: others).readable + [summary]
+        try await updateIndex { index in
+            for backup in added { index.catalogs[backup.id] = backup.catalog }
+        }
+    }
+
+    /// Reads the index directly before it is written, which makes a lost update unlikely.
+    func updateIndex(_ change: (inout BackupIndex) -> Void) async throws {
+        let old = try await readableIndex() ?? BackupIndex()
+        var new = old
+        change(&new)
+        if new != old { try await store.put(Self.indexKey, new.encoded) }
+    }
+
+    /// Returns nil if the index is absent or damaged.
+    private func readableIndex() async throws -> BackupIndex? {
+        try await read(Self.indexKey).flatMap(BackupIndex.init(decoding:))
+    }
+}

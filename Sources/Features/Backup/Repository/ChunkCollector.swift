@@ -1,0 +1,137 @@
+internal import MartletObjectStorage
+
+/// Deletes the objects that no backup uses (ADR 85).
+///
+/// A job writes its lease before it reads a manifest, and the collector looks for leases after it has
+/// read the manifests. So either the collector sees the job, or the job sees only manifests whose
+/// chunks the collector keeps.
+///
+/// A backup is found in three ways: in the listing of the manifests, in the index, and by the folder
+/// of its catalog. Nothing is deleted while a backup of the index is unaccounted for.
+struct ChunkCollector {
+    private let repository: BackupRepository
+    private let lease: BackupLease
+
+    /// The backups that the caller has deleted.
+    private let deleted: Set<String>
+
+    /// The backups whose manifests have been read.
+    private var found = BackupIndex()
+
+    /// The backups of the index that have neither a manifest nor a catalog.
+    private var gone: Set<String> = []
+
+    /// The listed objects that none of `found` uses, by name.
+    private var unused: [String: ObjectInfo] = [:]
+
+    private var store: any ObjectStore { repository.store }
+
+    init(_ repository: BackupRepository, under lease: BackupLease, deleted: Set<String> = []) {
+        self.repository = repository
+        self.lease = lease
+        self.deleted = deleted
+    }
+
+    /// Deletes the unused objects that `isDue` selects.
+    ///
+    /// - Returns: The bytes freed, or nil if another job is running.
+    mutating func run(isDue: (_ name: String, _ age: Duration) -> Bool) async throws -> Int? {
+        // Times are compared only with others of the store's own clock; without a lease nothing is old.
+        let began = try await store.head(lease.key)?.modifiedMilliseconds
+        var listed: [String: ObjectInfo] = [:]
+        try await store.forEachObject(prefix: BackupRepository.data) {
+            listed[String($0.key.dropFirst(BackupRepository.data.count))] = $0
+        }
+        unused = listed
+        // The second round finds the jobs that started, or even finished, during the first.
+        for _ in 0..<2 {
+            guard try await isAlone(since: began), try await findBackups() else { return nil }
+        }
+        var freed = 0
+        for (name, object) in unused.sorted(by: { $0.key < $1.key })
+        where isDue(name, .milliseconds((began ?? 0) - object.modifiedMilliseconds)) {
+            try await store.delete(object.key)
+            freed += object.size
+        }
+        // The store may still be full, and the next backup or deletion makes the same changes.
+        try? await repository.updateIndex { [found, gone, deleted] index in
+            index.catalogs.merge(found.catalogs) { $1 }
+            for id in gone.union(deleted) { index.catalogs[id] = nil }
+        }
+        return freed
+    }
+
+    /// Reads the manifests that are new; returns false if somebody else has just deleted a backup.
+    private mutating func findBackups() async throws -> Bool {
+        let index = try await repository.index()
+        for id in try await repository.ids(including: index) where found.catalogs[id] == nil {
+            guard try await read(id) else { return false }
+        }
+        // No other backup uses a catalog, so the folder of an unlisted backup has an unused object.
+        let folders = Set(unused.values.map(BackupRepository.uploader))
+        for id in folders.sorted() where found.catalogs[id] == nil { _ = try await read(id) }
+        guard let index else {
+            guard found.catalogs.isEmpty, deleted.isEmpty, folders.count > 1 else { return true }
+            throw BackupError(
+                failure: "no space was freed, because \(repository.location) has no manifest",
+                cause: "it has the data of \(folders.count) backups, and no index",
+                fix: "check the store's mounts; if none of them was finished, take a backup first"
+            )
+        }
+        for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
+        where found.catalogs[id] == nil && !deleted.contains(id) {
+            // An older release deletes a backup without changing the index.
+            if unused[catalog] == nil, try await store.head(BackupRepository.data + catalog) == nil
+            {
+                gone.insert(id)
+                continue
+            }
+            guard try await repository.index()?.catalogs[id] != nil else { return false }
+            throw BackupError(
+                failure: "no space was freed, because the manifest of backup \(id) is missing",
+                cause: "\(BackupRepository.indexKey) lists it, and its data is still there",
+                fix: "check the store's mounts; if the backup is gone: martlet backup delete \(id)"
+            )
+        }
+        return true
+    }
+
+    /// Marks a backup's objects as used; returns false if it has no manifest.
+    private mutating func read(_ id: String) async throws -> Bool {
+        do {
+            guard let manifest = try await repository.manifestIfPresent(id) else { return false }
+            found.catalogs[id] = manifest.summary.catalog
+            for name in manifest.objects.keys { unused[name] = nil }
+            return true
+        } catch let error as BackupError {
+            throw BackupError(
+                failure: "no space was freed, because backup \(id) cannot be read",
+                cause: error.cause,
+                fix: "if it is of no use: martlet backup delete \(id)"
+            )
+        }
+    }
+
+    /// Whether no other job is running; it deletes the leases of failed ones.
+    ///
+    /// `began` is when the collector's own lease was written, or nil if the store rejected it.
+    private func isAlone(since began: Int64?) async throws -> Bool {
+        var (isAlone, isOwnListed) = (true, false)
+        try await store.forEachObject(prefix: BackupRepository.leases) { other in
+            if other.key == lease.key {
+                isOwnListed = true
+            } else if (began ?? 0) - other.modifiedMilliseconds > BackupLimits.leaseMilliseconds {
+                try await store.delete(other.key)
+            } else {
+                isAlone = false
+            }
+        }
+        guard began != nil, !isOwnListed else { return isAlone }
+        throw BackupError(
+            failure:
+                "no space was freed, because a listing of \(repository.location) is incomplete",
+            cause: "it lacks \(lease.key), which was just written",
+            fix: "check the store and its mounts; the next deletion frees the space"
+        )
+    }
+}
