@@ -20,11 +20,12 @@ extension FuzzTarget {
         return [writer.slice, stored ?? .empty]
     }
 
-    /// The input is a whole object or only its body, which the checksum would shield.
+    /// The input is an inventory, a manifest or only its body, which the checksum would shield.
     private static func remoteManifest(_ input: ByteSlice, _ run: FuzzRun) {
         let decoded = run.decoding {
             (try? StoredManifest(input).open(secret: nil)) ?? (try? RemoteManifest(decoding: input))
         }
+        _ = try? ManifestInventory(decoding: input, RemoteKeys(namespace: "n"))
         guard let decoded else { return }
         run.expect(decoded.partition < decoded.partitionCount, "a partition outside its topic")
     }

@@ -46,6 +46,21 @@ struct RemoteManifestTests {
         }
     }
 
+    @Test func anInventoryOfFormatOneOpensOnlyWhole() throws {
+        let keys = RemoteKeys(namespace: "n")
+        let name = "0000000000000014/h/0000000000000001-0000000000000002-0000000000000003-plain"
+        let header = ByteSlice("MRTLINVT").array + [1, 0, 0, 0, 1, 0, 0, 0, 75]
+        let bytes = header + ByteSlice(name).array + [201, 15, 210, 205]
+        let inventory = try ManifestInventory(decoding: ByteSlice(bytes), keys)
+        #expect(inventory.names.map { keys.key(of: $0) } == [keys.manifests + name])
+        #expect(inventory.encoded(keys).array == bytes)
+        for position in bytes.indices {
+            var damaged = bytes
+            damaged[position] ^= 1
+            #expect((try? ManifestInventory(decoding: ByteSlice(damaged), keys)) == nil)
+        }
+    }
+
     @Test func anUnsealedManifestRevealsNoSegmentKey() throws {
         let stored = try StoredManifest(manifest.encoded(key: nil, salt: "salt"))
         let opened = try stored.open(secret: nil)

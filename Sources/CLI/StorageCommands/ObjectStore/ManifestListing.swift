@@ -14,12 +14,26 @@ struct ManifestListing {
     }
 
     let entries: [Entry]
+
+    /// The histories that the partitions' inventories name, even if their manifests are gone.
+    let recordedHistories: Set<String>
     private let timesKey: String
 
+    /// Throws if the listing omits a manifest that exists.
     init(_ keys: RemoteKeys, in store: any ObjectStore) async throws {
         let timesKey = "tiered/\(keys.namespace)/manifest-times"
+        let recorded = try await Self.recordedNames(keys, in: store)
         var objects: [ObjectInfo] = []
         try await store.forEachObject(prefix: keys.manifests) { objects.append($0) }
+        let unlisted = Set(recorded.map { keys.key(of: $0) }).subtracting(objects.map(\.key))
+        for key in unlisted where try await store.head(key) != nil {
+            throw ObjectStoreError(
+                .unavailable,
+                "a listing of \(store.location) omits \(key), which exists",
+                fix: "check the store and its mounts, and try again"
+            )
+        }
+        recordedHistories = Set(recorded.map(\.history))
         var saved: [String: Int64] = [:]
         if try await store.head(timesKey) != nil {
             for line in try await store.get(timesKey).text.split(separator: "\n") {
@@ -34,6 +48,23 @@ struct ManifestListing {
                 Entry(key: object.key, name: $0, writtenAt: time)
             }
         }
+    }
+
+    private static func recordedNames(
+        _ keys: RemoteKeys,
+        in store: any ObjectStore
+    ) async throws -> [ManifestName] {
+        var names: [ManifestName] = []
+        try await store.forEachObject(prefix: keys.inventories) { object in
+            do throws(ObjectStoreError) {
+                let bytes = try await store.get(object.key)
+                names += (try? ManifestInventory(decoding: bytes, keys))?.names ?? []
+            } catch {
+                // It is deleted with its topic.
+                guard error.kind == .notFound else { throw error }
+            }
+        }
+        return names
     }
 
     var latestHistory: String? {

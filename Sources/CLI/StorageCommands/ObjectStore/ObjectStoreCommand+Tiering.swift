@@ -194,17 +194,19 @@ extension ObjectStoreCommand {
             try await store.use { store in
                 let listing = try await ManifestListing(keys, in: store)
                 let released = listing.entries.filter { $0.name.history == parts[1] }.map(\.key)
-                guard !released.isEmpty, listing.latestHistory != parts[1] else {
+                let isKnown = !released.isEmpty || listing.recordedHistories.contains(parts[1])
+                guard isKnown, listing.latestHistory != parts[1] else {
                     throw CommandFailure(
                         failure: "\(history) is not a former history",
-                        cause: released.isEmpty
-                            ? "it has no manifest" : "no other has a newer manifest",
+                        cause: isKnown ? "no other has a newer manifest" : "it has no manifest",
                         fix: "list the sources: martlet object-store status"
                     )
                 }
                 let isDryRun = confirmation.dryRun
                 if !isDryRun {
                     try confirmation.ask("Records that only \(history) has will be lost. Continue?")
+                    let marker = keys.releaseMarker(of: parts[1])
+                    try await store.put(marker, RemoteKeys.markerContent)
                     for key in released { try await store.delete(key) }
                 }
                 output.show(

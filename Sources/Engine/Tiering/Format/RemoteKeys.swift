@@ -8,6 +8,8 @@ public import MartletStreams
 ///     tiered/NAMESPACE/stores/ID
 ///     tiered/NAMESPACE/nodes/NODE
 ///     tiered/NAMESPACE/manifests/GROUP/HISTORY/...
+///     tiered/NAMESPACE/inventories/GROUP
+///     tiered/NAMESPACE/released/HISTORY
 ///     tiered/NAMESPACE/partitions/GROUP/GENERATION-NONCE.PART
 ///     tiered/NAMESPACE/partitions/GROUP/GENERATION-NONCE.index
 ///     tiered/NAMESPACE/partitions/GROUP/GENERATION-NONCE.garbage

@@ -43,12 +43,15 @@ final class DeletedTopicSweeper {
         context.identity.verify(
             keys,
             then: onSuccess(else: done) { _ in
-                self.findDeleted(in: [keys.partitions, keys.manifests], then: found)
+                self.findDeleted(
+                    in: [keys.partitions, keys.manifests, keys.inventories],
+                    then: found
+                )
             }
         )
     }
 
-    /// Finds the deleted partitions that have a folder under one of `prefixes`.
+    /// Finds the deleted partitions that have a folder or an object under one of `prefixes`.
     private func findDeleted(
         in prefixes: ArraySlice<String>,
         after: String? = nil,
@@ -90,9 +93,12 @@ final class DeletedTopicSweeper {
             sweep(groups.dropFirst(), keys, rules, then: done)
         }
         let markerKey = keys.deletionMarker(of: group, in: context.history)
-        context.listAll(
-            keys.manifests(of: group, in: context.history),
-            then: onSuccess(else: next) { [self] objects in
+        ManifestSurvey.take(
+            of: group,
+            context,
+            keys,
+            then: onSuccess(else: next) { [self] survey in
+                let objects = survey.own
                 let marker = objects.first { $0.key == markerKey }
                 guard rules.allowDeletion(since: marker, now: context.storeTime) else {
                     schedule.wait(under: rules, from: context.now)
@@ -102,8 +108,11 @@ final class DeletedTopicSweeper {
                 let own = objects.map(\.key).filter {
                     $0 == markerKey || keys.manifestName($0) != nil
                 }
-                let swept: Then<SweepJob.Outcome> = onSuccess(else: next) { _ in
+                let recorded: Then<Void> = onSuccess(else: next) { _ in
                     self.context.delete(own, of: group, confirming: rules, then: next)
+                }
+                let swept: Then<SweepJob.Outcome> = onSuccess(else: next) { _ in
+                    survey.record([], self.context, then: recorded)
                 }
                 SweepJob(.deleted(group), context, keys, rules: rules, then: swept).run()
             }

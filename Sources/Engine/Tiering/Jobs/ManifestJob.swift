@@ -34,32 +34,34 @@ struct ManifestJob {
 
     func run() {
         scope.verify([], else: done) {
-            context.listAll(
-                scope.keys.manifests(of: scope.group, in: context.history),
-                then: onSuccess(else: done) { replace($0.map(\.key), isLeaderConfirmed: false) }
+            ManifestSurvey.take(
+                of: scope.group,
+                context,
+                scope.keys,
+                then: onSuccess(else: done) { replace($0, isLeaderConfirmed: false) }
             )
         }
     }
 
-    private func replace(_ listed: [String], isLeaderConfirmed: Bool) {
+    private func replace(_ survey: ManifestSurvey, isLeaderConfirmed: Bool) {
         guard let partition = scope.partition else { return done(.failure(.superseded)) }
-        let names = listed.compactMap(scope.keys.manifestName)
+        let names = survey.own.compactMap { scope.keys.manifestName($0.key) }
         let position = (partition.remote.generation, UInt64(partition.logStartOffset.number))
         guard let ahead = names.last(where: { ($0.generation, $0.logStart) > position }) else {
-            return write(partition, replacing: listed)
+            return write(partition, survey)
         }
         guard isLeaderConfirmed else {
             // Only a commit tells a rollback from the work of a newer leader.
             return scope.propose(
                 .fence(generation: 0),
-                then: onSuccess(else: done) { _ in replace(listed, isLeaderConfirmed: true) }
+                then: onSuccess(else: done) { _ in replace(survey, isLeaderConfirmed: true) }
             )
         }
-        setAside(ahead)
+        setAside(ahead, survey)
     }
 
     /// Moves a manifest to a history of its own, which keeps its segments from being deleted.
-    private func setAside(_ name: ManifestName) {
+    private func setAside(_ name: ManifestName, _ survey: ManifestSurvey) {
         var moved = name
         moved.history += ManifestName.rollbackSuffix
         let (old, new) = (scope.keys.key(of: name), scope.keys.key(of: moved))
@@ -67,8 +69,11 @@ struct ManifestJob {
             "\(old) is newer than its partition, as after a rollback of the disks: its records are "
                 + "kept, see 'martlet object-store status'"
         )
-        let copied: Then<Void> = onSuccess(else: done) { _ in
+        let recorded: Then<Void> = onSuccess(else: done) { _ in
             context.request(.delete([old]), then: onSuccess(else: done) { _ in run() })
+        }
+        let copied: Then<Void> = onSuccess(else: done) { [moved] _ in
+            survey.record([moved], context, then: recorded)
         }
         context.download(old, then: onSuccess(else: done) { context.put(new, $0, then: copied) }) {
             (bytes: ByteSlice) throws(DecodeError) -> ByteSlice in
@@ -77,7 +82,7 @@ struct ManifestJob {
         }
     }
 
-    private func write(_ partition: Partition, replacing listed: [String]) {
+    private func write(_ partition: Partition, _ survey: ManifestSurvey) {
         guard let (topic, index) = context.shard.metadata?.partition(of: scope.group) else {
             return done(.failure(.superseded))
         }
@@ -94,6 +99,7 @@ struct ManifestJob {
             logStart: version.logStart,
             segments: partition.remote.segments
         )
+        let listed = survey.own.map(\.key)
         var old = listed.compactMap(scope.keys.manifestName)
         let name = ManifestName(
             group: scope.group,
@@ -111,8 +117,11 @@ struct ManifestJob {
         }
         let marker = scope.keys.deletionMarker(of: scope.group, in: context.history)
         let replaced = old.map { scope.keys.key(of: $0) } + listed.filter { $0 == marker }
-        let written: Then<Void> = onSuccess(else: done) { _ in
+        let recorded: Then<Void> = onSuccess(else: done) { _ in
             context.request(.delete(replaced)) { done($0.map { _ in version }) }
+        }
+        let written: Then<Void> = onSuccess(else: done) { _ in
+            survey.record([name], context, then: recorded)
         }
         let salt = context.environment.random.bytes(16)
         context.offload(

@@ -107,14 +107,18 @@ final class SweepJob {
     }
 
     func run() {
-        let listed: Then<[StoredObject]> = onSuccess(else: done) { [self] objects in
-            let names = objects.compactMap { keys.manifestName($0.key) }
-            loadForeign(names.filter { $0.history != context.history }[...])
+        let surveyed: Then<ManifestSurvey> = onSuccess(else: done) { [self] survey in
+            guard let name = survey.missing.first else { return loadForeign(survey.foreign[...]) }
+            let reason =
+                "\(keys.key(of: name)) is missing, so its partition's objects are kept: check the "
+                + "store's mounts; if it is lost for good, run 'martlet object-store release "
+                + "\(keys.namespace)/\(name.history)'"
+            done(.failure(.unavailable(reason)))
         }
         context.identity.verify(
             keys,
             then: onSuccess(else: done) { [self] _ in
-                context.listAll(keys.manifests(of: group), then: listed)
+                ManifestSurvey.take(of: group, context, keys, then: surveyed)
             }
         )
     }
