@@ -5,6 +5,8 @@ import http.client
 import json
 import os
 import shutil
+import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -93,7 +95,7 @@ class S3(Process):
         ]
 
     def proxy(self):
-        self._proxies.append(FaultProxy(self))
+        self._proxies.append(FaultProxy(self.ports["s3.port"], self))
         return self._proxies[-1]
 
     def request(self, method, key, body=b"", query=None):
@@ -138,23 +140,26 @@ class S3(Process):
 
 
 class FaultProxy(ThreadingHTTPServer):
-    """A plain HTTP proxy for an `S3`. Set `mode` to one of these, or to a function (method, path) -> mode.
+    """A plain HTTP proxy for a local port. Set `mode` to one of these, or a function (method, path) -> mode.
 
     pass     forward the request
     refuse   close the connection without a response
+    reset    reset the connection without a response
     stall    send no response until `mode` is changed, then close the connection
     cut      forward the request, and close the connection in the middle of the response
     lose     forward the request, and close the connection without a response
     corrupt  forward the request with one bit of its body flipped
     503      respond with SlowDown
     a tuple  respond with this (status, headers, body)
+
+    The function may also return another one, which changes the body of the forwarded response.
     """
 
     request_queue_size = 128
 
-    def __init__(self, s3):
+    def __init__(self, port, s3=None):
         super().__init__(("127.0.0.1", 0), _ProxyHandler)
-        self.s3 = s3
+        self.port, self.s3 = port, s3
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         self.requests = []
         self.changed = threading.Condition()
@@ -200,23 +205,30 @@ class _ProxyHandler(BaseHTTPRequestHandler):
             proxy.requests.append((self.command, self.path, self.headers))
             if mode == "stall":
                 proxy.changed.wait_for(lambda: proxy.mode != rule)
-        self.close_connection = mode in ("refuse", "stall", "cut", "lose")
+        self.close_connection = mode in ("refuse", "reset", "stall", "cut", "lose")
+        if mode == "reset":
+            self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            # Otherwise the server would shut the connection down in order first.
+            self.connection.close()
         if mode == "503":
             mode = (503, {}, b"<Error><Code>SlowDown</Code><Message>Reduce your rate.</Message></Error>")
         if isinstance(mode, tuple):
             status, headers, content = mode
             self._respond(status, {"Content-Length": len(content)} | headers, content)
-        elif mode not in ("refuse", "stall"):
+        elif mode not in ("refuse", "reset", "stall"):
             if mode == "corrupt" and body:
                 body = body[:-1] + bytes([body[-1] ^ 1])
             status, headers, content = self._forward(body)
+            if callable(mode):
+                content = mode(content)
+                headers["Content-Length"] = len(content)
             if mode != "lose" and (content or mode != "cut"):
                 self._respond(status, headers, content[: len(content) // 2] if mode == "cut" else content)
 
     do_GET = do_PUT = do_POST = do_HEAD = do_DELETE = _serve  # noqa: N815
 
     def _forward(self, body):
-        upstream = http.client.HTTPConnection("127.0.0.1", self.server.s3.ports["s3.port"], timeout=120)
+        upstream = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=120)
         try:
             upstream.request(self.command, self.path, body, dict(self.headers))
             response = upstream.getresponse()
