@@ -38,8 +38,8 @@ public enum StartupWait: Sendable, Equatable {
     public var fix: String {
         switch self {
         case .admittingMembers:
-            "\(Self.connect); if they have left the cluster since, start again with an empty "
-                + "--data-dir and current members in --join"
+            "\(Self.connect); if they have left the cluster since, remove this member, add it "
+                + "again, and start it with an empty --data-dir"
         case .diskConfirmation, .leader:
             "\(Self.connect); if a majority is lost, see docs/operations/lost-quorum.md"
         case .diskSpace: "free space on the data's volume; see docs/operations/disk-full.md"

@@ -1,3 +1,5 @@
+internal import MartletFiles
+
 /// A file outside the data directory that shows that a node has run before (ADR 87).
 ///
 /// Only its existence counts; its text is for people.
@@ -20,5 +22,6 @@ public struct MarkerFile: Sendable {
         guard try !exists() else { return }
         try DataDirectory.make(folder)
         try DataDirectory.write(text, to: path, in: folder)
+        FileSystem.discard("\(path).next")
     }
 }
