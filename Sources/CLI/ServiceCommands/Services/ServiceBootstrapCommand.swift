@@ -164,8 +164,8 @@ struct ServiceBootstrapCommand: ParsableCommand {
             bootstrap.authorization = try authorization()
             if let admin = envoy.admin { bootstrap.admin = try Self.server(admin, flag: "--admin") }
         case .grpc:
-            bootstrap.tokenFile = login.tokenFile.map(Self.absolute)
-            bootstrap.certificateDirectory = grpc.certificateDir.map(Self.absolute)
+            bootstrap.tokenFile = try login.tokenFile.map(Self.absolute)
+            bootstrap.certificateDirectory = try grpc.certificateDir.map(Self.absolute)
         }
         return bootstrap
     }
