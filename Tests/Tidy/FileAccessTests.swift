@@ -93,6 +93,7 @@ struct FileAccessTests {
             "PathProblem.swift": "explains an error that has happened already",
             "ProcessStatistics.swift": "an unknown metric is left out",
             "RecordWorkers.swift": "nil means unknown",
+            "SessionHandler.swift": "only keeps NIO from closing a shared descriptor",
             "SystemDisk.swift": "falls back to reading the bytes, and to freeing blocks at once",
             "VaultTokenRenewal.swift": "reading the token reports the error",
         ],

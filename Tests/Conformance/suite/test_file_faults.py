@@ -74,7 +74,7 @@ class Site:
             self.append("small", b"small-%d" % number)
             self.append("tiered", b"tiered-%d" % number)
             self.expected.backups.append(self.create_backup())
-        pairs = [(b"%d" % (number % 3), b"value-%d" % number) for number in range(9)]
+        pairs = [(b"%d" % (number % 3), b"value-%d" % number * 10_000) for number in range(9)]
         produce(self.cluster, "compacted", pairs)
         self.expected.topics["compacted"] = [value for _, value in pairs]
         for number in range(200):
@@ -97,7 +97,7 @@ class Site:
     def start(self, *flags):
         """Returns whether the node became ready; it may stop instead only after a fault."""
         self.node.env = self.faults.env | {"MARTLET_SHARDS": "1"}
-        self.node.flags = ["--admin-api", "anonymous", "--record-memory-bytes", "2MiB", *flags]
+        self.node.flags = ["--admin-api", "anonymous", "--record-memory-bytes", "8MiB", *flags]
         self.node.flags += ["--object-store", self.store, "--encryption-key-file", self.key]
         self.node.start(wait=False)
 
@@ -391,14 +391,16 @@ def test_a_sample_of_calls(site, operation):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(7200)
-@pytest.mark.parametrize("fault", [*ERRORS, "short"])
+@pytest.mark.timeout(0)  # Each attempt has its own limits.
+@pytest.mark.parametrize("faults", ["EIO,ESTALE", "ENOSPC", "EMFILE", "short"])
 @pytest.mark.parametrize("operation", OPERATIONS)
-def test_every_call(site, operation, fault):
-    calls = attempt(site, operation, lambda plan: plan.count([fault]))
+def test_every_call(site, operation, faults):
+    """Any call can fail with EIO or ESTALE, so each gets one of the two."""
+    faults = faults.split(",")
+    calls = attempt(site, operation, lambda plan: plan.count(faults))
     assert calls > 0
     for number in range(1, calls + 1):
-        attempt(site, operation, lambda plan, number=number: plan.fail_call(number, fault))
+        attempt(site, operation, lambda plan, number=number: plan.fail_call(number, *faults))
 
 
 def every_call(faults, action):
@@ -435,7 +437,7 @@ def test_no_failed_call_hides_a_manifest_from_pruning(site, tmp_path):
     (folder / "nested").mkdir(parents=True)
     for name in ("a", "nested/b"):
         (folder / f"{name}.yaml").write_text(
-            json.dumps({"tenants": [{"name": "pruned", "topics": [{"name": name[-1]}]}]})
+            json.dumps({"tenants": [{"name": "default", "topics": [{"name": name[-1]}]}]})
         )
     site.reset()
     site.start()

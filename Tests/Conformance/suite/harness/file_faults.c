@@ -132,6 +132,8 @@ static int inject(const char *call, int possible, int at, const char *path) {
 
 BY_PATH(stat, (const char *path, struct stat *out), (path, out), ANY)
 BY_PATH(lstat, (const char *path, struct stat *out), (path, out), ANY)
+BY_PATH(stat64, (const char *path, struct stat64 *out), (path, out), ANY)
+BY_PATH(lstat64, (const char *path, struct stat64 *out), (path, out), ANY)
 BY_PATH(statvfs, (const char *path, struct statvfs *out), (path, out), ANY)
 BY_PATH(statfs, (const char *path, struct statfs *out), (path, out), ANY)
 BY_PATH(access, (const char *path, int mode), (path, mode), ANY)
@@ -146,6 +148,7 @@ BY_ENTRY(mkdirat, (int at, const char *path, mode_t mode), (at, path, mode), ALL
 BY_ENTRY(unlinkat, (int at, const char *path, int flags), (at, path, flags), ANY)
 BY_ENTRY(renameat, (int at, const char *path, int in, const char *to), (at, path, in, to), ALLOCATES)
 BY_FILE(fstat, (int file, struct stat *out), (file, out), ANY)
+BY_FILE(fstat64, (int file, struct stat64 *out), (file, out), ANY)
 BY_FILE(fstatvfs, (int file, struct statvfs *out), (file, out), ANY)
 BY_FILE(fstatfs, (int file, struct statfs *out), (file, out), ANY)
 BY_FILE(fchmod, (int file, mode_t mode), (file, mode), ANY)
@@ -154,6 +157,7 @@ BY_FILE(fsync, (int file), (file), ALLOCATES)
 BY_FILE(fdatasync, (int file), (file), ALLOCATES)
 BY_FILE(syncfs, (int file), (file), ALLOCATES)
 BY_FILE(ftruncate, (int file, off_t size), (file, size), ALLOCATES)
+BY_FILE(ftruncate64, (int file, off_t size), (file, size), ALLOCATES)
 BY_FILE(fallocate, (int file, int mode, off_t at, off_t size), (file, mode, at, size), ALLOCATES)
 BY_FILE(sync_file_range, (int file, off_t at, off_t size, unsigned how), (file, at, size, how), ALLOCATES)
 WRAP(int, posix_fallocate, (int file, off_t at, off_t size), (file, at, size), ALLOCATES, file, NULL, errno)
@@ -204,8 +208,10 @@ static size_t shorten(size_t count) { return count >= 8192 ? count / 8192 * 4096
 
 TRANSFER(read, (int file, void *bytes, size_t count), (file, bytes, count), READS)
 TRANSFER(pread, (int file, void *bytes, size_t count, off_t at), (file, bytes, count, at), READS)
+TRANSFER(pread64, (int file, void *bytes, size_t count, off_t at), (file, bytes, count, at), READS)
 TRANSFER(write, (int file, const void *bytes, size_t count), (file, bytes, count), WRITES)
 TRANSFER(pwrite, (int file, const void *bytes, size_t count, off_t at), (file, bytes, count, at), WRITES)
+TRANSFER(pwrite64, (int file, const void *bytes, size_t count, off_t at), (file, bytes, count, at), WRITES)
 TRANSFER(sendfile, (int socket, int file, off_t *at, size_t count), (socket, file, at, count), READS)
 
 ssize_t pwritev(int file, const struct iovec *parts, int count, off_t at) {
