@@ -90,7 +90,7 @@ extension DataDirectoryError {
             CLIError(
                 failure: "\(path) belongs to a node of another cluster",
                 cause:
-                    "the node names in --name and --cluster, or the token, differ from those it was created with",
+                    "the node names in --name and --cluster differ from those it was created with, or the token does",
                 fix: "use the original names (this node's is in node.json), or another --data-dir"
             )
         case .foreign(let path, let found):
