@@ -71,7 +71,7 @@ def forced(node):
     ("prepare", "options"),
     [
         pytest.param(None, {}, id="one-name"),
-        pytest.param(None, {"secured": True}, id="tls"),
+        pytest.param(None, {"secured": True}, id="tls", marks=long),
         pytest.param(None, {"flags": ["--shards", "1"]}, id="one-shard", marks=long),
         pytest.param(None, {"flags": ["--cluster-token", "a"]}, id="token", marks=long),
         *(
@@ -100,6 +100,7 @@ def test_a_sole_founder_stops_when_a_joiner_contacts_it(make_cluster, prepare, o
     assert_refused(founder)
 
 
+@long
 def test_the_founder_returns_on_its_real_data(make_cluster):
     cluster = make_cluster(1)
     [founder] = cluster.nodes

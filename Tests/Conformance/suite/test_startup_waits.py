@@ -53,7 +53,7 @@ def test_a_founder_with_a_foreign_certificate(make_cluster, tmp_path):
     second.identity = Authority(tmp_path).issue("n2")
     for node in cluster.nodes:
         node.start(wait=False)
-    assert_waits(first, "confirm this node's data directory", f"{second.peer}: .*certificate")
+    assert_waits(first, "confirm this node's data directory", f"{second.peer}: .*CERTIFICATE_VERIFY_FAILED")
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@ import json
 import grpc
 import pytest
 
-from harness import rpc, wait_until
+from harness import wait_until
 from released import THIRD, stored_cluster
 
 
@@ -14,8 +14,8 @@ def query(cluster, *words):
 
 
 def standbys(cluster):
-    members = cluster.etcd().cluster.MemberList(rpc.MemberListRequest()).members
-    return [member for member in members if member.isLearner]
+    members = json.loads(cluster.etcdctl("member", "list", "-w", "json").stdout)["members"]
+    return [member for member in members if member.get("isLearner")]
 
 
 def expect_voters(cluster, count):
@@ -35,12 +35,12 @@ def set_voters(cluster, count):
 def test_every_listing_shows_a_standby(make_cluster):
     cluster = make_cluster(6, flags=["--shards", "1", "--admin-api", "anonymous"])
     expect_voters(cluster, 5)
-    wait_until(lambda: standbys(cluster)[0].name, "the standby to register")
+    wait_until(lambda: standbys(cluster)[0].get("name"), "the standby to register")
     [member] = standbys(cluster)
-    [node] = [node for node in cluster.nodes if node.name == member.name]
-    client = cluster.etcd(node)
-    assert client.maintenance.Status(rpc.StatusRequest()).isLearner
-    client.put(b"key", b"a standby serves clients")
+    [node] = [node for node in cluster.nodes if node.name == member["name"]]
+    [endpoint] = json.loads(cluster.etcdctl("endpoint", "status", "-w", "json", node=node).stdout)
+    assert endpoint["Status"]["isLearner"]
+    cluster.etcd(node).put(b"key", b"a standby serves clients")
 
     rows = query(cluster, "cluster", "status")
     assert [(row["name"], row["role"]) for row in rows if not row["voter"]] == [(node.name, "follower")]
@@ -54,7 +54,7 @@ def test_every_listing_shows_a_standby(make_cluster):
         assert cluster.cli("cluster", command, check=False).stdout.count("standby") == 1
     assert "5 vote and 2 can fail" in cluster.cli("doctor", check=False).stdout
 
-    cluster.etcdctl("member", "promote", f"{member.ID:x}")
+    cluster.etcdctl("member", "promote", format(member["ID"], "x"))
     assert "control.voters" in cluster.cli("cluster", "promote", node.name).stderr
     for value in "3", "6", "9", "many":
         assert (
@@ -71,7 +71,7 @@ def test_seven_voters_tolerate_three_failures(make_cluster):
     cluster = make_cluster(7, flags=["--shards", "1"])
     expect_voters(cluster, 5)
     cluster.cli("keyspace", "create", "placed")
-    former = [member.name for member in standbys(cluster)]
+    former = [member["name"] for member in standbys(cluster)]
     set_voters(cluster, 7)
     cluster.cli("cluster", "rebalance")
     expect_voters(cluster, 7)
@@ -89,7 +89,7 @@ def test_seven_voters_tolerate_three_failures(make_cluster):
 
     # Lowering the limit keeps the live voters, so one of them can fail again.
     set_voters(cluster, 5)
-    assert {member.name for member in standbys(cluster)} < {node.name for node in lost}
+    assert {member["name"] for member in standbys(cluster)} < {node.name for node in lost}
     write()
 
 
