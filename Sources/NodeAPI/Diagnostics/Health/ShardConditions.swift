@@ -70,22 +70,24 @@ struct ShardConditions {
     private func damage(_ records: DamagedRecords, isLost: Bool) -> Condition {
         let name = TenantName.localName(of: records.topic)
         let subject = "offsets \(records.span) of partition \(records.partition) of topic \(name)"
-        let page = "see docs/operations/damaged-data.md"
-        guard isLost else {
-            let fix = "start the nodes that are down, and free disk space if it is short; \(page)"
-            return Condition(
-                .integrity,
-                .critical,
-                "\(subject) are damaged and await repair",
-                fix: fix
+        let arguments = "\(name) --partition \(records.partition) --offsets \(records.span)"
+        let (state, fix) =
+            isLost
+            ? (
+                "lost: no replica has an intact copy",
+                "run 'martlet topic accept-loss \(arguments)'"
             )
-            .about(stored: records.topic)
-        }
-        let command =
-            "martlet topic accept-loss \(name) --partition \(records.partition) --offsets \(records.span)"
-        let finding = "\(subject) are lost: no replica has an intact copy"
-        return Condition(.integrity, .critical, finding, fix: "run '\(command)'; \(page)")
-            .about(stored: records.topic)
+            : (
+                "damaged and await repair",
+                "start the nodes that are down, and check the disk space"
+            )
+        return Condition(
+            .integrity,
+            .critical,
+            "\(subject) are \(state)",
+            fix: "\(fix); see docs/operations/damaged-data.md"
+        )
+        .about(subject, of: TenantName.split(records.topic)?.tenant ?? TenantName.ofDefault)
     }
 
     private func rejection(_ cause: RejectedConnections.Cause) -> Condition {

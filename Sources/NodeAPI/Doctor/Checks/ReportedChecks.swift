@@ -19,8 +19,10 @@ extension Checks {
     }
 
     /// The conditions of all members, with the worst report of each subject.
+    ///
+    /// Those that name a subject come first, because their fixes are more specific.
     func conditions(of check: Check) -> [Verdict] {
-        var found: [String: Verdict] = [:]
+        var found: [String: (verdict: Verdict, rank: Int)] = [:]
         for member in facts.answers ?? [] {
             for condition in member.report?.conditions ?? [] where condition.check == check.rawValue
             {
@@ -33,11 +35,14 @@ extension Checks {
                 let status: CheckResult.Status =
                     condition.severity == .critical ? .critical : .warning
                 let key = prefix + (condition.subject ?? condition.finding)
-                guard status > found[key]?.status ?? .ok else { continue }
-                found[key] = Verdict(status, prefix + condition.finding, fix: fix)
+                guard status > found[key]?.verdict.status ?? .ok else { continue }
+                let verdict = Verdict(status, prefix + condition.finding, fix: fix)
+                found[key] = (verdict, condition.subject == nil ? 1 : 0)
             }
         }
-        return found.sorted { $0.key < $1.key }.map(\.value)
+        return found.sorted { ($0.value.rank, $0.key) < ($1.value.rank, $1.key) }.map(
+            \.value.verdict
+        )
     }
 
     /// `ok`, provided that every member that is up has reported its conditions.
