@@ -29,7 +29,7 @@ public enum StartupWait: Sendable, Equatable {
         case .leader: "a leader"
         case .metadata: "the cluster's metadata and this node's registration"
         case .memory: "enough memory for the keyspaces that every member holds"
-        case .keyspace: "a copy of the default keyspace"
+        case .keyspace: "this node to catch up and vote in the keyspaces that every member holds"
         case .promotion: "this learner's promotion"
         }
     }
@@ -75,6 +75,7 @@ extension Shard {
             return .keyspace
         }
         guard keys.leader != nil else { return .leader }
+        if hasPendingKeyspace || lacksVote(in: .defaultKeyspace) { return .keyspace }
         return image.member(node)?.isLearner == true ? .promotion : nil
     }
 
