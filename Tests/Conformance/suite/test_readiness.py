@@ -91,24 +91,25 @@ class Sweep:
 
     @contextmanager
     def checking(self, node, requests):
-        """Send the requests to the node until the block has ended and each has been sent once."""
-        seen, is_over = {}, threading.Event()
+        """Send the requests to the node until it is ready after the block, and then each once more."""
+        is_over = threading.Event()
 
         def send(share):
-            site = self.at(node)
-            for count, index in enumerate(itertools.cycle(share)):
-                if is_over.is_set() and count >= len(share):
-                    return
-                protocol, row, _, token = requests[index]
+            site, remaining, seen = self.at(node), len(share), {}
+            for request in itertools.cycle(share):
+                remaining -= is_over.is_set()
+                if remaining < 0:
+                    return seen
+                protocol, row, _, token = request
                 if (answer := attempt(site, protocol, row, token)) is None:
-                    time.sleep(0.01)
+                    time.sleep(0.02)
                 else:
-                    seen.setdefault(index, set()).add(answer)
+                    seen.setdefault(request, set()).add(answer)
 
         # Each protocol and caller has a thread, so that all of them meet the node's first moments.
         shares = {}
-        for index, (protocol, _, caller, _) in enumerate(requests):
-            shares.setdefault((protocol, caller), []).append(index)
+        for protocol, row, caller, token in requests:
+            shares.setdefault((protocol, caller), []).append((protocol, row, caller, token))
         with ThreadPoolExecutor(len(shares)) as pool:
             senders = [pool.submit(send, share) for share in shares.values()]
             try:
@@ -116,22 +117,22 @@ class Sweep:
                 node.wait_ready()
             finally:
                 is_over.set()
-            for sender in senders:
-                sender.result()
-        assert len(seen) > len(requests) / 4, "the node answered too few requests"
-        self.compare(node, requests, seen)
+            seen = [sender.result() for sender in senders]
+            assert sum(map(len, seen)) > len(requests) / 2, "the node answered too few requests"
+            wrong = list(itertools.chain(*pool.map(lambda found: self.compare(node, found), seen)))
+        assert not wrong, "\n".join(wrong)
 
-    def compare(self, node, requests, seen):
-        sites, wrong = [self.at(node), self.at(self.site.node)], []
-        for index, answers in seen.items():
-            protocol, row, caller, token = requests[index]
-            # Only a partition's leader and a group's coordinator answer some Kafka requests.
-            for site in [*sites, *sites]:
+    def compare(self, node, seen):
+        """Describe the answers that settled nodes do not give."""
+        # Only a partition's leader and a group's coordinator answer some Kafka requests.
+        sites, wrong = [self.at(self.site.node), self.at(node)] * 2, []
+        for (protocol, row, caller, token), answers in seen.items():
+            for site in sites:
                 if answers:
-                    answers = answers - {attempt(site, protocol, row, token)}
+                    answers.discard(attempt(site, protocol, row, token))
             if answers:
                 wrong.append(f"{protocol} {row.operation} by {caller}: {sorted(answers)}")
-        assert not wrong, "\n".join(wrong)
+        return wrong
 
     def write_backlog(self, count):
         for _ in range(count):
