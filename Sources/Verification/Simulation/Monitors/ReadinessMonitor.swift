@@ -17,6 +17,7 @@ final class ReadinessMonitor: TurnObserver {
         let floor: LogIndex
         var answers: (ranges: UInt64, watches: Int)
         var lastIndex: LogIndex
+        var appliedIndex = LogIndex.zero
 
         /// The last tick at which a leader's entries arrived, or that of the opening.
         var fedAt: Tick
@@ -58,7 +59,10 @@ final class ReadinessMonitor: TurnObserver {
                 )
             let key = Key(node: host.node.id, group: group)
             if firstFloors[key] == nil { firstFloors[key] = seen.floor }
-            if answers.ranges > seen.answers.ranges || answers.watches > seen.answers.watches {
+            // The ranges of an applied transaction are counted too, although nobody is answered.
+            let wasRead =
+                answers.ranges > seen.answers.ranges && status.appliedIndex == seen.appliedIndex
+            if wasRead || answers.watches > seen.answers.watches {
                 let silence =
                     Self.silentElections * host.shard.engine.context.settings.raft.electionTicks
                 let floor = tick >= seen.fedAt + silence ? firstFloors[key] ?? .zero : seen.floor
@@ -75,6 +79,7 @@ final class ReadinessMonitor: TurnObserver {
                 seen.fedAt = tick
             }
             (seen.answers, seen.lastIndex) = (answers, status.lastIndex)
+            seen.appliedIndex = status.appliedIndex
             host.observed.sightings[group] = seen
         }
     }
