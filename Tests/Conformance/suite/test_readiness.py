@@ -46,6 +46,8 @@ def attempt(site, protocol, row, token):
             answer = exchange.finish()
     except LoginError as error:
         return None if error.answer in RETRIABLE[protocol] else f"login: {error.answer}"
+    except TimeoutError:
+        return "timeout"
     except (OSError, http.client.HTTPException):
         return None
     # As in etcd, locks and elections report every error with the same code.
@@ -135,8 +137,9 @@ class Sweep:
         return wrong
 
     def write_backlog(self, count):
+        client = self.site.tenants.admin.etcd(self.site.node)
         for _ in range(count):
-            self.site.api.put("keyspaces/default/key", {"value": {"data": "x" * 500_000}}, key="backlog")
+            retrying(lambda: client.put(b"backlog", BULK))
 
     def restart(self, backlog=10):
         node = self.cluster.nodes[2]
@@ -165,7 +168,7 @@ class Sweep:
             node.process.send_signal(signal.SIGCONT)
 
     def install_snapshot(self):
-        self.restart(backlog=600)
+        self.restart(backlog=300)
         assert "installed a snapshot" in self.cluster.nodes[2].log
 
     def change_leader(self):
