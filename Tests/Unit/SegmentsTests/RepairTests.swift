@@ -7,7 +7,8 @@ import Testing
 
 /// Finding the damaged batches of a segment, and replacing only those.
 struct RepairTests {
-    private let (disk, peerDisk) = (MemoryDisk(), MemoryDisk())
+    private let disk = MemoryDisk()
+    private let peerDisk = MemoryDisk()
     private let files = SegmentFiles(in: "groups", of: GroupID(2_000))
     private var source = BatchSource()
     private let own: Segments<MemoryDisk>
