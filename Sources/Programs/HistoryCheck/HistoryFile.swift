@@ -45,3 +45,13 @@ struct HistoryFile {
         }
     }
 }
+
+extension DecodeError {
+    fileprivate var words: String {
+        switch self {
+        case .truncated: "the line ends too early"
+        case .malformed(let what): what
+        case .tooLarge(let what): what
+        }
+    }
+}
