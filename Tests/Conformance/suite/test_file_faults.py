@@ -224,8 +224,10 @@ class Site:
     def verify(self, backup):
         """An interrupted rewrap leaves each backup under one of the two keys."""
         command = [MARTLET, "backup", "verify", backup, "--object-store", self.store, "--encryption-key-file"]
-        if run(*command, self.state / "old.key", check=False).returncode != 0:
-            run(*command, self.state / "new.key")
+        old = run(*command, self.state / "old.key", check=False)
+        if old.returncode != 0:
+            new = run(*command, self.state / "new.key", check=False)
+            assert new.returncode == 0, old.stderr + new.stderr
 
 
 # Each operation prepares itself, yields, and then runs under the faults.
@@ -392,15 +394,15 @@ def test_a_sample_of_calls(site, operation):
 
 @pytest.mark.long
 @pytest.mark.timeout(0)  # Each attempt has its own limits.
-@pytest.mark.parametrize("faults", ["EIO,ESTALE", "ENOSPC", "EMFILE", "short"])
+@pytest.mark.parametrize("fault", ["EIO", "ESTALE", "ENOSPC", "EMFILE", "short"])
 @pytest.mark.parametrize("operation", OPERATIONS)
-def test_every_call(site, operation, faults):
-    """Any call can fail with EIO or ESTALE, so each gets one of the two."""
-    faults = faults.split(",")
-    calls = attempt(site, operation, lambda plan: plan.count(faults))
+def test_every_call(site, operation, fault):
+    """A handle that has gone stale stays so, which also reaches the code that tries a call twice."""
+    persistent = fault == "ESTALE"
+    calls = attempt(site, operation, lambda plan: plan.count([fault]))
     assert calls > 0
     for number in range(1, calls + 1):
-        attempt(site, operation, lambda plan, number=number: plan.fail_call(number, *faults))
+        attempt(site, operation, lambda plan, n=number: plan.fail_call(n, fault, persistent=persistent))
 
 
 def every_call(faults, action):

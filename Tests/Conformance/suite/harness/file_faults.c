@@ -38,9 +38,10 @@ enum {
 };
 
 // Calls that can have one of `faults` are counted from 1. Those from `first` to `last` fail, each with
-// a probability of `rate` in a million.
+// a probability of `rate` in a million. If `persistent`, the same call on the same path then keeps failing;
+// `broken` is its hash.
 static volatile struct {
-    uint64_t faults, first, last, rate, seed, calls;
+    uint64_t faults, first, last, rate, seed, calls, persistent, broken;
 } *plan;
 
 static const char *roots, *log_path;
@@ -86,6 +87,11 @@ static uint64_t mix(uint64_t value) {
     return value ^ value >> 31;
 }
 
+static uint64_t hash(uint64_t value, const char *text) {
+    while (*text) value = mix(value + (unsigned char)*text++);
+    return value;
+}
+
 static void record(uint64_t number, const char *fault, const char *call, const char *path) {
     char line[PATH_MAX + 100];
     int length = snprintf(line, sizeof line, "%lu %s %s %s\n", number, fault, call, path);
@@ -105,7 +111,10 @@ static int inject(const char *call, int possible, int at, const char *path) {
     if (!is_below_a_root(whole)) return 0;
     uint64_t number = __atomic_add_fetch(&plan->calls, 1, __ATOMIC_SEQ_CST);
     uint64_t random = mix(mix(plan->seed) + number * 0x9e3779b97f4a7c15);
-    if (number < plan->first || number > plan->last || random % 1000000 >= plan->rate) return 0;
+    uint64_t identity = plan->persistent ? hash(hash(1, call), whole) : 0;
+    int is_chosen = number >= plan->first && number <= plan->last && random % 1000000 < plan->rate;
+    if (!is_chosen && !(identity && identity == plan->broken)) return 0;
+    plan->broken = identity;
     for (int skip = mix(random) % __builtin_popcount(faults); skip > 0; skip--) faults &= faults - 1;
     int index = __builtin_ctz(faults);
     record(number, names[index], call, whole);

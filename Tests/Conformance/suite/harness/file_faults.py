@@ -35,7 +35,8 @@ class Injection(NamedTuple):
 
 
 class _Plan(ctypes.Structure):
-    _fields_ = [(name, ctypes.c_uint64) for name in ("faults", "first", "last", "rate", "seed", "calls")]
+    _names = ("faults", "first", "last", "rate", "seed", "calls", "persistent", "broken")
+    _fields_ = [(name, ctypes.c_uint64) for name in _names]
 
 
 class FileFaults:
@@ -64,8 +65,11 @@ class FileFaults:
         self._begin(faults, first=_NEVER)
 
     def fail_call(self, number, *faults, persistent=False):
-        """Fail the `number`th call from now on that can have one of `faults`, or also all later ones."""
-        self._begin(faults, first=number, last=_NEVER if persistent else number)
+        """Fail the `number`th call from now on that can have one of `faults`.
+
+        If `persistent`, the same call on the same path keeps failing, which defeats retries.
+        """
+        self._begin(faults, first=number, last=number, persistent=persistent)
 
     def fail_at_random(self, seed, rate, faults=FAULTS):
         """Fail each call with the probability `rate`, with one of the `faults` that it can have."""
@@ -74,10 +78,11 @@ class FileFaults:
     def stop(self):
         self._plan.faults = 0
 
-    def _begin(self, faults, first=1, last=_NEVER, rate=1, seed=0):
+    def _begin(self, faults, first=1, last=_NEVER, rate=1, seed=0, persistent=False):
         self.stop()
         plan = self._plan
         plan.first, plan.last, plan.rate, plan.seed, plan.calls = first, last, round(rate * _MILLION), seed, 0
+        plan.persistent, plan.broken = persistent, 0
         plan.faults = sum(1 << FAULTS.index(fault) for fault in set(faults))
 
     @property
