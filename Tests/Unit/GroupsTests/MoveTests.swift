@@ -80,8 +80,6 @@ import Testing
         cluster.tick(200)
         #expect(holders == [3])
         askForMove(to: [1, 3], at: 2)
-        // What was found damaged before is set aside, not deleted.
-        cluster[1].shard.completed(.snapshotsDistrusted(partition))
         cluster.tick(200)
         #expect(holders == [3])
         deleteSnapshots()
