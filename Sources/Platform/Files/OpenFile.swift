@@ -177,6 +177,19 @@ public final class OpenFile: Sendable {
         }
     }
 
+    /// If the process is root, gives the file the owner and group of `folder`.
+    ///
+    /// It does nothing where root may not change owners, as on NFS with root squashing.
+    public func inheritOwner(from folder: OpenFile) throws(FileError) {
+        guard geteuid() == 0 else { return }
+        let (own, wanted) = (try status(), try folder.status())
+        guard own.owner != wanted.owner || own.group != wanted.group else { return }
+        let refusals = [EPERM, EACCES, EINVAL, ENOTSUP, ENOSYS]
+        try FileSystem.attempt("change the owner of", path, tolerating: refusals) {
+            fchown(descriptor, wanted.owner, wanted.group)
+        }
+    }
+
     /// Takes the file's exclusive lock, until it is closed; returns false if another holds it.
     @discardableResult
     public func lock(waits: Bool) throws(FileError) -> Bool {

@@ -244,3 +244,49 @@ def test_a_stalled_store_pauses_the_snapshot_of_a_keyspace(make_cluster, s3):
     assert sent_mib() < 60
     proxy.mode = "pass"
     wait_until(lambda: api.get(job)["state"] == "succeeded", "the backup")
+
+
+def offline(store, *words):
+    return run(MARTLET, "backup", *words, "--object-store", store, check=False)
+
+
+def test_the_first_index_protects_backups_whose_manifests_are_hidden(make_cluster, tmp_path):
+    store, key = tmp_path / "store", tmp_path / "key"
+    store.mkdir()
+    key.write_text(os.urandom(32).hex())
+    (node,) = make_cluster(1, flags=[*OPEN, "--object-store", store]).nodes
+    old = [create(node)["id"] for _ in range(2)]
+    (store / "backups/index").unlink()
+    (store / "backups/manifests").rename(tmp_path / "away")
+    rewrap = offline(store, "rewrap", "--encryption-key-file", key, "--new-key-file", key)
+    assert rewrap.returncode == 1
+    assert "has no backups" in rewrap.stderr
+    new = [create(node)["id"] for _ in range(2)]
+    node.stop()
+    assert "is missing" in offline(store, "delete", new[0], "--yes").stderr
+    for name in old:
+        (tmp_path / "away" / name).rename(store / "backups/manifests" / name)
+    assert [offline(store, "verify", name).returncode for name in old] == [0, 0]
+
+
+def test_interrupted_first_backups_can_be_deleted(tmp_path):
+    names = ["20270101-000000-aaaaaaaa", "20270101-000001-bbbbbbbb"]
+    chunks = [tmp_path / "backups/data" / name / "1" for name in names]
+    for chunk in chunks:
+        chunk.parent.mkdir(parents=True)
+        chunk.write_text("uploaded")
+    assert offline(tmp_path, "delete", names[0], "--yes").returncode == 0
+    assert [chunk.exists() for chunk in chunks] == [False, True]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_what_root_creates_belongs_to_the_owner_of_the_store(make_cluster, tmp_path):
+    store, nobody = tmp_path / "store", 65534
+    store.mkdir()
+    os.chown(store, nobody, nobody)
+    (node,) = make_cluster(1, flags=[*OPEN, "--object-store", store]).nodes
+    first, _ = create(node), create(node)
+    node.stop()
+    assert offline(store, "delete", first["id"], "--yes").returncode == 0
+    assert (store / "backups/index").exists()
+    assert {(path.stat().st_uid, path.stat().st_gid) for path in store.rglob("*")} == {(nobody, nobody)}

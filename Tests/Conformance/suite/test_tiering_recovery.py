@@ -252,3 +252,41 @@ def test_tiering_follows_vault_with_a_token_that_only_decrypts(make_cluster, sto
         )
         recover(cluster, store, "cards", "--as", "copy", *flags, env=node.env)
         assert values(cluster, "copy") == [b"card"]
+
+
+@pytest.mark.long
+def test_a_rollback_is_noticed_without_its_manifest(make_cluster, store, tmp_path):
+    cluster = start(make_cluster, store, "events")
+    node = cluster.nodes[0]
+    set_grace(cluster, 0)
+    tier(cluster, "events", [b"first"], 1)
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "copy")
+    tier(cluster.start(), "events", [b"lost"], 2)
+    node.stop()
+    shutil.rmtree(node.data)
+    shutil.copytree(tmp_path / "copy", node.data)
+    segments = find_paths(store, "*.index")
+    shutil.rmtree(next(store.glob("tiered/*/manifests")))
+    tier(cluster.start(), "events", [b"new"], 2)
+    assert "newer than its partition" in node.log
+    assert all(file.exists() for file in segments)
+    assert not find_paths(store, "*.garbage")
+
+
+def test_rewrap_and_release_refuse_a_store_without_its_manifests(make_cluster, store, tmp_path):
+    cluster = start(make_cluster, store, "events")
+    tier(cluster, "events", [b"first"], 1)
+    inventory = wait_until(lambda: list(store.glob("tiered/*/inventories/*[0-9a-f]")), "the inventory")[0]
+    cluster.nodes[0].stop()
+    history = status(store)["topics"][0]["source"].rpartition("/")[0]
+    shutil.rmtree(next(store.glob("tiered/*/manifests")))
+    assert command(store, "release", history, "--yes", check=False).returncode == 1
+    assert not find_paths(store, "released")
+    key = tmp_path / "key"
+    key.write_text(os.urandom(32).hex())
+    for problem in ("is missing", "is damaged"):
+        result = command(store, "rewrap", "--encryption-key-file", key, "--new-key-file", key, check=False)
+        assert result.returncode == 1
+        assert problem in result.stderr
+        inventory.write_text("damaged")

@@ -17,12 +17,20 @@ struct ManifestListing {
 
     /// The histories that the partitions' inventories name, even if their manifests are gone.
     let recordedHistories: Set<String>
+
+    /// The keys of recorded manifests that are gone without having been replaced or released.
+    let missing: [String]
+
+    /// The keys of the inventories that cannot be decoded.
+    let damagedInventories: [String]
+    private let inventories: [[ManifestName]]
     private let timesKey: String
 
     /// Throws if the listing omits a manifest that exists.
     init(_ keys: RemoteKeys, in store: any ObjectStore) async throws {
         let timesKey = "tiered/\(keys.namespace)/manifest-times"
-        let recorded = try await Self.recordedNames(keys, in: store)
+        let (inventories, damaged) = try await Self.readInventories(keys, in: store)
+        let recorded = inventories.flatMap { $0 }
         var objects: [ObjectInfo] = []
         try await store.forEachObject(prefix: keys.manifests) { objects.append($0) }
         let unlisted = Set(recorded.map { keys.key(of: $0) }).subtracting(objects.map(\.key))
@@ -34,6 +42,16 @@ struct ManifestListing {
             )
         }
         recordedHistories = Set(recorded.map(\.history))
+        self.inventories = inventories
+        damagedInventories = damaged
+        let listed = Set(objects.compactMap { keys.manifestName($0.key) }.map(Self.series))
+        var missing: [String] = []
+        for name in recorded where !listed.contains(Self.series(of: name)) {
+            if try await store.head(keys.releaseMarker(of: name.history)) == nil {
+                missing.append(keys.key(of: name))
+            }
+        }
+        self.missing = missing
         var saved: [String: Int64] = [:]
         if try await store.head(timesKey) != nil {
             for line in try await store.get(timesKey).text.split(separator: "\n") {
@@ -50,26 +68,44 @@ struct ManifestListing {
         }
     }
 
-    private static func recordedNames(
+    /// The same for a manifest and for those that replace it.
+    private static func series(of name: ManifestName) -> String { "\(name.group)/\(name.history)" }
+
+    private static func readInventories(
         _ keys: RemoteKeys,
         in store: any ObjectStore
-    ) async throws -> [ManifestName] {
-        var names: [ManifestName] = []
+    ) async throws -> (readable: [[ManifestName]], damaged: [String]) {
+        var (readable, damaged) = ([[ManifestName]](), [String]())
         try await store.forEachObject(prefix: keys.inventories) { object in
             do throws(ObjectStoreError) {
                 let bytes = try await store.get(object.key)
-                names += (try? ManifestInventory(decoding: bytes, keys))?.names ?? []
+                if let inventory = try? ManifestInventory(decoding: bytes, keys) {
+                    readable.append(inventory.names)
+                } else {
+                    damaged.append(object.key)
+                }
             } catch {
                 // It is deleted with its topic.
                 guard error.kind == .notFound else { throw error }
             }
         }
-        return names
+        return (readable, damaged)
     }
 
     var latestHistory: String? {
         entries.filter { !$0.name.history.hasSuffix(ManifestName.rollbackSuffix) }
             .max { $0.writtenAt < $1.writtenAt }?.name.history
+    }
+
+    /// Whether another history is known to have followed this one.
+    func isFormer(_ history: String) -> Bool {
+        guard let latest = latestHistory, latest != history else { return false }
+        if history.hasSuffix(ManifestName.rollbackSuffix) { return true }
+        if entries.contains(where: { $0.name.history == history }) { return true }
+        // A leader records its own manifest last, after those of the histories before it.
+        return !inventories.contains { names in
+            names.last?.history == history && names.contains { $0.history == latest }
+        }
     }
 
     func saveTimes(in store: any ObjectStore) async throws {

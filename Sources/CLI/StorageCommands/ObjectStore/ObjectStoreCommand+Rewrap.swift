@@ -80,6 +80,10 @@ private struct ManifestRewrapper {
 
     mutating func run(_ keys: RemoteKeys, in store: any ObjectStore) async throws {
         let listing = try await ManifestListing(keys, in: store)
+        problems += listing.missing.map { "\($0) is missing: check the store's mounts" }
+        problems += listing.damagedInventories.map {
+            "\($0) is damaged, so manifests may be missing: check the store's mounts, then delete it"
+        }
         try await listing.saveTimes(in: store)
         for entry in listing.entries {
             do {

@@ -195,7 +195,7 @@ extension ObjectStoreCommand {
                 let listing = try await ManifestListing(keys, in: store)
                 let released = listing.entries.filter { $0.name.history == parts[1] }.map(\.key)
                 let isKnown = !released.isEmpty || listing.recordedHistories.contains(parts[1])
-                guard isKnown, listing.latestHistory != parts[1] else {
+                guard isKnown, listing.isFormer(parts[1]) else {
                     throw CommandFailure(
                         failure: "\(history) is not a former history",
                         cause: isKnown ? "no other has a newer manifest" : "it has no manifest",

@@ -47,7 +47,9 @@ struct ManifestJob {
         guard let partition = scope.partition else { return done(.failure(.superseded)) }
         let names = survey.own.compactMap { scope.keys.manifestName($0.key) }
         let position = (partition.remote.generation, UInt64(partition.logStartOffset.number))
-        guard let ahead = names.last(where: { ($0.generation, $0.logStart) > position }) else {
+        let isAhead = { (name: ManifestName) in (name.generation, name.logStart) > position }
+        let listed = names.last(where: isAhead)
+        guard let ahead = listed ?? survey.vanished.last(where: isAhead) else {
             return write(partition, survey)
         }
         guard isLeaderConfirmed else {
@@ -57,7 +59,19 @@ struct ManifestJob {
                 then: onSuccess(else: done) { _ in replace(survey, isLeaderConfirmed: true) }
             )
         }
-        setAside(ahead, survey)
+        guard listed == nil else { return setAside(ahead, survey) }
+        recordMissing(ahead, survey)
+    }
+
+    /// Records a manifest that cannot be set aside as missing, which stops the partition's sweeps.
+    private func recordMissing(_ name: ManifestName, _ survey: ManifestSurvey) {
+        var moved = name
+        moved.history += ManifestName.rollbackSuffix
+        context.warn(
+            "\(scope.keys.key(of: name)) is newer than its partition, as after a rollback of the "
+                + "disks, and is missing: the partition's objects are kept; check the store's mounts"
+        )
+        survey.record([moved], context, then: onSuccess(else: done) { _ in run() })
     }
 
     /// Moves a manifest to a history of its own, which keeps its segments from being deleted.

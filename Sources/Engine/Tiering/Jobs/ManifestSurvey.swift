@@ -12,6 +12,12 @@ struct ManifestSurvey {
     /// The inventory's manifests of other histories that have vanished without being released.
     var missing: [ManifestName] = []
 
+    /// The inventory's manifests of this history that are gone, usually because they were replaced.
+    var vanished: [ManifestName] = []
+
+    /// Whether the inventory cannot be decoded, so that `missing` may be incomplete.
+    var isInventoryDamaged = false
+
     /// The objects of this cluster's history.
     var own: [StoredObject] {
         let prefix = keys.manifests(of: group, in: history)
@@ -33,26 +39,33 @@ struct ManifestSurvey {
         // The inventory is read first, so its manifests were written before the listing began.
         context.download(
             keys.inventory(of: group),
-            then: { (result: Result<ManifestInventory, TieringError>) in
+            then: { (result: Result<ManifestInventory?, TieringError>) in
                 var recorded: [ManifestName] = []
+                var isDamaged = false
                 switch result {
-                case .success(let inventory): recorded = inventory.names
-                // The next manifest comes with a new inventory.
+                case .success(let inventory):
+                    recorded = inventory?.names ?? []
+                    isDamaged = inventory == nil
+                // There is none yet; the next manifest comes with one.
                 case .failure(.damaged): break
                 case .failure(let error): return done(.failure(error))
                 }
-                let listed: Then<[StoredObject]> = onSuccess(else: done) { [recorded] objects in
+                let listed: Then<[StoredObject]> = onSuccess(else: done) {
+                    [recorded, isDamaged] objects in
                     ManifestSurvey(
                         objects: objects,
                         keys: keys,
                         group: group,
-                        history: context.history
+                        history: context.history,
+                        isInventoryDamaged: isDamaged
                     )
                     .check(recorded[...], context, then: done)
                 }
                 context.listAll(keys.manifests(of: group), then: listed)
             },
-            decode: { (bytes) throws(DecodeError) in try ManifestInventory(decoding: bytes, keys) }
+            decode: { (bytes: ByteSlice) throws(DecodeError) -> ManifestInventory? in
+                try? ManifestInventory(decoding: bytes, keys)
+            }
         )
     }
 
@@ -86,8 +99,15 @@ struct ManifestSurvey {
             guard manifest == nil else {
                 return done(.failure(.unavailable("a listing omits \(key), which exists")))
             }
+            guard name.history != history else {
+                var survey = self
+                survey.vanished.append(name)
+                return survey.check(rest, context, then: done)
+            }
+            // Each rollback adds a manifest to its history, and replaces none.
             let isReplaced =
-                name.history == history || foreign.contains { $0.history == name.history }
+                !name.history.hasSuffix(ManifestName.rollbackSuffix)
+                && foreign.contains { $0.history == name.history }
             guard !isReplaced else { return check(rest, context, then: done) }
             context.head(keys.releaseMarker(of: name.history), then: released)
         }

@@ -108,6 +108,12 @@ final class SweepJob {
 
     func run() {
         let surveyed: Then<ManifestSurvey> = onSuccess(else: done) { [self] survey in
+            guard !survey.isInventoryDamaged else {
+                let reason =
+                    "\(keys.inventory(of: group)) is damaged, so its partition's objects are kept: "
+                    + "check the store's mounts, then delete it"
+                return done(.failure(.unavailable(reason)))
+            }
             guard let name = survey.missing.first else { return loadForeign(survey.foreign[...]) }
             let reason =
                 "\(keys.key(of: name)) is missing, so its partition's objects are kept: check the "

@@ -12,6 +12,11 @@ public final class BackupLease: Sendable {
     /// When the last successful write began; nil once the lease may have expired.
     private let renewed = Mutex<ContinuousClock.Instant?>(.now)
 
+    private let written = Mutex(false)
+
+    /// Whether the store has accepted the lease, which a full one does not.
+    var isWritten: Bool { written.withLock { $0 } }
+
     fileprivate init(_ store: any ObjectStore, name: String) {
         self.store = store
         key = BackupRepository.leases + name
@@ -35,6 +40,7 @@ public final class BackupLease: Sendable {
     fileprivate func renew() async throws {
         let began = ContinuousClock.now
         try await store.put(key, ByteSlice("in use\n"))
+        written.withLock { $0 = true }
         let isIntact = isIntact
         renewed.withLock { $0 = isIntact ? began : nil }
     }

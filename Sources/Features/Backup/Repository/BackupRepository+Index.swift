@@ -80,9 +80,22 @@ extension BackupRepository {
             $0 != summary.id && known?.catalogs[$0] == nil
         }
         let added = try await summaries(of: others).readable + [summary]
+        // Otherwise the first index would declare that backups whose manifests are hidden do not exist.
+        let unaccounted = known == nil && others.isEmpty ? try await objectOfEachFolder() : [:]
         try await updateIndex { index in
+            index.catalogs.merge(unaccounted) { recorded, _ in recorded }
             for backup in added { index.catalogs[backup.id] = backup.catalog }
         }
+    }
+
+    /// The name of one object of each backup that has data, which stands in for its catalog.
+    private func objectOfEachFolder() async throws -> [String: String] {
+        var names: [String: String] = [:]
+        try await store.forEachObject(prefix: Self.data) { object in
+            let name = String(object.key.dropFirst(Self.data.count))
+            if BackupManifest.isValidName(name) { names[Self.uploader(of: object)] = name }
+        }
+        return names
     }
 
     /// Reads the index directly before it is written, which makes a lost update unlikely.

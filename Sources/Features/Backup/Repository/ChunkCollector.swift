@@ -75,7 +75,8 @@ struct ChunkCollector {
             throw BackupError(
                 failure: "no space was freed, because \(repository.location) has no manifest",
                 cause: "it has the data of \(folders.count) backups, and no index",
-                fix: "check the store's mounts; if none of them was finished, take a backup first"
+                fix: "check the store's mounts; if none of them was finished, delete each folder "
+                    + "of \(BackupRepository.data) with: martlet backup delete ID"
             )
         }
         for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
@@ -114,8 +115,9 @@ struct ChunkCollector {
 
     /// Whether no other job is running; it deletes the leases of failed ones.
     ///
-    /// `began` is when the collector's own lease was written, or nil if the store rejected it.
+    /// `began` is when the collector's own lease was written, or nil if it was not found.
     private func isAlone(since began: Int64?) async throws -> Bool {
+        let mustBeListed = began != nil || lease.isWritten
         var (isAlone, isOwnListed) = (true, false)
         try await store.forEachObject(prefix: BackupRepository.leases) { other in
             if other.key == lease.key {
@@ -126,7 +128,7 @@ struct ChunkCollector {
                 isAlone = false
             }
         }
-        guard began != nil, !isOwnListed else { return isAlone }
+        guard mustBeListed, !isOwnListed else { return isAlone }
         throw BackupError(
             failure:
                 "no space was freed, because a listing of \(repository.location) is incomplete",

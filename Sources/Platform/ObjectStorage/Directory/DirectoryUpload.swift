@@ -24,6 +24,13 @@ struct DirectoryUpload: MultipartUpload {
                     tolerating: [ENOENT, EEXIST]
                 )
             else { continue }
+            do throws(FileError) {
+                // The node must be able to use what a command under sudo writes.
+                try file.inheritOwner(from: folders.last)
+            } catch {
+                _ = try? folders.remove(temporaryName)
+                throw ObjectStoreError(error)
+            }
             self.folders = folders
             self.file = file
             return

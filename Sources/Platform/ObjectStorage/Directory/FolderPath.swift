@@ -32,10 +32,13 @@ struct FolderPath: Sendable {
         var path = FolderPath(root: try createRoot(root))
         for name in names {
             let folder = path.last
+            if try path.descend(name, tolerating: [ENOENT]) { continue }
             try checked { () throws(FileError) in
                 try folder.createDirectory(name, permissions: 0o770)
             }
             guard try path.descend(name, tolerating: [ENOENT]) else { return nil }
+            let created = path.last
+            try checked { () throws(FileError) in try created.inheritOwner(from: folder) }
         }
         return path
     }
@@ -55,6 +58,7 @@ struct FolderPath: Sendable {
         guard let folder = try OpenFile.folder(at: path) else {
             throw ObjectStoreError(.misconfigured, "\(path) is a dangling symbolic link")
         }
+        try checked { () throws(FileError) in try folder.inheritOwner(from: parent) }
         return folder
     }
 

@@ -88,7 +88,10 @@ struct RecoveryPlan: Sendable {
         CLIError(
             failure: "\(directory.path)/\(folder) does not match the rest of the data directory",
             cause: cause,
-            fix: "put the current folder back, or replace the node; see docs/operations/shards.md",
+            fix: hasPeers
+                ? "put the current folder back, or replace the node; see docs/operations/shards.md"
+                : "put the current folder back, or start with an empty data directory and restore "
+                    + "a backup; see docs/operations/backup.md",
             kind: .final
         )
     }
