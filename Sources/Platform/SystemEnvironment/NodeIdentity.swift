@@ -40,6 +40,9 @@ struct NodeIdentity: Equatable {
     /// Which directory it is; unknown in one that was last used before directories were numbered.
     var incarnation = Incarnation.unknown
 
+    /// Whether the directory has been subject to ADR 87 since its creation; older versions drop the field.
+    private var isGuarded = true
+
     var shards = ShardLayout(shardCount: 1)
 
     /// The clusters that the node has left by `--force-new-cluster`, oldest first.
@@ -79,6 +82,7 @@ struct NodeIdentity: Equatable {
             name: name,
             boots: boots,
             incarnation: String(incarnation.number, radix: 16),
+            guarded: isGuarded ? 1 : nil,
             shards: hasOneShard ? nil : shards.text,
             origin: origin,
             members: members,
@@ -114,6 +118,7 @@ struct NodeIdentity: Equatable {
             boots: file.boots
         )
         format = file.format
+        isGuarded = file.guarded != nil
         origin = file.origin
         members = file.members
         peers = file.peers
@@ -149,6 +154,7 @@ private struct IdentityFile: Codable {
     var name: String
     var boots: UInt64
     var incarnation: String?
+    var guarded: UInt64?
     var shards: String?
     var origin: String?
     var members: String?

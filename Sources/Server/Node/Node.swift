@@ -122,6 +122,7 @@ public final class Node: Sendable {
         do {
             host = ShardHost(
                 configuration,
+                founders: try configuration.guardedFounders(),
                 log: log,
                 timeline: timeline,
                 recovered: recovered,

@@ -41,6 +41,7 @@ final class ShardHost: Sendable {
     let services: NodeServices
     let xds: XDSServer?
     private let configuration: NodeConfiguration
+    private let founders: [NodeID]?
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks
@@ -55,6 +56,7 @@ final class ShardHost: Sendable {
 
     init(
         _ configuration: NodeConfiguration,
+        founders: [NodeID]?,
         log: Log,
         timeline: EventTimeline,
         recovered: NodeStorage,
@@ -65,7 +67,7 @@ final class ShardHost: Sendable {
         isolation: PeerIsolation?
     ) {
         self.isolation = isolation
-        self.configuration = configuration
+        (self.configuration, self.founders) = (configuration, founders)
         self.certificates = certificates
         storage = recovered.shards.map(\.storage)
         watermarks = recovered.watermarks
@@ -169,7 +171,6 @@ final class ShardHost: Sendable {
                 resources: recovered.resources
             )
             if id == .home {
-                let founders = configuration.emptyFounders
                 transport?.screenPeers(by: ClusterDirectories(of: shard, founders: founders))
             }
             let started = ShardRuntime(shard, of: runtime, environment: environment)
@@ -214,7 +215,8 @@ final class ShardHost: Sendable {
     }
 
     private func housekeeping(in directory: DataDirectory) -> ServerObserver.Housekeeping {
-        let peers = PeerDirectory(configuration, transport) { [workers] joiners in
+        let peers = PeerDirectory(configuration, transport, founders: founders) {
+            [workers] joiners in
             // A failed write is retried when the peers change. Until then, a node with a damaged disk
             // may not find peers to repair from.
             _ = workers.submit(.fresh) { try? directory.note(others: joiners) }

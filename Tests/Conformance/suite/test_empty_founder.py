@@ -180,6 +180,39 @@ def test_an_old_joiner_does_not_stop_a_rebuilt_cluster(make_cluster, protection)
     assert cluster.etcd(founder).get(b"key") == b"new"
 
 
+@long
+@pytest.mark.parametrize("accident", ["wiped", "rolled back"])
+def test_an_old_joiner_does_not_stop_a_directory_of_an_earlier_release(make_cluster, accident):
+    cluster = make_cluster(1)
+    [founder] = cluster.nodes
+    identity(founder)
+    founder.stop()
+    copy = shutil.copytree(founder.data, founder.folder / "copy")
+    founder.start()
+    [old] = grow(cluster)
+    old.kill()
+    if accident == "wiped":
+        start_empty(founder, wait=True)
+    else:
+        founder.kill()
+        founder.data = copy
+        founder.start()
+    cluster.etcd(founder).put(b"key", b"new")
+    founder.stop()
+    # Earlier releases do not write this field.
+    file = founder.data / "node.json"
+    fields = json.loads(file.read_text())
+    del fields["guarded"]
+    file.write_text(json.dumps(fields))
+    founder.start()
+    old.start(wait=False)
+    rejection = f"at {founder.peer}: (Node .* does not know|The peer belongs|it belongs to another)"
+    wait_until(lambda: re.search(rejection, old.log), "the old node to be rejected")
+    founder.restart()
+    assert cluster.etcd(founder).get(b"key") == b"new"
+    assert "guarded" not in json.loads(file.read_text())
+
+
 def test_the_marker_file_keeps_an_empty_directory_from_founding(make_cluster, tmp_path):
     marker = tmp_path / "state" / "started"
     cluster = make_cluster(1, flags=["--marker-file", marker])

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletGroups
+internal import MartletJSON
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletSystemEnvironment
@@ -49,16 +50,29 @@ extension NodeConfiguration {
     }
 
     /// The founders of a cluster that began empty; none if this node joined it, or restored or forced it.
-    var emptyFounders: [NodeID] { admission == nil && origin == nil ? members.map(\.id) : [] }
+    ///
+    /// Nil if an earlier release has used the directory: its cluster may have served for a long time beside
+    /// a former member, which must not stop it. Call it after `DataDirectory.open`.
+    func guardedFounders() throws(CLIError) -> [NodeID]? {
+        struct Identity: Decodable { let guarded: UInt64? }
+        let path = "\(dataDirectory)/node.json"
+        let text = try TextFile.read(path)
+        guard let identity = try? BoundedDecoder().decode(Identity.self, from: text.utf8) else {
+            throw DataDirectoryError.malformed(path).complaint
+        }
+        guard identity.guarded != nil else { return nil }
+        return admission == nil && origin == nil ? members.map(\.id) : []
+    }
 }
 
 extension ClusterDirectories {
-    /// What the home shard knows now; `founders` are `NodeConfiguration.emptyFounders`.
-    init(of shard: Shard, founders: [NodeID]) {
+    /// What the home shard knows now; `founders` are `NodeConfiguration.guardedFounders`.
+    init(of shard: Shard, founders: [NodeID]?) {
         let (cluster, registered) = (
             shard.controlPlane.cluster, shard.controlPlane.disks.registered
         )
         self.init(of: shard.node, own: shard.life.incarnation, registered: registered)
+        guard let founders else { return }
         // A damaged replica does not know who else has belonged to the cluster.
         guard cluster.image.removed.isEmpty, shard.status(.control)?.isDamaged == false else {
             return

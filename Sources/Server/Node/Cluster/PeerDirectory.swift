@@ -25,7 +25,7 @@ final class PeerDirectory {
 
     private let named: [NodeConfiguration.Member]
     private let firstPeers: [PeerEntry]
-    private let founders: [NodeID]
+    private let founders: [NodeID]?
     private let transport: PeerTransport?
     private var shown: [PeerAddress] = []
     private var searches: [Search] = []
@@ -45,12 +45,13 @@ final class PeerDirectory {
     init(
         _ configuration: NodeConfiguration,
         _ transport: PeerTransport?,
+        founders: [NodeID]?,
         noteJoiners: @escaping (String) -> Void
     ) {
         self.noteJoiners = configuration.foundsAlone ? noteJoiners : nil
         named = configuration.peerAddresses
         firstPeers = configuration.firstPeers
-        founders = configuration.emptyFounders
+        self.founders = founders
         self.transport = transport
         shown = firstPeers.map {
             PeerAddress(node: $0.node, host: $0.address.host, port: $0.address.port)
