@@ -42,6 +42,7 @@ def test_every_listing_shows_a_standby(make_cluster):
     assert endpoint["Status"]["isLearner"]
     cluster.etcd(node).put(b"key", b"a standby serves clients")
 
+    wait_until(lambda: query(cluster, "cluster", "health")["tolerated_failures"] == 2, "all voters to vote")
     rows = query(cluster, "cluster", "status")
     assert [(row["name"], row["role"]) for row in rows if not row["voter"]] == [(node.name, "follower")]
     health = query(cluster, "cluster", "health")

@@ -1,6 +1,7 @@
 import MartletCLISupport
 import MartletDoctor
 import MartletKeyspaceModel
+import MartletModel
 import MartletUserInput
 
 /// The output of `cluster health`.
@@ -72,7 +73,7 @@ struct HealthReport {
             "status": .text((summary?.status ?? .critical).rawValue),
             "problems": .list(problems.map(\.value)),
             "voters": .number(Int64(voters.voters)),
-            "tolerated_failures": .number(Int64(max(0, voters.spare))),
+            "tolerated_failures": .number(Int64(max(0, spare))),
             "nodes": .list(nodes.map { value(of: $0) }),
         ]
     }
@@ -96,7 +97,7 @@ struct HealthReport {
 
     func showText() {
         Output.message(headline)
-        Output.message(voters.summary(among: members.count))
+        Output.message(voters.summary(among: members.count, spare: spare))
         Table.showSection(CheckResult.heading, problems.flatMap(\.rows))
         Table.showSection(
             ["GROUP", "PROBLEM", "IN-SYNC", "MISSING"],
@@ -129,6 +130,13 @@ struct HealthReport {
 
     private var voters: VoterCount {
         VoterCount(members, down: health.nodes.filter(\.isDown).map(\.id))
+    }
+
+    /// Voters that are damaged, or do not vote yet, reduce the margin without proving that the quorum is lost.
+    private var spare: Int {
+        let missing = health.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
+        let down = health.nodes.filter(\.isDown).map(\.id)
+        return min(voters.spare, max(0, VoterCount(members, down: down + missing).spare))
     }
 
     private func member(_ node: StopSafetySummary) -> Member? { members.first { $0.id == node.id } }

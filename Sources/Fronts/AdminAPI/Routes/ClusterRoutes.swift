@@ -92,7 +92,11 @@ private struct ClusterView: Encodable {
         requiresAuthentication = image.tenancy.requiresAuthentication
         featureLevel = Int(report.level)
         let voters = image.controlVoters.map(\.number)
-        let up = health.nodes.count { voters.contains($0.id) && !$0.isDown }
+        // Voters that are damaged, or do not vote yet, are missing from the control group.
+        let missing = health.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
+        let up = health.nodes.count {
+            voters.contains($0.id) && !$0.isDown && !missing.contains($0.id)
+        }
         toleratedFailures = max(0, up - (voters.count / 2 + 1))
         nodes = report.members.map { member in
             NodeView(
