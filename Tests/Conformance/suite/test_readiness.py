@@ -13,10 +13,11 @@ import http.client
 import itertools
 import re
 import signal
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import copy
 
 import grpc
@@ -213,6 +214,44 @@ def enable_authentication(cluster):
     ):
         wait_until(lambda words=words: cluster.etcdctl(*words), words[0], ignore=AssertionError)
     cluster.auth_enabled = True
+
+
+@pytest.mark.long
+def test_a_transaction_across_a_pause_ends_with_its_exec(make_cluster):
+    cluster = make_cluster(3, start=False)
+    for node in cluster.nodes:
+        cache.add_listeners(node)
+    node, *others = cluster.start().nodes
+    with socket.create_connection((cluster.host, node.ports["resp"]), 60) as connection:
+        replies = connection.makefile("rb")
+
+        def call(command):
+            connection.sendall(command + b"\r\n")
+            return replies.readline()
+
+        wait_until(lambda: call(b"SET key 1") == b"+OK\r\n", "the cache")
+        assert [call(b"MULTI"), call(b"SET key 2")] == [b"+OK\r\n", b"+QUEUED\r\n"]
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            # Longer than a pause that counts as lag, and than a command's wait.
+            time.sleep(6)
+            for other in others:
+                other.process.send_signal(signal.SIGSTOP)
+            connection.sendall(b"EXEC\r\n")
+            node.process.send_signal(signal.SIGCONT)
+            resumed_at = time.monotonic()
+            assert node.get("/health?serializable=true")[0] == 200
+            reply = replies.readline()
+            assert time.monotonic() - resumed_at > 1, reply
+        finally:
+            for each in cluster.nodes:
+                each.process.send_signal(signal.SIGCONT)
+        # A node that is cut off before the wait ends accepts EXEC, and then fails the transaction.
+        if reply == b"*1\r\n":
+            reply = replies.readline()
+        assert reply.startswith(b"-CLUSTERDOWN"), reply
+        with suppress(ConnectionError):
+            assert call(b"PING") in (b"+PONG\r\n", b"")
 
 
 def test_a_joining_member_needs_a_login_and_is_ready_once_it_votes(make_cluster):

@@ -78,7 +78,7 @@ import Testing
         func health() throws -> HealthCheckResponse {
             try client.call(.healthCheck, HealthCheckRequest())
         }
-        #expect(statuses() == [200, 503, 503])
+        #expect(statuses() == [200, 503, 200])
         #expect(try health().status == .notServing)
         node.assumeCaughtUp()
         node.pass(milliseconds: 50)

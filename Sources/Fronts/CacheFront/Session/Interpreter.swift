@@ -49,7 +49,9 @@ final class Interpreter {
 
     /// Read once for each burst; every command in it had arrived by then.
     private(set) var now: Moment
-    private let openedAt: Instant
+
+    /// When the next request stops waiting for the node to catch up; nil if none waits.
+    private var catchUpDeadline: Instant?
     private var isCertificateRead = false
 
     /// The `HELLO` whose login is being checked.
@@ -62,7 +64,6 @@ final class Interpreter {
         self.isPrivate = isPrivate
         client = ClientState(node: front.node, id: number)
         now = front.node.now()
-        openedAt = now.instant
     }
 
     var isAdmitted: Bool { access.rejection == nil }
@@ -84,6 +85,8 @@ final class Interpreter {
     /// Returns false if the client's login has been revoked.
     func beginBurst(certificateName: @autoclosure () -> String?) -> Bool {
         now = node.now()
+        // After a pause, input may be read before the tick that would notice it.
+        front.context.shard.noteTime(now.instant)
         if front.isTrusted, !isCertificateRead, let image = front.context.shard.metadata {
             isCertificateRead = true
             if let name = certificateName() { logIn(byCertificate: name, in: image) }
@@ -99,10 +102,8 @@ final class Interpreter {
     }
 
     func handle(_ request: Request) -> Outcome {
-        guard front.isTrusted else {
-            let isLate = now.instant >= openedAt + Limits.commandNanoseconds
-            return isLate ? reject(.noLease) : (.sleeps, false)
-        }
+        guard front.isTrusted else { return awaitCatchUp() }
+        catchUpDeadline = nil
         guard let command = Command(request), !command.isInternal || access.isInternal else {
             // A web page can make a browser send an HTTP request here, whose body would run as commands.
             let isHTTP = request.keyword(0) == "post" || request.excerpt(0).lowercased() == "host:"
@@ -171,6 +172,20 @@ final class Interpreter {
             access.begin(login)
             if let hello { client.greet(hello, &output) } else { output.ok() }
         }
+    }
+
+    /// Holds a request while the node catches up, and ends the connection if that takes too long.
+    ///
+    /// The request may be `MULTI`, `EXEC`, `SELECT` or `AUTH`. If only it failed, the following ones would run
+    /// in a state that the client does not expect.
+    private func awaitCatchUp() -> Outcome {
+        if sealRound() { return (.proceeded, false) }
+        let deadline = catchUpDeadline ?? now.instant + Limits.commandNanoseconds
+        catchUpDeadline = deadline
+        // A node that was frozen must not execute what its client has given up on.
+        guard now.instant >= deadline || isInputClosed else { return (.sleeps, false) }
+        output.error(CommandError.noLease)
+        return (.quits, true)
     }
 
     /// Returns nil if the command may run, and then it has been charged.

@@ -41,6 +41,9 @@ final class ReadinessGate {
     private var hasStarted = false
     private var startedShardCount = 0
 
+    /// Until when the start waits for keyspaces that are cut off, once the node itself is current.
+    private var rejoinDeadline: Instant?
+
     init(_ context: ShardContext) { self.context = context }
 
     /// On the home shard, whether all of the node's keyspaces have caught up since it started.
@@ -81,16 +84,32 @@ final class ReadinessGate {
     private func review() {
         let node = context.shard.readiness
         if node == .current { wasCurrent = true }
-        if !hasStarted, node.mayAnswer, !context.shard.hasPendingKeyspace {
-            hasStarted = true
-            context.router.send(to: .home) { $0.context.gate.startedShardCount += 1 }
-        }
+        if !hasStarted { reviewStart(of: node) }
         guard !waiting.isEmpty else { return }
         context.readClock()
         context.refreshLeadership()
         let entries = waiting
         waiting = []
         for entry in entries where !finish(entry) { waiting.append(entry) }
+    }
+
+    /// A start without a quorum is not over: the keyspaces catch up when the quorum returns.
+    private func reviewStart(of node: Readiness) {
+        guard node == .current else {
+            rejoinDeadline = nil
+            return
+        }
+        let shard = context.shard
+        let deadline = rejoinDeadline ?? context.now + context.settings.forwardingTimeoutNanoseconds
+        rejoinDeadline = deadline
+        guard !shard.hasPendingKeyspace else { return }
+        // A keyspace may find its leader a little later than the control group, or never.
+        let isRejoining = shard.metadata?.keyspaces.contains {
+            $0.placed == nil && shard.readiness(of: $0.group) == .cutOff
+        }
+        guard isRejoining != true || context.now >= deadline else { return }
+        hasStarted = true
+        context.router.send(to: .home) { $0.context.gate.startedShardCount += 1 }
     }
 
     /// Completes the entry and returns true, unless it is to wait.

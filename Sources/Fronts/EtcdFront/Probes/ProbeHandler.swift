@@ -208,7 +208,9 @@ final class ProbeHandler {
             return status.message
         }
         guard group == .defaultKeyspace else { return nil }
-        guard context.gate.hasNodeStarted else { return "other keyspaces are catching up" }
+        guard context.gate.hasNodeStarted || context.shard.readiness == .cutOff else {
+            return "other keyspaces are catching up"
+        }
         // Clients find the node by the addresses in its record.
         guard let image = context.shard.metadata, image.isFounded,
             image.member(context.shard.node) != nil, !image.hasStarted(context.shard.node)

@@ -142,7 +142,10 @@ enum ProbeRoute: Equatable {
         let reason =
             if let alarm = health.alarm(excluding: excluded) {
                 "ALARM \(alarm)"
-            } else if !isSerializable, !health.hasLeader {
+            } else if isSerializable {
+                // Used as a liveness probe, and a restart would only set back a node that is catching up.
+                ""
+            } else if !health.hasLeader {
                 "RAFT NO LEADER"
             } else {
                 (readFailure ?? health.obstacle).map { "RANGE ERROR:\($0)" } ?? ""
