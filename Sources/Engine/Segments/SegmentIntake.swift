@@ -38,6 +38,9 @@ public final class SegmentIntake<Storage: Disk> {
     private var file: FileID?
     private var nextEdition: UInt32
 
+    /// The peer's progress, unless records that this replica keeps are less compacted.
+    private var compaction: Compaction
+
     /// Starts a transfer of the peer's manifest `wanted`, trusting the local files listed in
     /// `held`.
     public init(
@@ -58,6 +61,7 @@ public final class SegmentIntake<Storage: Disk> {
         self.wanted = wanted
         self.held = held
         self.origin = origin
+        compaction = wanted.compaction
         nextEdition = try segments.nextEdition()
         try passHeld()
     }
@@ -96,7 +100,7 @@ public final class SegmentIntake<Storage: Disk> {
         var manifest = SegmentManifest()
         manifest.segments = taken
         manifest.activeIndex = wanted.activeIndex
-        manifest.compaction = wanted.compaction
+        manifest.compaction = compaction
         return manifest
     }
 
@@ -181,13 +185,15 @@ public final class SegmentIntake<Storage: Disk> {
             )
             {
             case .copy(let found):
-                let compaction = origin == .discovery ? nil : found.compaction
                 let copy = RecordCopy(
                     offsets: found.offsets,
                     batches: found.batches,
-                    compaction: compaction
+                    compaction: origin == .discovery ? nil : found.compaction
                 )
-                if copy.isExact(for: wanted.compaction) { copies.append(copy) }
+                if let joined = copy.compaction(afterJoining: wanted.compaction) {
+                    copies.append(copy)
+                    compaction.end = min(compaction.end, joined.end)
+                }
                 next = found.offsets.upperBound
             case .absent(let end): next = end
             case .unknown:

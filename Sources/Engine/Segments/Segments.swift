@@ -314,6 +314,8 @@ public final class Segments<Storage: Disk> {
         let target = files.indexPath(of: state)
         let source = target + SegmentFiles.temporarySuffix
         try mortal { (disk) throws(DiskError) in
+            // A segment that awaits repair may have been lost together with its folder.
+            try disk.makeDirectory(files.folder)
             do throws(DiskError) {
                 try disk.delete(source)
             } catch .notFound {

@@ -5,7 +5,7 @@ import os
 import shutil
 
 import pytest
-from confluent_kafka import KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.damage import flip_byte, flip_record, holds_record
@@ -96,6 +96,50 @@ def test_a_node_that_starts_with_damage_is_needed_for_the_quorum(make_cluster, p
     assert values(cluster, "orders") == [*records, b"new"]
 
 
+@pytest.mark.long
+def test_a_lost_folder_of_segments_is_fetched_again(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS)
+    node = cluster.nodes[0]
+    records = fill(cluster, "orders", COPIED)
+    node.stop()
+    shutil.rmtree(next(iter(find_paths(node.data, "segments/*.log"))).parent)
+    node.start()
+    wait_for_repair(node)
+    assert holds_record(node, marker(20))
+    assert values(cluster, "orders") == records
+
+
+@pytest.mark.long
+def test_a_replica_that_missed_a_compaction_has_the_only_copy(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS)
+    damaged, lost, behind = cluster.nodes
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
+    create_topic(cluster, "orders")
+
+    def write(numbers):
+        records = [(b"%d" % (number % 1000), marker(number) + os.urandom(30_000)) for number in numbers]
+        produce(cluster, "orders", records, {"batch.num.messages": 1})
+
+    write(range(450))
+    wait_until(lambda: holds_record(behind, marker(40)), f"{behind} to flush")
+    behind.stop()
+    # Offset 21 shares a block with offset 20, and comes back with it.
+    write([1001, 1021, *range(450, 1000)])
+    settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "segment.ms=1000"]
+    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--yes")
+    wait_until(lambda: not holds_record(damaged, marker(1)), "a compaction", 120)
+    lost.kill()
+    damaged.stop()
+    flip_record(damaged, marker(20))
+    damaged.start()
+    behind.start()
+    wait_for_repair(damaged)
+    for node in (damaged, behind):
+        wait_until(lambda node=node: not holds_record(node, marker(21)), f"{node} to compact", 120)
+    kept = {marker(number) for number in [*range(1000), 1001, 1021] if number not in (1, 21)}
+    assert {value[: len(marker(0))] for value in values(cluster, "orders")} == kept
+
+
 def test_lost_snapshots_are_fetched_without_a_quorum(make_cluster):
     cluster = make_cluster(3, flags=FLAGS)
     node, _, lost = cluster.nodes
@@ -158,7 +202,8 @@ def test_records_without_a_good_copy_are_named_and_given_up_on_request(make_clus
     after = cluster.cli("consume", "orders", "--from", "21", "--count", "1", "-o", "json")
     assert json.loads(after.stdout)["offset"] == 21
 
-    assert "is not lost" in cluster.cli(*command, "19-20", check=False).stderr
+    for wider in ["19-20", "20-21"]:
+        assert "is not lost" in cluster.cli(*command, wider, check=False).stderr
     assert "would give up" in cluster.cli(*command, "20-20", "--dry-run").stdout
     if size == 3:
         # A new replica gets the rest, but one that is down may have the record.
@@ -167,11 +212,16 @@ def test_records_without_a_good_copy_are_named_and_given_up_on_request(make_clus
         down.kill()
         assert "is still unreadable" in cluster.cli(*command, "20-20", "--wait", "8", check=False).stderr
         down.start()
-    cluster.cli(*command, "20-25")
+    cluster.cli(*command, "20-20")
     for node in cluster.running:
         wait_for_repair(node)
     assert values(cluster, "orders") == [*records[:20], *records[21:], b"new"]
     assert "are lost" not in doctor(cluster)["integrity"]["finding"]
+    later = consume(cluster, "orders")[-2]
+    consumer = Consumer(cluster.kafka_config({"group.id": "by-time"}))
+    (found,) = consumer.offsets_for_times([TopicPartition("orders", 0, later.timestamp()[1])], 30)
+    consumer.close()
+    assert 20 < found.offset <= later.offset()
 
 
 @pytest.mark.long

@@ -76,14 +76,16 @@ extension Topics {
             return loss
         }
 
+        /// The permission outlasts an interrupted command, so it must not reach beyond the loss.
         private func checkIsUnreadable(_ loss: AcceptedLoss, _ client: KafkaClient) async throws {
-            let first = loss.offsets.lowerBound.number
-            guard try await firstUnreadable(in: first..<first + 1, client) == nil else { return }
-            throw CommandFailure(
-                failure: "offset \(first) of partition \(partition) is not lost",
-                cause: "the partition's leader reads it without an error",
-                fix: "give the offsets that 'martlet doctor' names"
-            )
+            for end in [loss.offsets.lowerBound.number, loss.offsets.upperBound.number - 1]
+            where try await firstUnreadable(in: end..<end + 1, client) == nil {
+                throw CommandFailure(
+                    failure: "offset \(end) of partition \(partition) is not lost",
+                    cause: "the partition's leader reads it without an error",
+                    fix: "give the offsets that 'martlet doctor' names"
+                )
+            }
         }
 
         /// Waits until the leader reads the whole range, and withdraws the permission in any case.

@@ -10,7 +10,10 @@ internal import MartletStreams
 enum CopyVerdict: Equatable {
     case usable
 
-    /// The source is behind this replica, or ahead of the log that it has applied.
+    /// It is usable, but has records from this offset on that this replica had removed.
+    case needsAnotherCompaction(from: Offset)
+
+    /// The source is too far behind this replica, or ahead of the log that it has applied.
     case notYet
 
     /// It is usable only after all earlier records have been replaced too.
@@ -18,17 +21,15 @@ enum CopyVerdict: Equatable {
 
     /// `own` is the progress of the local records before the copy, and `target` that of the log.
     init(_ copy: RecordCopy, own: Compaction, target: Compaction) {
-        guard !copy.isExact(for: own) else {
-            self = .usable
-            return
-        }
-        guard let theirs = copy.compaction, own.precedes(theirs), theirs.precedes(target) else {
+        if !copy.isExact(for: own), copy.compaction?.precedes(target) != true {
             self = .notYet
-            return
+        } else if let joined = copy.compaction(afterJoining: own) {
+            self = joined == own ? .usable : .needsAnotherCompaction(from: joined.end)
+        } else if let theirs = copy.compaction, own.precedes(theirs) {
+            self = .needsEarlierRecords(theirs)
+        } else {
+            self = .notYet
         }
-        let removedEnd = min(theirs.tombstonesEnd, copy.offsets.upperBound)
-        let isHarmless = removedEnd <= max(copy.offsets.lowerBound, own.end)
-        self = isHarmless ? .usable : .needsEarlierRecords(theirs)
     }
 }
 
@@ -46,13 +47,6 @@ struct PrefixReplacement {
             end: max(own.end, min(end, compaction.end)),
             tombstonesEnd: max(own.tombstonesEnd, min(end, compaction.tombstonesEnd))
         )
-    }
-}
-
-extension Compaction {
-    /// Whether `other` has removed at least as much.
-    func precedes(_ other: Compaction) -> Bool {
-        end <= other.end && tombstonesEnd <= other.tombstonesEnd
     }
 }
 

@@ -253,6 +253,7 @@ extension RecordRepair {
         report(.abandoned, attempt.abandoned, of: entry.group)
         trackMissing(in: machine, of: entry.group)
         forgetReplaced()
+        compactions.enqueue(machine, of: attempt.replica)
         if !damaged.contains(where: { $0.group == entry.group }) {
             engine.context.counters.groupsRepaired += 1
         }

@@ -46,6 +46,9 @@ final class RepairAttempt {
     /// The start of the segment that lies before the local start offset, and needs no copy.
     private let expired: Range<Offset>
 
+    /// The first offset at which a copy is less compacted than the local segments.
+    private var uncompactedStart: Offset?
+
     /// Bytes that the pauses so far have not paid for.
     private var unpacedBytes = 0
 
@@ -170,7 +173,10 @@ final class RepairAttempt {
         let own = replacement?.compaction ?? machine.segments.compaction
         switch CopyVerdict(copy, own: own, target: machine.partition.compaction) {
         case .usable: search.receive(answer)
-        case .notYet: search.receive(.unknown)
+        case .needsAnotherCompaction(let start) where replacement == nil:
+            uncompactedStart = min(start, uncompactedStart ?? start)
+            search.receive(answer)
+        case .needsAnotherCompaction, .notYet: search.receive(.unknown)
         case .needsEarlierRecords(let compaction):
             let end = max(copy.offsets.upperBound, machine.replacement?.offsets.upperBound ?? .zero)
             machine.replacement = PrefixReplacement(
@@ -196,6 +202,9 @@ final class RepairAttempt {
         var repair = SegmentRepair(segment, copies: copies, allowsMissing: allowsMissing)
         if let replacement, let end = replacedEnd {
             repair.compaction = replacement.progress(upTo: end, from: machine.segments.compaction)
+        } else if let uncompactedStart {
+            repair.compaction = machine.segments.compaction
+            repair.compaction?.end = uncompactedStart
         }
         machine.repair = repair
         stage = .saving(until: context.requestDeadline)
@@ -208,8 +217,12 @@ final class RepairAttempt {
             return []
         }
         abandoned = search.lost.filter { $0.clamped(to: accepted) == $0 }
+        // A later timestamp would end the searches for the times of later records.
         return abandoned.map {
-            let markers = machine.partition.markers(replacing: $0, timestamp: segment.maxTimestamp)
+            let markers = machine.partition.markers(
+                replacing: $0,
+                timestamp: segment.firstTimestamp
+            )
             return RecordCopy(offsets: $0, batches: markers, compaction: nil)
         }
     }

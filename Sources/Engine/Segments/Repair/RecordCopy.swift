@@ -46,6 +46,26 @@ public struct RecordCopy: Sendable, Equatable {
         }
     }
 
+    /// How far segments that are compacted up to `own` count as compacted once they hold this copy.
+    ///
+    /// A less compacted copy brings superseded records back, so that part is compacted again. The
+    /// result is nil if the copy could bring back a deleted or an aborted record, or if it may lack
+    /// the tombstone or the abort marker of a record that those segments still have.
+    public func compaction(afterJoining own: Compaction) -> Compaction? {
+        guard !isExact(for: own) else { return own }
+        guard let theirs = compaction else { return nil }
+        if own.precedes(theirs) {
+            let removedEnd = min(theirs.tombstonesEnd, offsets.upperBound)
+            return removedEnd <= max(offsets.lowerBound, own.end) ? own : nil
+        }
+        let start = max(offsets.lowerBound, theirs.end)
+        let mayBeAborted = batches.contains {
+            $0.lastOffset >= start && $0.header?.attributes.isTransactional != false
+        }
+        guard theirs.precedes(own), own.tombstonesEnd <= start, !mayBeAborted else { return nil }
+        return Compaction(end: min(own.end, start), tombstonesEnd: own.tombstonesEnd)
+    }
+
     /// Whether segments that are compacted as far as `own` would hold exactly these batches.
     public func isExact(for own: Compaction) -> Bool {
         guard compaction != own else { return true }
@@ -61,6 +81,13 @@ public struct RecordCopy: Sendable, Equatable {
             next = batch.lastOffset.next
         }
         return next == offsets.upperBound
+    }
+}
+
+extension Compaction {
+    /// Whether `other` has removed at least as much.
+    public func precedes(_ other: Compaction) -> Bool {
+        end <= other.end && tombstonesEnd <= other.tombstonesEnd
     }
 }
 
