@@ -173,7 +173,7 @@ public enum FileSystem {
             guard error.isUnreachable, let (parent, name) = split(path) else { throw error }
             let base = try resolve(parent)
             if name == "." || name == ".." {
-                return name == "." ? base : split(base)?.parent ?? "/"
+                return name == "." ? base : try resolve(split(base)?.parent ?? "/")
             }
             return base == "/" ? base + name : "\(base)/\(name)"
         }

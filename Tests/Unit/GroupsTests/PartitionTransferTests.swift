@@ -75,10 +75,11 @@ import Testing
 
     @Test func aLeaderWhoseRecordsAreDamagedKeepsLeading() throws {
         produce(20)
-        _ = try finishSaves(upTo: 20)
+        for node: UInt64 in [1, 2] { _ = try finishSaves(upTo: 20, at: node) }
         #expect(try failToRead(as: 100))
         cluster[3].isCutOff = true
         produce(1)
+        cluster.tick(5)
         let shard = cluster[1].shard
         #expect(shard.servingTerm(partition) != nil)
         #expect(shard.partition(partition)?.highWatermark == Offset(21))
