@@ -80,7 +80,8 @@ struct FileAccessTests {
     /// The files that may break a rule, and why no failure there is taken for an answer.
     private static let exceptions: [String: [String: String]] = [
         directCall.name: [
-            "StandardStreams.swift": "occupies closed descriptors, and reads nothing"
+            "StandardStreams.swift": "occupies closed descriptors, and reads nothing",
+            "SessionHandler.swift": "hands a descriptor to sendfile, whose failure ends the stream",
         ],
         droppedError.name: [
             "CredentialCache.swift": "keeps the last credentials until the next attempt",

@@ -114,7 +114,8 @@ struct RecoveredGroups {
                 successors[entry.group] = nil
             }
         }
-        if !successors.isEmpty { batch.groups.forEach { promoteSuccessor(of: $0) } }
+        let candidates = successors.isEmpty ? [] : batch.groups
+        for id in candidates { promoteSuccessor(of: id) }
     }
 
     private mutating func change(_ id: GroupID, _ body: (inout ScannedGroup) -> Void) {

@@ -39,11 +39,11 @@ public final class ImpairmentTracker {
 
     /// On the home shard, the nodes whose replica of each group is impaired.
     public var nodesByGroup: [GroupID: [NodeID]] {
-        var nodes: [GroupID: [NodeID]] = [:]
+        var byGroup: [GroupID: [NodeID]] = [:]
         for report in reports {
-            for group in report.groups { nodes[group, default: []].append(report.node) }
+            for group in report.groups { byGroup[group, default: []].append(report.node) }
         }
-        return nodes
+        return byGroup
     }
 
     /// A replica may have become impaired, or have recovered.
