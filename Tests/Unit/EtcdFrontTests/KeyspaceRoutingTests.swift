@@ -52,6 +52,7 @@ import Testing
 
     @Test(arguments: ["GET /health", "GET /readyz"])
     func probesReportTheSelectedKeyspace(_ line: String) throws {
+        client.node.register()
         let alarm = AlarmRequest(action: .activate, memberID: 7, alarm: .corrupt)
         _ = try client.call(.alarm, alarm, fields: orders)
         #expect(try status(line, "Host: orders.keyspace.test") == 503)

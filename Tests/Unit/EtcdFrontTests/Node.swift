@@ -133,6 +133,15 @@ final class Node {
         turn()
     }
 
+    /// Proposes the node's record, without which a member of a founded cluster is not ready.
+    func register() {
+        shard.propose(
+            .nodeRegistered(RuntimeSettings.inMemory(shard.node, of: [shard.node]).record)
+        )
+        turn()
+        pass(milliseconds: 50)
+    }
+
     /// Makes the fronts see this node as a learner.
     func becomeLearner() {
         overrides.isLearner.store(true, ordering: .relaxed)

@@ -148,6 +148,7 @@ import Testing
     ])
     func probesAreOpenAndMetricsAreNot(path: String) throws {
         let secured = try Self.makeNode(shardCount: 1)
+        secured.node.register()
         for who in Who.allCases {
             let expected =
                 switch who {

@@ -263,6 +263,7 @@ import Testing
 
     @Test func metricsAndProbesCoverAllShards() throws {
         let node = node()
+        node.register()
         let clients = try clients(of: node)
         let fields = try create("a", clients[0])
         for client in clients { _ = try client.call(.put, PutRequest(key: "k"), fields: fields) }

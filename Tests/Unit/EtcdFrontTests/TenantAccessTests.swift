@@ -298,10 +298,11 @@ import Testing
         client.http.finishRequest(read, RangeRequest(key: "k", serializable: true).encoded)
         client.http.finishRequest(write, PutRequest(key: "k").encoded)
         #expect(try client.call(.memberList, MemberListRequest()).status == .ok)
-        node.pass(milliseconds: 2_000)
+        // Three election timeouts are 1.5 s.
+        node.pass(milliseconds: 1_200)
         try client.exchange()
         #expect(client.reply(read).status == nil && client.reply(write).status == nil)
-        node.pass(milliseconds: 1_500)
+        node.pass(milliseconds: 2_300)
         try client.exchange()
         #expect(client.reply(read).status == .ok)
         #expect(client.reply(write).ending == ErrorMapping.noLeader)

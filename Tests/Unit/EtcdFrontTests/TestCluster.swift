@@ -91,7 +91,13 @@ final class TestCluster {
         deliver([.note(packet.note)], from: packet.source, to: packet.target)
     }
 
-    func pass(seconds: Int) { for _ in 0..<20 * seconds { tick() } }
+    /// Advances the wall clocks as well as the monotonic ones.
+    func pass(seconds: Int) {
+        for _ in 0..<20 * seconds {
+            for node in nodes { node.memory.clock.milliseconds += 50 }
+            tick()
+        }
+    }
 
     /// Advances the time until the condition holds, for at most a minute.
     func wait(

@@ -38,10 +38,13 @@ import Testing
         let node = try settle(cluster)
         for member in cluster.members { member.isCutOff = true }
         for _ in 0..<2 {
+            let journal = cluster[node].appended
             try cluster.reboot(node)
-            cluster.tick(50)
+            cluster[node].appended = journal
+            // Three election timeouts are 30 ticks.
+            cluster.tick(25)
             #expect(readiness(of: node, in: cluster) == [.awaitingLeader, .awaitingLeader])
-            cluster.tick(15)
+            cluster.tick(40)
             #expect(readiness(of: node, in: cluster) == [.cutOff, .cutOff])
         }
     }

@@ -68,6 +68,7 @@ public final class ReadinessTracker {
         } else {
             replica.recordedCommit = .zero
         }
+        if isNewAndAlone(replica) { didCatchUp(replica) }
     }
 
     /// Called after Raft has processed the message.
@@ -156,6 +157,15 @@ public final class ReadinessTracker {
     private func didHearLeader(_ replica: Replica) {
         replica.catchUp.silentTicks = 0
         if replica.readiness != .current { beginCatchingUp(replica) }
+    }
+
+    /// A created keyspace has committed nothing while the log of its only voter is empty.
+    private func isNewAndAlone(_ replica: Replica) -> Bool {
+        let voters = replica.raft.configuration.voters
+        return replica.traits.isReadOnFollowers && replica.id != .control
+            && replica.id != .defaultKeyspace && !replica.raft.isDamaged
+            && !replica.repair.isArriving && replica.raft.lastIndex == .zero
+            && voters.count == 1 && voters.contains(context.replicaID)
     }
 
     /// A leader has all committed entries.

@@ -352,7 +352,9 @@ final class CallDispatcher {
         // The replica may have fallen behind since the call was opened. A renewal is decided by the log.
         let need = ReadinessGate.Need(method: method, group: call.group, mayForward: false)
         if method != .leaseKeepAlive, let status = context.gate.rejection(of: need) {
-            calls.end(call, status)
+            let isInterrupted =
+                method.streamsRequests && call.isProvisional && context.gate.isReplacingMetadata
+            calls.end(call, isInterrupted ? calls.interruption(of: call) : status)
             return false
         }
         guard method.right == .rootOfCluster || reauthorize(call) else { return false }
