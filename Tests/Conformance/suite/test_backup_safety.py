@@ -269,14 +269,14 @@ def test_the_first_index_protects_backups_whose_manifests_are_hidden(make_cluste
     assert [offline(store, "verify", name).returncode for name in old] == [0, 0]
 
 
-def test_interrupted_first_backups_can_be_deleted(tmp_path):
+def test_backups_without_any_manifest_are_not_taken_for_interrupted_ones(tmp_path):
     names = ["20270101-000000-aaaaaaaa", "20270101-000001-bbbbbbbb"]
     chunks = [tmp_path / "backups/data" / name / "1" for name in names]
     for chunk in chunks:
         chunk.parent.mkdir(parents=True)
         chunk.write_text("uploaded")
-    assert offline(tmp_path, "delete", names[0], "--yes").returncode == 0
-    assert [chunk.exists() for chunk in chunks] == [False, True]
+    assert "delete backups/data/ from the store" in offline(tmp_path, "delete", names[0], "--yes").stderr
+    assert all(chunk.exists() for chunk in chunks)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

@@ -174,8 +174,7 @@ extension BackupCommand {
             let freed = try await store.withBackups { (repository) -> Int? in
                 // An interrupted backup has uploads, but no manifest.
                 if try await !repository.contains(id),
-                    let freed = try await repository.discardUploads(of: id, isRequested: true),
-                    freed > 0
+                    let freed = try await repository.discardUploads(of: id), freed > 0
                 {
                     return freed
                 }

@@ -27,12 +27,10 @@ extension BackupRepository {
     }
 
     /// Deletes what an interrupted backup uploaded; the result is that of `delete(_:grace:)`.
-    ///
-    /// If the operator has named the backup (`isRequested`), the store need not have any manifest.
-    public func discardUploads(of id: String, isRequested: Bool = false) async throws -> Int? {
+    public func discardUploads(of id: String) async throws -> Int? {
         guard BackupSummary.isValidID(id) else { return 0 }
         return try await withLease(isRequired: false) { lease in
-            var collector = ChunkCollector(self, under: lease, deleted: isRequested ? [id] : [])
+            var collector = ChunkCollector(self, under: lease)
             let freed = try await collector.run { name, _ in name.hasPrefix(id + "/") }
             // Only a directory keeps parts of a chunk, and a bucket may deny the listing.
             if freed != nil {

@@ -75,8 +75,8 @@ struct ChunkCollector {
             throw BackupError(
                 failure: "no space was freed, because \(repository.location) has no manifest",
                 cause: "it has the data of \(folders.count) backups, and no index",
-                fix: "check the store's mounts; if none of them was finished, delete each folder "
-                    + "of \(BackupRepository.data) with: martlet backup delete ID"
+                fix: "check the store's mounts; if none of them was finished, delete "
+                    + "\(BackupRepository.data) from the store"
             )
         }
         for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
