@@ -10,7 +10,7 @@ from harness import MARTLET, run
 from harness.system import ROOT
 
 # Labels of stored formats, and prose about the program.
-NOT_COMMANDS = re.compile(r"(marker|keyring|record key|backup) 1|command |start \[")
+NOT_COMMANDS = re.compile(r"(marker|keyring|record key|backup|backup index) 1|command |start \[")
 # Commands whose validation asks for more than their grammar.
 NEED_AN_OPTION = {"cluster secure", "context create", "context set", "encryption rewrap", "start"}
 INTERPOLATION = re.compile(r"\\\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)")

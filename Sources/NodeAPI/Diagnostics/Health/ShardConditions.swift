@@ -70,17 +70,11 @@ struct ShardConditions {
     private func damage(_ records: DamagedRecords, isLost: Bool) -> Condition {
         let name = TenantName.localName(of: records.topic)
         let subject = "offsets \(records.span) of partition \(records.partition) of topic \(name)"
-        let arguments = "\(name) --partition \(records.partition) --offsets \(records.span)"
-        let (state, fix) =
-            isLost
-            ? (
-                "lost: no replica has an intact copy",
-                "run 'martlet topic accept-loss \(arguments)'"
-            )
-            : (
-                "damaged and await repair",
-                "start the nodes that are down, and check the disk space"
-            )
+        let command =
+            "martlet topic accept-loss \(name) --partition \(records.partition) --offsets \(records.span)"
+        let state = isLost ? "lost: no replica has an intact copy" : "damaged and await repair"
+        let fix =
+            isLost ? "run '\(command)'" : "start the nodes that are down, and check the disk space"
         return Condition(
             .integrity,
             .critical,
