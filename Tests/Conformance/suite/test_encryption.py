@@ -115,8 +115,8 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
         data[100] ^= 1
         segment.write_bytes(data)
     n2.start()
-    wait_until(lambda: "damaged records are repaired" in n2.log, "the repair", 120)
-    assert "will not lead or vote" not in n2.log
+    wait_until(lambda: n2.metric("martlet_groups_repaired_total"), "the repair", 120)
+    assert "has a corrupt header" in n2.log and "will not lead or vote" not in n2.log
     wait_until(lambda: n2.metric("martlet_groups_damaged") == 0, "all groups to be whole", 120)
 
     for node in cluster.running:

@@ -216,6 +216,10 @@ extension RecordRepair {
             return entry.retryAt = engine.context.tick + retryTicks
         }
         guard !damage.isIntact else { return forget([entry]) }
+        if entry.inspection == nil, damage.ranges.isEmpty {
+            let reason = "the segment at offset \(entry.state.baseOffset) has a corrupt header"
+            engine.context.report(.recordsUnreadable(entry.group, reason))
+        }
         if damage.ranges != entry.ranges {
             report(.found, damage.ranges.filter { !entry.ranges.contains($0) }, of: entry.group)
             entry.lost = []
