@@ -199,7 +199,7 @@ def test_records_without_a_good_copy_are_named_and_given_up_on_request(make_clus
     command = ["topic", "accept-loss", "orders", "--partition", "0", "--offsets"]
     assert f"martlet {' '.join(command)} 20-20" in check["integrity"]["fix"]
     produce(cluster, "orders", [b"new"])
-    after = cluster.cli("consume", "orders", "--from", "21", "--max", "1", "-o", "json")
+    after = cluster.cli("consume", "orders", "--from", "21", "-n", "1", "-o", "json")
     assert json.loads(after.stdout)["offset"] == 21
 
     for wider in ["19-20", "20-21"]:
