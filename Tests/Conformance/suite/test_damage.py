@@ -131,7 +131,7 @@ def test_a_replica_that_missed_a_compaction_has_the_only_copy(make_cluster):
     lost.kill()
     damaged.stop()
     flip_record(damaged, marker(20))
-    damaged.start()
+    damaged.start(wait=False)
     behind.start()
     wait_for_repair(damaged)
     for node in (damaged, behind):
