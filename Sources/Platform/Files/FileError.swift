@@ -19,7 +19,9 @@ public struct FileError: Error, Sendable, Equatable, CustomStringConvertible {
         self.code = code
     }
 
-    /// Whether there is no such entry. No other error says anything about what exists.
+    /// Whether there is no such entry.
+    ///
+    /// No other error says anything about what exists.
     public var isAbsent: Bool { code == ENOENT }
 
     /// Whether the path leads to nothing that this user can reach, however often the call is repeated.

@@ -4,7 +4,9 @@ internal import Glibc
 internal import Darwin
 #endif
 
-/// File system calls by path. Each gives a complete answer or throws (ADR 84).
+/// File system calls by path.
+///
+/// Each gives a complete answer or throws (ADR 84).
 ///
 /// Only ENOENT means that something is absent, and a listing or a read that fails midway is an error.
 public enum FileSystem {
@@ -68,7 +70,9 @@ public enum FileSystem {
         }
     }
 
-    /// Returns the whole file; the error `isTooLarge` if it exceeds `bytesMax`. Pipes work too.
+    /// Returns the whole file; the error `isTooLarge` if it exceeds `bytesMax`.
+    ///
+    /// Pipes work too.
     public static func read(_ path: String, bytesMax: Int) throws(FileError) -> [UInt8] {
         try OpenFile(path, .read).readToEnd(bytesMax: bytesMax)
     }

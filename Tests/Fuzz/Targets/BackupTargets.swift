@@ -22,7 +22,9 @@ extension FuzzTarget {
         return [whole[0..<whole.count - 65], "martlet backup index 1\n1 1/1\n"]
     }
 
-    /// The input is a manifest or an index. It gets a valid checksum, without which nothing is parsed.
+    /// The input is a manifest or an index.
+    ///
+    /// It gets a valid checksum, without which nothing is parsed.
     private static func manifest(_ input: ByteSlice, _ run: FuzzRun) {
         let bytes = input.withChecksumLine
         if let index = BackupIndex(decoding: bytes) {

@@ -24,7 +24,9 @@ final class SnapshotFile {
         let disk: SystemDisk
         let file: FileID
 
-        /// The first read that failed. The readers took it for the file's end, so their result is void.
+        /// The first read that failed.
+        ///
+        /// The readers took it for the file's end, so their result is void.
         private(set) var failure: DiskError?
 
         init(_ file: FileID, on disk: SystemDisk) { (self.file, self.disk) = (file, disk) }
