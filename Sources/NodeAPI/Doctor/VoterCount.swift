@@ -1,4 +1,5 @@
 public import MartletKeyspaceModel
+internal import MartletModel
 
 /// The members that vote in the control group and the `default` keyspace.
 public struct VoterCount: Sendable, Equatable {
@@ -8,9 +9,19 @@ public struct VoterCount: Sendable, Equatable {
     public let spare: Int
 
     /// `down` are the IDs of the members that have failed.
-    public init(_ members: [Member], down: [UInt64]) {
-        let voting = members.filter { !$0.isLearner }
+    ///
+    /// `health` names the voters that are damaged or do not vote yet. They reduce the margin without proving
+    /// that the quorum is lost.
+    public init(voting: [UInt64], down: [UInt64], health: DescribeHealthResponse?) {
+        let up = voting.filter { !down.contains($0) }
+        let missing = health?.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
+        let able = up.count { !missing.contains($0) }
+        let quorum = voting.count / 2 + 1
         voters = voting.count
-        spare = voting.count { !down.contains($0.id) } - (voting.count / 2 + 1)
+        spare = min(up.count - quorum, max(0, able - quorum))
+    }
+
+    public init(_ members: [Member], down: [UInt64], health: DescribeHealthResponse?) {
+        self.init(voting: members.filter { !$0.isLearner }.map(\.id), down: down, health: health)
     }
 }

@@ -34,6 +34,13 @@ public enum FileSystem {
         }
     }
 
+    /// Returns `path` if it exists, or else its nearest ancestor that does.
+    public static func nearestExisting(_ path: String) throws(FileError) -> String {
+        guard try status(of: path) == nil, let parent = split(path)?.parent else { return path }
+        let end = parent.utf8.lastIndex { $0 != UInt8(ascii: "/") } ?? parent.startIndex
+        return try nearestExisting(String(decoding: parent.utf8[...end], as: UTF8.self))
+    }
+
     /// Throws unless this process may read the entry, and write it if `toWrite`.
     public static func checkAccess(to path: String, toWrite: Bool = false) throws(FileError) {
         try FileError.check("access", path) {

@@ -93,6 +93,9 @@ public final class DataDirectory: Sendable {
         try change { $0.others = others }
     }
 
+    /// Whether the directory has been subject to ADR 87 since its creation.
+    public var isGuarded: Bool { identity.withLock { $0.isGuarded } }
+
     /// Where the directory's groups are stored.
     public var shards: ShardLayout { identity.withLock { $0.shards } }
 

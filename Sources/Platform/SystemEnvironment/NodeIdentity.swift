@@ -41,7 +41,7 @@ struct NodeIdentity: Equatable {
     var incarnation = Incarnation.unknown
 
     /// Whether the directory has been subject to ADR 87 since its creation; older versions drop the field.
-    private var isGuarded = true
+    private(set) var isGuarded = true
 
     var shards = ShardLayout(shardCount: 1)
 

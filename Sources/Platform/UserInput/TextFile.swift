@@ -35,11 +35,7 @@ public enum TextFile {
 
     /// Returns nil if the path leads to nothing that this user can reach.
     public static func status(of path: String) throws(CLIError) -> FileStatus? {
-        do throws(FileError) {
-            return try FileSystem.statusIfReachable(of: path)
-        } catch {
-            throw CLIError(reading: error)
-        }
+        try CLIError.reading { () throws(FileError) in try FileSystem.statusIfReachable(of: path) }
     }
 
     /// Whether the path leads to something that this user can reach.
@@ -72,5 +68,16 @@ extension CLIError {
             cause: error.reason,
             fix: "check the path and its permissions: ls -ld \(error.path)"
         )
+    }
+
+    /// Runs `call`, and describes its error with `init(reading:)`.
+    public static func reading<Value>(
+        _ call: () throws(FileError) -> Value
+    ) throws(CLIError) -> Value {
+        do throws(FileError) {
+            return try call()
+        } catch {
+            throw CLIError(reading: error)
+        }
     }
 }

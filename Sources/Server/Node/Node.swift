@@ -122,14 +122,17 @@ public final class Node: Sendable {
         do {
             host = ShardHost(
                 configuration,
-                founders: try configuration.guardedFounders(),
+                founders: configuration.guardedFounders(in: directory),
                 log: log,
                 timeline: timeline,
                 recovered: recovered,
                 certificates: certificates,
                 tokens: tokens,
                 tiering: try configuration.tieringSettings(unlocked: keys, log: log),
-                backupOptions: try configuration.backupOptions(acceptsTokens: tokens != nil),
+                backupOptions: try configuration.backupOptions(
+                    acceptsTokens: tokens != nil,
+                    diskReserveBytes: recovered.layout.reserveBytes
+                ),
                 isolation: isolation
             )
         } catch {

@@ -29,6 +29,13 @@ import Testing
         #expect(try FileSystem.statusIfReachable(of: below) == nil)
     }
 
+    @Test func theNearestExistingPathIsAnAncestor() throws {
+        #expect(try FileSystem.nearestExisting(root) == root)
+        #expect(try FileSystem.nearestExisting("\(root)//a/b/") == root)
+        #expect(try FileSystem.nearestExisting("/martlet-missing/a") == "/")
+        #expect(try FileSystem.nearestExisting("martlet-missing/a") == ".")
+    }
+
     @Test func aListingIsSortedAndNeedsItsDirectory() throws {
         for name in ["b", "a/deep", ".c"] {
             try FileSystem.createDirectories("\(root)/\(name)", permissions: 0o700)

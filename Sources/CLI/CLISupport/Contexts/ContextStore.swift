@@ -54,14 +54,8 @@ package struct ContextStore {
 
     /// Resolves a path as the user's shell would.
     package func absolute(_ file: String) throws(CLIError) -> String {
-        do throws(FileError) {
-            return absolute(
-                file,
-                from: file.hasPrefix("/") ? "" : try FileSystem.currentDirectory()
-            )
-        } catch {
-            throw CLIError(reading: error)
-        }
+        let directory = file.hasPrefix("/") ? "" : try CLIError.reading(FileSystem.currentDirectory)
+        return absolute(file, from: directory)
     }
 
     private func requirePath() throws(CLIError) -> String {

@@ -40,7 +40,7 @@ struct ManifestSources {
 
     /// Returns false if the path leads to no manifest; a file that `isNamed` needs no suffix.
     private mutating func visit(_ path: String, isNamed: Bool) throws(CLIError) -> Bool {
-        let status = try Self.reading { () throws(FileError) -> FileStatus in
+        let status = try CLIError.reading { () throws(FileError) -> FileStatus in
             if let status = try FileSystem.status(of: path) { return status }
             throw FileError("inspect", path, code: ENOENT)
         }
@@ -55,7 +55,7 @@ struct ManifestSources {
             try read(file: path)
             return true
         }
-        let names = try Self.reading { () throws(FileError) in try FileSystem.list(path) }
+        let names = try CLIError.reading { () throws(FileError) in try FileSystem.list(path) }
         var hasManifest = false
         for name in names where !name.hasPrefix(".") {
             let child = path.hasSuffix("/") ? path + name : "\(path)/\(name)"
@@ -86,16 +86,6 @@ struct ManifestSources {
         bytesLeft -= bytes.count
         for tenant in try ManifestFile.parse(TextFile.decode(bytes), file: file.name) {
             try merger.add(tenant, from: file.name)
-        }
-    }
-
-    private static func reading<Value>(
-        _ call: () throws(FileError) -> Value
-    ) throws(CLIError) -> Value {
-        do throws(FileError) {
-            return try call()
-        } catch {
-            throw CLIError(reading: error)
         }
     }
 

@@ -45,7 +45,8 @@ extension Cluster {
                 )
                 if list.members.contains(where: \.isStandby) {
                     let down = rows.filter { !$0.isHealthy }.map(\.member.id)
-                    Output.note(VoterCount(list.members, down: down).summary(among: rows.count))
+                    let count = VoterCount(list.members, down: down, health: try? await client.health())
+                    Output.note(count.summary(among: rows.count))
                 }
                 for node in nodes where node.isRemoved && node.replicas > 0 {
                     Output.note(

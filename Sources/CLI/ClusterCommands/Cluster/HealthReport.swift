@@ -1,7 +1,6 @@
 import MartletCLISupport
 import MartletDoctor
 import MartletKeyspaceModel
-import MartletModel
 import MartletUserInput
 
 /// The output of `cluster health`.
@@ -73,7 +72,7 @@ struct HealthReport {
             "status": .text((summary?.status ?? .critical).rawValue),
             "problems": .list(problems.map(\.value)),
             "voters": .number(Int64(voters.voters)),
-            "tolerated_failures": .number(Int64(max(0, spare))),
+            "tolerated_failures": .number(Int64(max(0, voters.spare))),
             "nodes": .list(nodes.map { value(of: $0) }),
         ]
     }
@@ -97,7 +96,7 @@ struct HealthReport {
 
     func showText() {
         Output.message(headline)
-        Output.message(voters.summary(among: members.count, spare: spare))
+        Output.message(voters.summary(among: members.count))
         Table.showSection(CheckResult.heading, problems.flatMap(\.rows))
         Table.showSection(
             ["GROUP", "PROBLEM", "IN-SYNC", "MISSING"],
@@ -129,14 +128,7 @@ struct HealthReport {
     private var nodes: [StopSafetySummary] { health.nodes.sorted { names[$0.id] < names[$1.id] } }
 
     private var voters: VoterCount {
-        VoterCount(members, down: health.nodes.filter(\.isDown).map(\.id))
-    }
-
-    /// Voters that are damaged, or do not vote yet, reduce the margin without proving that the quorum is lost.
-    private var spare: Int {
-        let missing = health.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
-        let down = health.nodes.filter(\.isDown).map(\.id)
-        return min(voters.spare, max(0, VoterCount(members, down: down + missing).spare))
+        VoterCount(members, down: health.nodes.filter(\.isDown).map(\.id), health: health)
     }
 
     private func member(_ node: StopSafetySummary) -> Member? { members.first { $0.id == node.id } }

@@ -94,9 +94,8 @@ extension [Member] {
 }
 
 extension VoterCount {
-    /// One line for people, about a cluster of `members`; `known` is a more exact `spare`.
-    func summary(among members: Int, spare known: Int? = nil) -> String {
-        let spare = known ?? self.spare
+    /// One line for people, about a cluster of `members`.
+    func summary(among members: Int) -> String {
         let margin =
             spare < 0 ? "is lost" : "survives \(Count.of(spare, "more failure"))"
         return "voters: \(voters) of \(Count.of(members, "member")); "

@@ -26,12 +26,8 @@ struct LocalHostProbe {
         var existing = path
         var kind: FileStatus.Kind?
         do throws(FileError) {
+            existing = try FileSystem.nearestExisting(path)
             kind = try FileSystem.status(of: existing)?.kind
-            while kind == nil, !path.isEmpty, existing != "." {
-                while existing.count > 1, existing.hasSuffix("/") { existing.removeLast() }
-                existing = FilePath(existing).directory
-                kind = try FileSystem.status(of: existing)?.kind
-            }
         } catch {
             guard error.isUnreachable else { throw CLIError(reading: error) }
         }

@@ -4,6 +4,7 @@ internal import MartletAPIKit
 internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletController
+internal import MartletDoctor
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
@@ -92,12 +93,8 @@ private struct ClusterView: Encodable {
         requiresAuthentication = image.tenancy.requiresAuthentication
         featureLevel = Int(report.level)
         let voters = image.controlVoters.map(\.number)
-        // Voters that are damaged, or do not vote yet, are missing from the control group.
-        let missing = health.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
-        let up = health.nodes.count {
-            voters.contains($0.id) && !$0.isDown && !missing.contains($0.id)
-        }
-        toleratedFailures = max(0, up - (voters.count / 2 + 1))
+        let down = voters.filter { id in !health.nodes.contains { $0.id == id && !$0.isDown } }
+        toleratedFailures = max(0, VoterCount(voting: voters, down: down, health: health).spare)
         nodes = report.members.map { member in
             NodeView(
                 member,

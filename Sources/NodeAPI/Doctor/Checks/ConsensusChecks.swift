@@ -6,11 +6,8 @@ internal import MartletModel
 extension Checks {
     var quorum: Verdict {
         let down = facts.downMembers
-        let count = VoterCount(facts.members, down: down.map(\.id))
-        // Voters that are damaged, or do not vote yet, reduce the margin without proving that the quorum is lost.
-        let control = facts.health?.unhealthy.first { $0.group == GroupID.control.number }
-        let able = VoterCount(facts.members, down: down.map(\.id) + (control?.missing ?? []))
-        let spare = min(count.spare, max(0, able.spare))
+        let count = VoterCount(facts.members, down: down.map(\.id), health: facts.health)
+        let spare = count.spare
         let outage = "\(facts.names(down)) \(down.count == 1 ? "is" : "are") down"
         let hasLeader = facts.health.map { health in
             !health.unhealthy.contains { $0.isLeaderless && $0.group == GroupID.control.number }

@@ -1,6 +1,5 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletJSON
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletSystemEnvironment
@@ -52,15 +51,9 @@ extension NodeConfiguration {
     /// The founders of a cluster that began empty; none if this node joined it, or restored or forced it.
     ///
     /// Nil if an earlier release has used the directory: its cluster may have served for a long time beside
-    /// a former member, which must not stop it. Call it after `DataDirectory.open`.
-    func guardedFounders() throws(CLIError) -> [NodeID]? {
-        struct Identity: Decodable { let guarded: UInt64? }
-        let path = "\(dataDirectory)/node.json"
-        let text = try TextFile.read(path)
-        guard let identity = try? BoundedDecoder().decode(Identity.self, from: text.utf8) else {
-            throw DataDirectoryError.malformed(path).complaint
-        }
-        guard identity.guarded != nil else { return nil }
+    /// a former member, which must not stop it.
+    func guardedFounders(in directory: DataDirectory) -> [NodeID]? {
+        guard directory.isGuarded else { return nil }
         return admission == nil && origin == nil ? members.map(\.id) : []
     }
 }

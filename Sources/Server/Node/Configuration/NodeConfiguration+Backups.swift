@@ -5,7 +5,10 @@ internal import MartletTelemetry
 
 extension NodeConfiguration {
     /// Opens the backup store without contacting it; the wrapping keys are read again for each job.
-    func backupOptions(acceptsTokens: Bool) throws(CLIError) -> BackupJobs.Options {
+    func backupOptions(
+        acceptsTokens: Bool,
+        diskReserveBytes: Int
+    ) throws(CLIError) -> BackupJobs.Options {
         for path in oldBackupKeyFiles {
             _ = try WrappingKey(.file(path), dataDirectory: dataDirectory)
         }
@@ -14,7 +17,7 @@ extension NodeConfiguration {
             oldKeyFiles: oldBackupKeyFiles,
             dataDirectory: dataDirectory
         )
-        let reserve = try backupStore.isShared ? 0 : DiskLayout(self, shardCount: 1).reserveBytes
+        let reserve = backupStore.isShared ? 0 : diskReserveBytes
         return BackupJobs.Options(
             BackupRepository(try backupStore.open()) { [dataDirectory] in
                 guard reserve > 0 else { return .max }

@@ -49,10 +49,6 @@ extension NodeConfiguration {
 
 extension ResourceLimits {
     public static func ofThisProcess() throws(CLIError) -> ResourceLimits {
-        do throws(FileError) {
-            return try read()
-        } catch {
-            throw CLIError(reading: error)
-        }
+        try CLIError.reading { () throws(FileError) in try read() }
     }
 }

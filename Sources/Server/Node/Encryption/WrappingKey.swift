@@ -104,11 +104,8 @@ public struct WrappingKey: Sendable {
 
     private static func check(_ path: String, isOutside directory: String) throws(CLIError) {
         func components(_ path: String) throws(CLIError) -> [Substring] {
-            do throws(FileError) {
-                return try FileSystem.resolve(path).split(separator: "/")
-            } catch {
-                throw CLIError(reading: error)
-            }
+            try CLIError.reading { () throws(FileError) in try FileSystem.resolve(path) }
+                .split(separator: "/")
         }
         guard try components(path).starts(with: components(directory)) else { return }
         throw CLIError(

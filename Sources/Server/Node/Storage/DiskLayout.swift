@@ -56,14 +56,10 @@ extension NodeConfiguration {
     /// The size of the file system that the data directory is on, or will be created on; zero if it has none.
     func fileSystemBytes() throws(CLIError) -> Int {
         do throws(FileError) {
-            var path = try FileSystem.resolve(dataDirectory)
-            while try FileSystem.statusIfReachable(of: path) == nil,
-                let slash = path.utf8.dropLast().lastIndex(of: UInt8(ascii: "/"))
-            {
-                path = String(decoding: path.utf8[...slash], as: UTF8.self)
-            }
-            return try FileSystem.space(at: path).totalBytes
+            return try FileSystem.space(at: FileSystem.nearestExisting(dataDirectory)).totalBytes
         } catch {
+            // Opening the directory fails too, and explains why.
+            if error.isUnreachable { return 0 }
             throw CLIError(reading: error)
         }
     }

@@ -11,6 +11,7 @@ struct NodeStorage: Sendable {
 
     /// Indexed by shard.
     let shards: [RecoveredStorage]
+    let layout: DiskLayout
     let resources: NodeResources
     let watermarks: JournalWatermarks
 
@@ -44,6 +45,7 @@ struct NodeStorage: Sendable {
         return NodeStorage(
             map: ShardMap(directory.shards),
             shards: shards,
+            layout: plan.layout,
             resources: NodeResources(
                 shardCount: count,
                 diskReserveBytes: plan.layout.reserveBytes,
