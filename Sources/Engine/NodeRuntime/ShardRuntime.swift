@@ -119,6 +119,9 @@ public final class ShardRuntime {
     /// Schedules a turn, for a caller that has given the shard work directly.
     public func requestTurn() { turns.requestTurn() }
 
+    /// Updates the shard's clock, so that a caller that runs before the next tick notices a pause.
+    public func noteTime() { shard.noteTime(environment.clock.now) }
+
     /// Runs the turn that the scheduler was asked for.
     public func runTurn() {
         turns.scheduledTurnStarted()

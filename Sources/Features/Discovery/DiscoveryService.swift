@@ -28,8 +28,7 @@ public struct DiscoveryService: Sendable {
                 image.keyspace(named: tenant.qualify(SystemKeyspaceName.services.rawValue)) != nil
             else { return Catalog() }
             dnsQueries.add(for: tenant.id)
-            return await catalogs.first(of: tenant.id, within: Limits.dnsLoadTime) { _ in true }?
-                .view
+            return try? await catalogs.cached(of: tenant.id, within: Limits.dnsLoadTime).view
         }
         dns = DNSServer(zone: zone, holders: holders, metrics: metrics)
     }

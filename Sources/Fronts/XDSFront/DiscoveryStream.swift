@@ -30,6 +30,9 @@ actor DiscoveryStream {
     private var named: ViewSnapshot<Catalog>?
     private var applyCount = 0
 
+    /// The revision of the session's catalogue.
+    private var revision: Int64 = 0
+
     /// Wake the sender and the certificate's renewal.
     private let changes = AsyncStream.makeStream(
         of: Void.self,
@@ -152,6 +155,9 @@ actor DiscoveryStream {
     private func send(to response: GRPCResponse) async throws {
         let identity = caller.identity
         for await _ in changes.stream {
+            let oldest = try await context.catalogs.oldestServableRevision(of: identity.tenant)
+            // The update that ends the catch-up wakes the sender again.
+            guard revision >= oldest else { continue }
             let responses = session.takeResponses()
             guard !responses.isEmpty else { continue }
             try await caller.confirm()
@@ -188,6 +194,7 @@ actor DiscoveryStream {
         let number = applyCount
         let services = await context.hosts.services(of: snapshot.view, tenant: caller.tenantName)
         guard number == applyCount else { return }
+        revision = snapshot.revision
         session.setCatalog(services, revision: snapshot.revision)
         changes.continuation.yield()
     }

@@ -3,7 +3,7 @@ internal import MartletClientCore
 public import MartletController
 internal import MartletGroups
 public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
 public import NIOCore
@@ -70,14 +70,41 @@ public struct LocalNode: Sendable {
     public func servingMetadata(within limit: Duration = .seconds(6)) async -> MetadataImage? {
         let deadline = ContinuousClock.now + limit
         while true {
-            let state = try? await loop.submit { (home().shard.readiness, home().shard.metadata) }
-                .get()
+            let state = try? await loop.submit {
+                let runtime = home()
+                runtime.noteTime()
+                return (runtime.shard.readiness, runtime.shard.metadata)
+            }.get()
             guard let (readiness, image) = state else { return nil }
             if readiness.mayAnswer { return image }
             guard readiness.isPending, ContinuousClock.now < deadline,
                 (try? await Task.sleep(for: .milliseconds(25))) != nil
             else { return nil }
         }
+    }
+
+    /// A number that increases whenever the node or its replica of a keyspace begins or ends a catch-up.
+    ///
+    /// Other keyspaces may increase it too. Nil if the keyspace has no leader to catch up with.
+    public func readinessEpoch(of group: GroupID) async throws -> UInt64? {
+        try Task.checkCancellation()
+        let (epochs, sink) = AsyncStream.makeStream(of: UInt64?.self)
+        loop.execute {
+            let runtime = home()
+            runtime.noteTime()
+            let node = runtime.shard.readiness
+            let homeCount = runtime.shard.engine.readiness.changeCount
+            runtime.node.execute(on: runtime.shard.owner(of: group)) { owner in
+                let shard = owner.shard
+                let isLed =
+                    shard.readiness(of: group).map { $0 == .current || $0.isPending }
+                    ?? (node == .current && shard.leader(of: group) != nil)
+                let epoch = homeCount + shard.engine.readiness.changeCount
+                sink.yield(isLed || node.isPending ? epoch : nil)
+            }
+        }
+        for await epoch in epochs { return epoch }
+        throw CancellationError()
     }
 
     /// Returns a client for a caller that has been authenticated, or for an anonymous one.

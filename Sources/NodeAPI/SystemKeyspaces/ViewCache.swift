@@ -5,6 +5,7 @@ public import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// A node's views of one system keyspace, one for each tenant that has used it lately.
 ///
@@ -17,7 +18,23 @@ public actor ViewCache<View: KeyspaceView> {
         var follower: Task<Void, Never>
         var subscribers: [UInt64: AsyncStream<Snapshot>.Continuation] = [:]
         var wasUsed = true
+        var confirmation: Confirmation?
+        var confirmer: Task<Void, Never>?
     }
+
+    /// The view has reached a revision that the etcd front served in a `LocalNode.readinessEpoch`.
+    private struct Confirmation {
+        let group: GroupID
+        let epoch: UInt64
+        let revision: Int64
+
+        /// When the read began, or the epoch was last found unchanged.
+        var checkedAt: ContinuousClock.Instant
+    }
+
+    /// Spares most reads a message to the keyspace's shard; being cut off takes much longer.
+    private static var epochLifetime: Duration { .milliseconds(50) }
+    private static var pollInterval: Duration { .milliseconds(10) }
 
     /// A view is dropped when it has not been used for one to two of these intervals.
     private static var idleInterval: Duration { .seconds(300) }
@@ -36,8 +53,18 @@ public actor ViewCache<View: KeyspaceView> {
         as identity: Identity,
         from host: String
     ) async throws -> Snapshot {
+        try await read(as: identity, from: host, isSerializable: false)
+    }
+
+    /// A view that is at least as new as a read through the etcd front.
+    private nonisolated func read(
+        as identity: Identity,
+        from host: String,
+        isSerializable: Bool
+    ) async throws -> Snapshot {
+        let request = RangeRequest(key: "\0", serializable: isSerializable, countOnly: true)
         let response: RangeResponse? = try await keyspace.read(as: identity, from: host) {
-            try await $0.call(.range, RangeRequest(key: "\0", countOnly: true))
+            try await $0.call(.range, request)
         }
         guard let revision = response?.header?.revision,
             let group = await keyspace.group(of: identity.tenant)
@@ -52,12 +79,22 @@ public actor ViewCache<View: KeyspaceView> {
     }
 
     /// The view as far as this node has followed it; once it is loaded, this needs no quorum.
-    public nonisolated func cached(of tenant: TenantID) async throws -> Snapshot {
-        if let loaded = await use(tenant) { return loaded }
-        return try await snapshot(of: tenant, in: nil) { _ in true }
+    ///
+    /// Throws a retriable error if the view has not loaded and caught up within `limit`.
+    public nonisolated func cached(
+        of tenant: TenantID,
+        within limit: Duration = .seconds(10)
+    ) async throws -> Snapshot {
+        try await caughtUp(tenant, within: limit).snapshot
     }
 
-    /// The cached view and then the later ones, of which a slow reader gets only the newest.
+    /// Waits like `cached`, and returns the revision below which `updates` only replay what the node missed.
+    public nonisolated func oldestServableRevision(of tenant: TenantID) async throws -> Int64 {
+        let (snapshot, revision) = try await caughtUp(tenant, within: Self.timeout)
+        return min(snapshot.revision, revision)
+    }
+
+    /// The loaded view, which may be old, and then the later ones, of which a slow reader gets only the newest.
     ///
     /// The stream ends when the node stops. A subscriber keeps the view loaded.
     public func updates(of tenant: TenantID) -> AsyncStream<Snapshot> {
@@ -107,14 +144,74 @@ public actor ViewCache<View: KeyspaceView> {
         entries = [:]
         for entry in stopped {
             entry.follower.cancel()
+            entry.confirmer?.cancel()
             for subscriber in entry.subscribers.values { subscriber.finish() }
         }
-        for entry in stopped { await entry.follower.value }
+        for entry in stopped {
+            await entry.follower.value
+            await entry.confirmer?.value
+        }
+    }
+
+    private nonisolated var notCaughtUp: APIError {
+        APIError(.unavailable, "this node has not caught up with \(keyspace.name.rawValue)")
+    }
+
+    private func caughtUp(
+        _ tenant: TenantID,
+        within limit: Duration
+    ) async throws -> (snapshot: Snapshot, revision: Int64) {
+        let start = ContinuousClock.now
+        while !isStopped, ContinuousClock.now < start + limit {
+            if use(tenant) != nil,
+                let revision = try await confirmedRevision(of: tenant, since: start),
+                let snapshot = use(tenant)
+            {
+                return (snapshot, revision)
+            }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+        throw notCaughtUp
+    }
+
+    /// The revision at which the view last caught up: nil while it has yet to, and zero if it cannot.
+    ///
+    /// One serializable read per epoch subjects the view to the etcd front's readiness rule (ADR 86).
+    private func confirmedRevision(
+        of tenant: TenantID,
+        since start: ContinuousClock.Instant
+    ) async throws -> Int64? {
+        let now = ContinuousClock.now
+        if let known = entries[tenant]?.confirmation, start < known.checkedAt + Self.epochLifetime {
+            return known.revision
+        }
+        guard let group = await keyspace.group(of: tenant),
+            let epoch = try await keyspace.node.readinessEpoch(of: group)
+        else { return 0 }
+        guard let entry = entries[tenant] else { return nil }
+        if let known = entry.confirmation, known.group == group, known.epoch >= epoch {
+            entries[tenant]?.confirmation?.checkedAt = now
+            return known.revision
+        }
+        if entry.confirmer == nil {
+            entries[tenant]?.confirmer = Task { await confirm(tenant, in: group, epoch: epoch) }
+        }
+        return nil
+    }
+
+    private func confirm(_ tenant: TenantID, in group: GroupID, epoch: UInt64) async {
+        let start = ContinuousClock.now
+        let reached = try? await read(as: .maintenance(in: tenant), from: "", isSerializable: true)
+        if reached == nil { try? await Task.sleep(for: Self.epochLifetime) }
+        entries[tenant]?.confirmer = nil
+        entries[tenant]?.confirmation = reached.map {
+            Confirmation(group: group, epoch: epoch, revision: $0.revision, checkedAt: start)
+        }
     }
 
     private nonisolated func snapshot(
         of tenant: TenantID,
-        in group: GroupID?,
+        in group: GroupID,
         where condition: @escaping @Sendable (Snapshot) -> Bool
     ) async throws -> Snapshot {
         if let loaded = await use(tenant, expecting: group), condition(loaded) { return loaded }
@@ -124,7 +221,7 @@ public actor ViewCache<View: KeyspaceView> {
         try Task.checkCancellation()
         // A watch does not report a keyspace whose contents an import has replaced.
         await reload(tenant)
-        throw APIError(.unavailable, "this node has not caught up with \(keyspace.name.rawValue)")
+        throw notCaughtUp
     }
 
     /// Starts to follow the keyspace if needed, at once if it turns out to be a new one.

@@ -7,6 +7,7 @@ import shlex
 import signal
 import socket
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 
@@ -140,6 +141,40 @@ def test_dig_resolves_published_services(api, node):
     assert dig(node, "shop.acme", "A", "+edns=1", "+noednsnegotiation").status == "BADVERS"
     metrics = Samples(node.get("/metrics")[1])
     assert metrics.sum("martlet_dns_responses_total", transport="udp", code="REFUSED") == 1
+
+
+@pytest.mark.long
+def test_dns_waits_for_a_catch_up_but_not_for_a_quorum(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False)
+    account = with_dns(cluster).create_tenant("acme")
+    api, (*others, node) = AdminAPI.of(account), cluster.nodes
+
+    def publish(address):
+        wait_until(lambda: register(api, "shop", "a", address), "a registration", ignore=APIError)
+
+    publish("10.0.0.1")
+    api.put("services/shop/policy", {"dns": True})
+    wait_until(lambda: dig(node, "shop.acme").answer, "the view")
+    client = account.etcd(others[0], "__martlet_services")
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        # A shorter pause is ordinary replication lag.
+        time.sleep(4)
+        publish("10.0.0.2")
+        for _ in range(200):
+            client.put(b"backlog", bytes(100_000))
+        publish("10.0.0.3")
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    found = wait_until(lambda: (found := dig(node, "shop.acme")).status != "SERVFAIL" and found, "an answer")
+    assert found.answer == [("A", "10.0.0.3")]
+
+    for other in others:
+        other.kill()
+    deadline = time.monotonic() + 6
+    while time.monotonic() < deadline:
+        assert dig(node, "shop.acme").answer == found.answer
+        time.sleep(0.1)
 
 
 def test_large_answers_move_to_tcp(api, node):
