@@ -91,7 +91,8 @@ public enum UnsupportedBrokerSettings {
             [
                 "offsets.topic.*", "offsets.commit.*", "offsets.load.*", "transaction.state.*",
                 "group.coordinator.*", "share.coordinator.*", "group.share.max.groups",
-            ], "coordinators need no set-up; they have three replicas and no internal topics"
+            ],
+            "coordinators need no set-up; they have three replicas, or up to seven with control.voters=7, and no internal topics"
         ),
         (["transaction.partition.verification.enable"], "transactional writes are always verified"),
         (

@@ -22,6 +22,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [(4, 3), (6, 5), (7, 7), (9, 7)])
+    func internalGroupsFollowARaisedLimit(nodes: Int, replicas: Int) {
+        var cluster = PlacedCluster(String(repeating: "-", count: nodes))
+        cluster.set(ControlVoters.setting, "7")
+        cluster.apply(.coordinatorsFounded)
+        #expect(Set(cluster.image.coordinators.map(\.replicas.count)) == [replicas])
+        let automatic = [PlacementPolicy.replicasSetting: PlacementPolicy.automaticReplicas]
+        let topics = [SystemTopic.audit, "orders"]
+        for name in topics { cluster.createTopic(1, name: name, automatic) }
+        for (limit, expected) in [(5, 3), (7, replicas)] {
+            cluster.set(ControlVoters.setting, "\(limit)")
+            cluster.settle()
+            #expect(Set(cluster.image.coordinators.map(\.replicas.count)) == [expected])
+            let counts = topics.map { cluster.image.topic(named: $0)?.partitions[0].replicas.count }
+            #expect(counts == [expected, 3])
+        }
+    }
+
     @Test func keyspacesStayOnEveryMemberUpToTheLimit() {
         var cluster = PlacedCluster("---")
         cluster.set(ControlVoters.setting, "7")

@@ -12,6 +12,8 @@ public enum ControlVoters {
 
 extension MetadataImage {
     /// The most control voters, and the replica count of a placed keyspace that names none.
+    ///
+    /// Above its default, it also applies to the coordinators and the system topics.
     public var controlVoterLimit: Int {
         let value = clusterSettings.first { $0.name == ControlVoters.setting }?.value
         return value.flatMap { Int($0) } == ControlVoters.countMax

@@ -66,12 +66,14 @@ final class GroupRule {
         clusterSize: Int,
         voterLimit: Int
     ) -> Int {
-        switch requested {
+        let followsVoters =
+            kind == .keyspace || kind == .coordinator && voterLimit > ControlVoters.countDefault
+        return switch requested {
         // A Raft group of two survives no failure, whereas a Kafka partition with two replicas survives one.
         case 2?: nodeCount >= 3 ? 3 : 2
         case let count?: count
-        case nil where kind == .keyspace && nodeCount >= voterLimit: voterLimit
-        case nil where kind == .keyspace && nodeCount >= ControlVoters.countDefault:
+        case nil where followsVoters && nodeCount >= voterLimit: voterLimit
+        case nil where followsVoters && nodeCount >= ControlVoters.countDefault:
             ControlVoters.countDefault
         case nil: max(1, min(Limits.defaultReplicas, clusterSize))
         }
@@ -137,7 +139,8 @@ struct RuleCache {
         case .partition:
             for topic in image.topics {
                 let policy = topic.policy
-                let shared = rule(kind, policy)
+                // System topics have the default replica count of coordinators.
+                let shared = rule(SystemTopic.isReserved(topic.name) ? .coordinator : kind, policy)
                 for group in topic.partitions {
                     let own = group.assignedCount.map { rule(kind, policy, assignedCount: $0) }
                     body(group, own ?? shared, nil)

@@ -50,7 +50,7 @@ extension ClusterSetting {
         defaultValue: "\(ControlVoters.countDefault)",
         documentation:
             "The most members that vote in the control group, and in each keyspace without a "
-            + "replica count of its own.",
+            + "replica count of its own. With 7, coordinators have as many replicas.",
         objection: TopicSettingDefinition.oneOf(
             "\(ControlVoters.countDefault)",
             "\(ControlVoters.countMax)"
