@@ -12,13 +12,15 @@ RUN --mount=type=cache,target=/src/.build-release,sharing=locked \
 
 FROM debian:bookworm-slim
 # OpenShift runs the image as an arbitrary user in group 0.
+# A new volume for MARTLET_MARKER_FILE inherits its folder's mode, and must work with any --user.
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 martlet \
     && useradd --uid 10001 --gid 10001 --no-log-init --home-dir /var/lib/martlet martlet \
-    && install -d -o 10001 -g 0 -m 770 /var/lib/martlet
+    && install -d -o 10001 -g 0 -m 770 /var/lib/martlet \
+    && install -d -m 1777 /var/lib/martlet-marker
 COPY --from=build /src/bin/martlet /usr/local/bin/martlet
 COPY --from=build /src/bin/martlet.debug /usr/lib/debug/martlet.debug
 COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES

@@ -14,6 +14,8 @@ x-node: &node
     MARTLET_ETCD: 0.0.0.0:2379
     MARTLET_HTTP: 0.0.0.0:8080
     MARTLET_KAFKA: 0.0.0.0:9092
+    # On a second volume, so that nodes that have lost their data found no second cluster.
+    MARTLET_MARKER_FILE: /var/lib/martlet-marker/started
     MARTLET_PEER: 0.0.0.0:2380
   healthcheck:
     # The image has no curl.
@@ -44,7 +46,7 @@ services:
       --listener protocol=etcd,name=external,address=0.0.0.0:12379,advertise=127.0.0.1:12379
       --listener protocol=kafka,name=external,address=0.0.0.0:19092,advertise=127.0.0.1:19092
     ports: ["127.0.0.1:12379:12379", "127.0.0.1:19092:19092", "127.0.0.1:18080:8080"]
-    volumes: ["n1:/var/lib/martlet"]
+    volumes: ["n1:/var/lib/martlet", "n1-marker:/var/lib/martlet-marker"]
 
   n2:
     <<: *node
@@ -53,7 +55,7 @@ services:
       --listener protocol=etcd,name=external,address=0.0.0.0:22379,advertise=127.0.0.1:22379
       --listener protocol=kafka,name=external,address=0.0.0.0:19093,advertise=127.0.0.1:19093
     ports: ["127.0.0.1:22379:22379", "127.0.0.1:19093:19093", "127.0.0.1:18081:8080"]
-    volumes: ["n2:/var/lib/martlet"]
+    volumes: ["n2:/var/lib/martlet", "n2-marker:/var/lib/martlet-marker"]
 
   n3:
     <<: *node
@@ -62,9 +64,12 @@ services:
       --listener protocol=etcd,name=external,address=0.0.0.0:32379,advertise=127.0.0.1:32379
       --listener protocol=kafka,name=external,address=0.0.0.0:19094,advertise=127.0.0.1:19094
     ports: ["127.0.0.1:32379:32379", "127.0.0.1:19094:19094", "127.0.0.1:18082:8080"]
-    volumes: ["n3:/var/lib/martlet"]
+    volumes: ["n3:/var/lib/martlet", "n3-marker:/var/lib/martlet-marker"]
 
 volumes:
   n1:
   n2:
   n3:
+  n1-marker:
+  n2-marker:
+  n3-marker:

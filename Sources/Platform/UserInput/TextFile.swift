@@ -43,6 +43,14 @@ public enum TextFile {
         try status(of: path) != nil
     }
 
+    /// Whether the path leads into the directory, after symbolic links; neither needs to exist.
+    public static func isPath(_ path: String, inside directory: String) throws(CLIError) -> Bool {
+        try CLIError.reading { () throws(FileError) in
+            try FileSystem.resolve(path).split(separator: "/")
+                .starts(with: FileSystem.resolve(directory).split(separator: "/"))
+        }
+    }
+
     /// Decodes UTF-8, or UTF-16 with a byte order mark, as Notepad and PowerShell write it.
     public static func decode(_ bytes: [UInt8]) -> String {
         if bytes.starts(with: [0xef, 0xbb, 0xbf]) {

@@ -21,6 +21,7 @@ from harness.network import Network
 DOCKERFILE = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
 FINAL_STAGE = [line.split(maxsplit=1) for line in DOCKERFILE.split("\nFROM ")[-1].splitlines()[1:] if line]
 IMAGE = dict(FINAL_STAGE)
+MARKER_FOLDER = re.search(r"install -d -m 1777 (\S+)", DOCKERFILE)[1]
 SUBNET = "192.0.2"
 
 
@@ -47,7 +48,7 @@ class Engine(ExitStack):
         entries = {"localhost": "127.0.0.1"} | self.addresses
         self.hosts.write_text("".join(f"{address} {name}\n" for name, address in entries.items()))
         self.host = self.enter_context(Network(folder / "host.log"))
-        self.nodes = {}
+        self.nodes, self.roots = {}, {}
 
     def start_bridge(self):
         bridge = f"link add hub type bridge\naddress add {SUBNET}.1/24 dev hub\nlink set hub up\n"
@@ -85,6 +86,8 @@ class Engine(ExitStack):
         uid, gid = map(int, IMAGE["USER"].split(":"))
         assert uid != 0 and gid != 0
         root.make_state_directory(IMAGE["VOLUME"], uid, gid)
+        root.make_state_directory(MARKER_FOLDER, uid, gid)
+        self.roots[name] = root
         command = root.command(json.loads(IMAGE["ENTRYPOINT"]) + arguments, uid, gid, IMAGE["WORKDIR"])
         network = self.attach(name, ports)
         node = Process(network.command(*command), self.folder / f"{name}.log", environment)
@@ -129,12 +132,13 @@ def documented_addresses(protocol):
 def start_services(engine, services):
     networks = {}
     for name, service in services.items():
-        assert [volume["target"] for volume in service["volumes"]] == [IMAGE["VOLUME"]]
+        assert [volume["target"] for volume in service["volumes"]] == [IMAGE["VOLUME"], MARKER_FOLDER]
         assert {port["host_ip"] for port in service["ports"]} == {"127.0.0.1"}
         ports = [(port["published"], port["target"]) for port in service["ports"]]
         networks[name] = engine.start(name, ports, service["command"], service["environment"])
     for name, service in services.items():
         engine.wait_for(name, networks[name], *service["healthcheck"]["test"][1:])
+        assert (engine.roots[name] / f"{MARKER_FOLDER}/started").exists()
     # As with `docker compose exec`, the client sees the server's variables.
     variables = [f"{name}={value}" for name, value in services["n1"]["environment"].items()]
     engine.wait_for("n1", networks["n1"], "env", *variables, MARTLET, "cluster", "status")

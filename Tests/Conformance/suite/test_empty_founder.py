@@ -223,7 +223,8 @@ def test_the_marker_file_keeps_an_empty_directory_from_founding(make_cluster, tm
     assert re.search(f"has run before\ncause: {marker} .*\nfix: +mount", node.log), node.log
     assert not node.data.exists()
 
-    for path, text in ((node.data / "started", "inside the data directory"), (marker / "x", "cannot use")):
+    inside = node.data.parent / "elsewhere" / ".." / node.data.name / "started"
+    for path, text in ((inside, "inside the data directory"), (marker / "x", "cannot use")):
         done = run(*node.command[:-1], path, check=False)
         assert (done.returncode != 0, text in done.stderr) == (True, True), done.stderr
     marker.unlink()

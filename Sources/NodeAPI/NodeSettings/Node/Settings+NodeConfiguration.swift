@@ -84,9 +84,7 @@ extension Settings {
     private func markerFile(outside directory: String) throws(CLIError) -> String? {
         guard let value = nonEmpty(.markerFile) else { return nil }
         let file = try path(value)
-        guard file.hasPrefix("/") == directory.hasPrefix("/"),
-            file.split(separator: "/").starts(with: directory.split(separator: "/"))
-        else { return file }
+        guard try TextFile.isPath(file, inside: directory) else { return file }
         throw CLIError(
             failure: "\(value.label) is inside the data directory \(directory)",
             cause: "it would be lost together with the data",

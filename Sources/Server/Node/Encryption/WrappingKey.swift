@@ -1,6 +1,5 @@
 internal import FoundationEssentials
 public import MartletEncryption
-internal import MartletFiles
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
 
@@ -103,11 +102,7 @@ public struct WrappingKey: Sendable {
     }
 
     private static func check(_ path: String, isOutside directory: String) throws(CLIError) {
-        func components(_ path: String) throws(CLIError) -> [Substring] {
-            try CLIError.reading { () throws(FileError) in try FileSystem.resolve(path) }
-                .split(separator: "/")
-        }
-        guard try components(path).starts(with: components(directory)) else { return }
+        guard try TextFile.isPath(path, inside: directory) else { return }
         throw CLIError(
             failure: "the key file \(path) is inside the data directory",
             cause: "anyone with a copy of the directory could decrypt it",
