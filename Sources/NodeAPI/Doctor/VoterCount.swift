@@ -14,11 +14,12 @@ public struct VoterCount: Sendable, Equatable {
     /// that the quorum is lost.
     public init(voting: [UInt64], down: [UInt64], health: DescribeHealthResponse?) {
         let up = voting.filter { !down.contains($0) }
-        let missing = health?.unhealthy.first { $0.group == GroupID.control.number }?.missing ?? []
-        let able = up.count { !missing.contains($0) }
+        let groups = [GroupID.control.number, GroupID.defaultKeyspace.number]
+        let unhealthy = (health?.unhealthy ?? []).filter { groups.contains($0.group) }
+        let able = unhealthy.map { group in up.count { !group.missing.contains($0) } }.min()
         let quorum = voting.count / 2 + 1
         voters = voting.count
-        spare = min(up.count - quorum, max(0, able - quorum))
+        spare = min(up.count - quorum, max(0, (able ?? up.count) - quorum))
     }
 
     public init(_ members: [Member], down: [UInt64], health: DescribeHealthResponse?) {

@@ -61,6 +61,33 @@ import Testing
         #expect(try client.call(.memberList, MemberListRequest()).status == .ok)
     }
 
+    @Test func aStartWithoutAQuorumEndsOnceTheKeyspacesHaveRejoined() throws {
+        let node = Node(isAlone: false, isStarting: true, shardCount: 1)
+        func status() -> Int? {
+            var status: Int?
+            let request = ProbeRequest(method: "GET", target: "/readyz?exclude=linearizable_read")
+            node.home.probe(request) { status = $0.status }
+            return status
+        }
+        node.assumeComplete()
+        node.pass(milliseconds: 20_000)
+        #expect(node.shard.readiness == .cutOff)
+        #expect(status() == 200)
+
+        node.hear(leader: NodeID(0x5eee), of: .control)
+        node.hear(leader: NodeID(0x5eee))
+        node.shard.engine.readiness.didCatchUp(try #require(node.shard.engine.replicas[.control]))
+        node.pass(milliseconds: 100)
+        #expect(node.shard.readiness == .current)
+        #expect(status() == 503)
+        // This is what fails the probe when only a keyspace other than `default` lags.
+        #expect(!node.home.context.gate.hasNodeStarted)
+
+        node.assumeCaughtUp()
+        node.pass(milliseconds: 100)
+        #expect(status() == 200)
+    }
+
     @Test func probesFailUntilTheReplicaAnswers() throws {
         let node = try laggingNode(shardCount: 1)
         let client = try TestClient(node)

@@ -45,7 +45,11 @@ extension Cluster {
                 )
                 if list.members.contains(where: \.isStandby) {
                     let down = rows.filter { !$0.isHealthy }.map(\.member.id)
-                    let count = VoterCount(list.members, down: down, health: try? await client.health())
+                    let count = VoterCount(
+                        list.members,
+                        down: down,
+                        health: try? await client.health()
+                    )
                     Output.note(count.summary(among: rows.count))
                 }
                 for node in nodes where node.isRemoved && node.replicas > 0 {
