@@ -8,6 +8,8 @@ internal import MartletModel
 //
 // The newest valid snapshot is current. Data after it is either a torn write or a corrupt snapshot.
 // Only the journal's mark, which names the last durable snapshot, can distinguish them.
+//
+// A redundant snapshot fills two slots in a row, so the same rule finds it if either is corrupt.
 
 /// A file that holds successive snapshots of one group in fixed-size slots.
 struct SlottedFile {
@@ -22,7 +24,7 @@ struct SlottedFile {
         guard let slotBytes = snapshot.slotBytes else { return nil }
         path = snapshot.target
         self.slotBytes = slotBytes
-        end = snapshot.start + slotBytes
+        end = (snapshot.position + slotBytes - 1) / slotBytes * slotBytes
     }
 
     func hasSlot(for byteCount: Int) -> Bool {

@@ -93,15 +93,19 @@ public final class SnapshotStore<Storage: Disk> {
 
     /// Starts a snapshot; `metadata` must fit `Limits.metadataBytesMax` and appears in its
     /// descriptor.
+    ///
+    /// A snapshot that `isRedundant` is stored twice if it fits a slot.
     public func begin(
         group: GroupID,
         index: LogIndex,
         term: Term,
-        metadata: ByteSlice
+        metadata: ByteSlice,
+        isRedundant: Bool = false
     ) -> SnapshotWriter<Storage> {
         SnapshotWriter(
             self,
-            SnapshotHead(group: group, index: index, term: term, metadata: metadata)
+            SnapshotHead(group: group, index: index, term: term, metadata: metadata),
+            isRedundant: isRedundant
         )
     }
 

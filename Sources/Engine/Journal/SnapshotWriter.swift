@@ -8,6 +8,7 @@ internal import MartletModel
 public final class SnapshotWriter<Storage: Disk> {
     private let store: SnapshotStore<Storage>
     private let head: SnapshotHead
+    private let isRedundant: Bool
     private var chunkCount: UInt64 = 0
     private var checksums = CRC32C()
 
@@ -15,12 +16,13 @@ public final class SnapshotWriter<Storage: Disk> {
     private var gathered: [ByteSlice] = []
     private var gatheredBytes = 0
 
-    /// The output file, or nil while everything is still buffered.
+    /// The output file, or nil while everything is still buffered and after publication.
     private var file: UnfinishedSnapshot?
 
-    init(_ store: SnapshotStore<Storage>, _ head: SnapshotHead) {
+    init(_ store: SnapshotStore<Storage>, _ head: SnapshotHead, isRedundant: Bool) {
         self.store = store
         self.head = head
+        self.isRedundant = isRedundant
         gather([head.encoded])
     }
 
@@ -78,11 +80,28 @@ public final class SnapshotWriter<Storage: Disk> {
         for writer in small {
             writer.file = try store.slot(for: writer.gatheredBytes, of: writer.head)
         }
+        let copies = small.filter { $0.isRedundant }.map { (writer: $0, slices: $0.gathered) }
         for writer in writers { try writer.writeGathered() }
         // Avoid key paths: those into a generic class are instantiated at run time for each
         // element.
+        let descriptors = writers.compactMap { $0.descriptor }
+        // Only a file's last slot may be torn, or the scrubber would report a crash as corruption.
+        let appended = copies.compactMap { $0.writer.file }.filter { !$0.isFirst }.map { $0.id }
+        if !appended.isEmpty {
+            try store.attempt { (disk) throws(DiskError) in try disk.sync(appended, []) }
+        }
+        for (writer, slices) in copies { try writer.writeCopy(slices) }
         try store.publish(writers.compactMap { $0.file })
-        return writers.compactMap { $0.descriptor }
+        for writer in writers { writer.file = nil }
+        return descriptors
+    }
+
+    /// Repeats the snapshot in the next slot, if its file has slots.
+    private func writeCopy(_ slices: [ByteSlice]) throws(StorageError) {
+        guard var file, let slotBytes = file.slotBytes else { return }
+        file.position = file.start + slotBytes
+        try store.write(slices, to: &file)
+        self.file = file
     }
 
     private var descriptor: SnapshotDescriptor? {
@@ -100,6 +119,7 @@ public final class SnapshotWriter<Storage: Disk> {
         }
     }
 
+    /// Discards the snapshot, unless it has been published.
     public func abandon() {
         if let file { store.discard(file) }
         file = nil

@@ -122,6 +122,19 @@ import Testing
         #expect(restored.keyCount == 60)
     }
 
+    @Test(arguments: [20, 4_096 + 20])
+    func anOnlyReplicaStartsWithACorruptByteInItsSnapshot(position: Int) throws {
+        let thread = SnapshotThread(try store("groups"))
+        _ = thread.run(.save(group, mark(5), .partition(PartitionReplica())))
+        let file = folder.appending(path: try #require(try store("groups").latest(of: group)).path)
+        var bytes = try Data(contentsOf: file)
+        try #require(position < bytes.count)
+        bytes[position] ^= 1
+        try bytes.write(to: file)
+        let found = try Recovery.snapshots(of: [], in: store("groups"), hasPeers: false)
+        #expect(found.loaded.map(\.mark) == [mark(5)])
+    }
+
     @Test func leasesBeyondOneChunkGoIntoFurtherOnes() throws {
         let count = Int64(Limits.snapshotLeasesPerChunk) + 10
         var keyspace = Keyspace()

@@ -17,13 +17,15 @@ import Testing
     private func save(
         _ index: UInt64,
         _ chunk: ByteSlice = "state",
+        isRedundant: Bool = false,
         in store: SnapshotStore<MemoryDisk>
     ) throws -> SnapshotDescriptor {
         let writer = store.begin(
             group: group,
             index: LogIndex(index),
             term: Term(2),
-            metadata: "who votes"
+            metadata: "who votes",
+            isRedundant: isRedundant
         )
         do {
             try writer.append(chunk)
@@ -71,6 +73,40 @@ import Testing
             disk.restore(newest.path, whole)
         }
         #expect(try open().latest(of: group) == newest)
+    }
+
+    /// The snapshot starts a file, is appended to it, fills it, or starts the next.
+    @Test(arguments: [1, 2, 16, 17] as [UInt64])
+    func aRedundantSnapshotSurvivesAnyCorruptByte(count: UInt64) throws {
+        let store = try open()
+        for index in 1..<count { try save(index, isRedundant: true, in: store) }
+        let saved = try save(count, "newest", isRedundant: true, in: store)
+        let scrubber = Scrubber(store)
+        scrubber.begin([])
+        #expect(scrubber.advance(byteCount: 1 << 20).finding == nil)
+        #expect(disk.files.count == 1)
+        disk.crash()
+        let whole = try #require(disk.files[saved.path]).bytes
+        for end in [whole.count - 4_096, whole.count] {
+            for position in end - saved.byteCount..<end {
+                disk.flip(saved.path, at: position)
+                let again = try open()
+                #expect(try again.snapshots(of: group).first?.get().index == saved.index)
+                #expect(try contents(again) == ["newest"], "byte \(position)")
+                disk.restore(saved.path, whole)
+            }
+        }
+    }
+
+    /// The caller abandons its writers if the cleanup after a save fails.
+    @Test func abandoningAPublishedSnapshotKeepsIt() throws {
+        let store = try open()
+        try save(9, in: store)
+        let writer = store.begin(group: group, index: LogIndex(10), term: Term(2), metadata: "")
+        let saved = try writer.finish()
+        writer.abandon()
+        #expect(store.torn.isEmpty)
+        #expect(try store.latest(of: group) == saved)
     }
 
     @Test func whoStartsOnATornFileBeginsAnotherAndThatOneGoes() throws {

@@ -23,7 +23,8 @@ public enum Restoration {
             group: group,
             index: LogIndex(1),
             term: Term(1),
-            metadata: configuration.encoded
+            metadata: configuration.encoded,
+            isRedundant: voters.count == 1
         )
         do throws(StorageError) {
             try SnapshotCodec.save(.keyspace(keyspace), to: writer)

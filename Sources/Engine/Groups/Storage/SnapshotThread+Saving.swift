@@ -109,7 +109,8 @@ extension SnapshotThread {
                     group: save.group,
                     index: save.mark.index,
                     term: save.mark.term,
-                    metadata: save.mark.configuration.encoded
+                    metadata: save.mark.configuration.encoded,
+                    isRedundant: save.mark.configuration.voters.count == 1
                 )
                 writers.append(writer)
                 try SnapshotCodec.save(save.source, to: writer)
