@@ -52,13 +52,18 @@ struct FolderPath: Sendable {
         }
         let parent = try createRoot(parentPath)
         try checked { () throws(FileError) in
-            try FileSystem.createDirectory(path, permissions: 0o770)
+            if try FileSystem.createDirectory(path, permissions: 0o770),
+                let last = path.utf8.split(separator: UInt8(ascii: "/")).last
+            {
+                // Not by its path, which the parent's owner could meanwhile make a symbolic link.
+                let name = String(decoding: last, as: UTF8.self)
+                try parent.openEntry(name, .directory).inheritOwner(from: parent)
+            }
             try parent.sync()
         }
         guard let folder = try OpenFile.folder(at: path) else {
             throw ObjectStoreError(.misconfigured, "\(path) is a dangling symbolic link")
         }
-        try checked { () throws(FileError) in try folder.inheritOwner(from: parent) }
         return folder
     }
 
