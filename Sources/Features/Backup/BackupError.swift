@@ -18,6 +18,14 @@ public struct BackupError: Error, Codable, Sendable, Equatable, CustomStringConv
         fix: "start it again; a restore continues with --skip-existing"
     )
 
+    static func manifestMissing(_ id: String) -> BackupError {
+        BackupError(
+            failure: "the manifest of backup \(id) is missing",
+            cause: "\(BackupRepository.indexKey) lists the backup, but only its data was found",
+            fix: "check the store's mounts; if the backup is gone: martlet backup delete \(id)"
+        )
+    }
+
     static func damaged(_ id: String, _ cause: String) -> BackupError {
         BackupError(
             failure: "backup \(id) is damaged",

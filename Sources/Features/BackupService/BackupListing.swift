@@ -43,10 +43,10 @@ public struct BackupListing: Encodable, Sendable {
     /// Reads the manifests of up to `limit` backups whose IDs are below `cursor`.
     public init(_ jobs: BackupJobs, cursor: String?, limit: Int) async throws {
         let (repository, owner) = (jobs.options.repository, try await jobs.owner())
-        let all = try await repository.ids().sorted(by: >)
+        let all = try await repository.recordedIDs().sorted(by: >)
         let rest = all.drop { id in cursor.map { id >= $0 } ?? false }
         let ids = Array(rest.prefix(limit))
-        let (readable, unreadable) = try await repository.summaries(of: ids)
+        let (readable, unreadable) = try await repository.summaries(of: ids, reportsMissing: true)
         let intact = readable.map { Item(id: $0.id, details: Details($0, seenBy: owner)) }
         let damaged = unreadable.map { Item(id: $0.id, error: $0.error) }
         items = (intact + damaged).sorted { $0.id > $1.id }

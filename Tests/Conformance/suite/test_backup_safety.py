@@ -260,7 +260,7 @@ def test_the_first_index_protects_backups_whose_manifests_are_hidden(make_cluste
     (store / "backups/manifests").rename(tmp_path / "away")
     rewrap = offline(store, "rewrap", "--encryption-key-file", key, "--new-key-file", key)
     assert rewrap.returncode == 1
-    assert "has no backups" in rewrap.stderr
+    assert "but no manifest" in rewrap.stderr
     new = [create(node)["id"] for _ in range(2)]
     node.stop()
     assert "is missing" in offline(store, "delete", new[0], "--yes").stderr
@@ -275,8 +275,13 @@ def test_backups_without_any_manifest_are_not_taken_for_interrupted_ones(tmp_pat
     for chunk in chunks:
         chunk.parent.mkdir(parents=True)
         chunk.write_text("uploaded")
-    assert "delete backups/data/ from the store" in offline(tmp_path, "delete", names[0], "--yes").stderr
+    assert "has no manifest" in offline(tmp_path, "delete", names[0], "--yes").stderr
     assert all(chunk.exists() for chunk in chunks)
+    assert f"{names[1]} is missing" in offline(tmp_path, "list").stderr
+    assert offline(tmp_path, "delete", names[1], "--yes").returncode == 0
+    assert not any(chunk.exists() for chunk in chunks)
+    (key := tmp_path / "key").write_text(os.urandom(32).hex())
+    assert offline(tmp_path, "rewrap", "--encryption-key-file", key, "--new-key-file", key).returncode == 0
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

@@ -290,3 +290,10 @@ def test_rewrap_and_release_refuse_a_store_without_its_manifests(make_cluster, s
         assert result.returncode == 1
         assert problem in result.stderr
         inventory.write_text("damaged")
+    tier(cluster.start(), "events", [b"second"], 2)
+    cluster.nodes[0].stop()
+    assert inventory.read_bytes() == b"damaged"
+    # A rollback's history can be released even if no other has a manifest.
+    for folder in list(store.glob("tiered/*/manifests/*/*")):
+        folder.rename(f"{folder}.before-rollback")
+    command(store, "release", f"{history}.before-rollback", "--yes")

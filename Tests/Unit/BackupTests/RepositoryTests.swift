@@ -142,6 +142,9 @@ import Testing
         let lost = try await backUp(["old"], at: 1)
         store[BackupRepository.manifests + lost.id] = nil
         #expect(try await repository.expectedIDs() == [lost.id])
+        let ids = try await repository.recordedIDs()
+        let listing = try await repository.summaries(of: ids, reportsMissing: true)
+        #expect(listing.unreadable.map { $0.error } == [.manifestMissing(lost.id)])
         await #expect(throws: BackupError.self) { try await repository.delete([]) }
         await #expect(throws: BackupError.self) { try await repository.discardUploads(of: lost.id) }
         #expect(dataKeys.count == 2)
@@ -159,12 +162,26 @@ import Testing
         #expect(try await repository.index()?.catalogs == [added.id: added.catalog])
     }
 
-    @Test func aDamagedIndexStopsTheCollectionUntilTheNextBackup() async throws {
+    @Test func aDamagedIndexStopsTheCollectionUntilItIsDeleted() async throws {
         let first = try await backUp(["old"], at: 1)
         store[BackupRepository.indexKey] = "damaged"
-        await #expect(throws: BackupError.self) { try await repository.delete([]) }
         let second = try await backUp(["new"], at: 2)
+        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        store[BackupRepository.indexKey] = nil
+        try await repository.delete([])
         #expect(try await repository.index()?.catalogs.keys.sorted() == [first.id, second.id])
+    }
+
+    @Test func interruptedFirstBackupsAreFreedOnceEachIsDeleted() async throws {
+        #expect(try await repository.expectedIDs() == [])
+        for id in ["1-a", "2-b", "3-c"] { store["\(BackupRepository.data)\(id)/1"] = "uploaded" }
+        await #expect(throws: BackupError.self) { try await repository.expectedIDs() }
+        await #expect(throws: BackupError.self) { try await repository.discardUploads(of: "1-a") }
+        #expect(try await repository.recordedIDs() == ["2-b", "3-c"])
+        await #expect(throws: BackupError.self) { try await repository.delete(["2-b"]) }
+        #expect(dataKeys.count == 3)
+        try await repository.delete(["3-c"])
+        #expect(dataKeys == [])
     }
 
     @Test func anIndexOfFormatOneIsRead() {

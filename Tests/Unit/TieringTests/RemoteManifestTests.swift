@@ -61,6 +61,27 @@ struct RemoteManifestTests {
         }
     }
 
+    @Test func onlyALaterManifestOfItsHistoryReplacesAnAbsentOne() {
+        func name(_ history: String, _ generation: UInt64) -> ManifestName {
+            ManifestName(
+                group: GroupID(20),
+                history: history,
+                generation: generation,
+                logStart: 0,
+                revision: 1,
+                isSealed: false
+            )
+        }
+        let rollback = "own" + ManifestName.rollbackSuffix
+        let histories = ["own", "former", rollback]
+        func absences(among generation: UInt64) -> [ManifestName.Absence] {
+            let existing = histories.map { name($0, generation) } + [name("other", 9)]
+            return histories.map { name($0, 2).absence(among: existing, currentHistory: "own") }
+        }
+        #expect(absences(among: 3) == [.replaced, .replaced, .missingUnlessReleased])
+        #expect(absences(among: 1) == [.missing, .missingUnlessReleased, .missingUnlessReleased])
+    }
+
     @Test func anUnsealedManifestRevealsNoSegmentKey() throws {
         let stored = try StoredManifest(manifest.encoded(key: nil, salt: "salt"))
         let opened = try stored.open(secret: nil)

@@ -29,13 +29,8 @@ extension BackupCommand {
                 let old = try BackupKeyWrapper(sources.old)
                 let new = try BackupKeyWrapper(sources.new ?? sources.old)
                 let selected = ids.isEmpty ? try await repository.expectedIDs() : ids
-                // Success tells the operator to discard the old key.
-                guard !selected.isEmpty else {
-                    throw CommandFailure(
-                        failure: "nothing was rewrapped",
-                        cause: "\(repository.location) has no backups",
-                        fix: "check the store's name and mounts"
-                    )
+                if selected.isEmpty {
+                    Output.note("\(repository.location) has no backups; check its name and mounts")
                 }
                 for id in selected {
                     do {

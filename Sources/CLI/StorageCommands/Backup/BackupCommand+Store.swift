@@ -39,7 +39,7 @@ extension BackupCommand {
                 return try await http.withClient { show(try await $0.backups()) }
             }
             let (summaries, unreadable) = try await store.withBackups {
-                try await $0.summaries(of: $0.ids())
+                try await $0.summaries(of: $0.recordedIDs(), reportsMissing: true)
             }
             let header = [
                 "ID", "CREATED", "CLUSTER", "KIND", "KEY", "KEYSPACES", "TOPICS", "BYTES", "NEW",

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletModel
 import MartletObjectStorage
 import MartletTiering
 
@@ -19,7 +20,7 @@ struct ManifestListing {
     let recordedHistories: Set<String>
 
     /// The keys of recorded manifests that are gone without having been replaced or released.
-    let missing: [String]
+    private(set) var missing: [String] = []
 
     /// The keys of the inventories that cannot be decoded.
     let damagedInventories: [String]
@@ -44,14 +45,6 @@ struct ManifestListing {
         recordedHistories = Set(recorded.map(\.history))
         self.inventories = inventories
         damagedInventories = damaged
-        let listed = Set(objects.compactMap { keys.manifestName($0.key) }.map(Self.series))
-        var missing: [String] = []
-        for name in recorded where !listed.contains(Self.series(of: name)) {
-            if try await store.head(keys.releaseMarker(of: name.history)) == nil {
-                missing.append(keys.key(of: name))
-            }
-        }
-        self.missing = missing
         var saved: [String: Int64] = [:]
         if try await store.head(timesKey) != nil {
             for line in try await store.get(timesKey).text.split(separator: "\n") {
@@ -66,10 +59,18 @@ struct ManifestListing {
                 Entry(key: object.key, name: $0, writtenAt: time)
             }
         }
+        let existing = Dictionary(grouping: entries.map(\.name), by: \.group)
+        let current = latestHistory
+        for name in recorded where unlisted.contains(keys.key(of: name)) {
+            switch name.absence(among: existing[name.group] ?? [], currentHistory: current) {
+            case .replaced: continue
+            case .missing: break
+            case .missingUnlessReleased:
+                if try await store.head(keys.releaseMarker(of: name.history)) != nil { continue }
+            }
+            missing.append(keys.key(of: name))
+        }
     }
-
-    /// The same for a manifest and for those that replace it.
-    private static func series(of name: ManifestName) -> String { "\(name.group)/\(name.history)" }
 
     private static func readInventories(
         _ keys: RemoteKeys,
@@ -99,8 +100,8 @@ struct ManifestListing {
 
     /// Whether another history is known to have followed this one.
     func isFormer(_ history: String) -> Bool {
-        guard let latest = latestHistory, latest != history else { return false }
         if history.hasSuffix(ManifestName.rollbackSuffix) { return true }
+        guard let latest = latestHistory, latest != history else { return false }
         if entries.contains(where: { $0.name.history == history }) { return true }
         // A leader records its own manifest last, after those of the histories before it.
         return !inventories.contains { names in

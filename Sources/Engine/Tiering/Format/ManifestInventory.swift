@@ -45,6 +45,32 @@ public struct ManifestInventory: Sendable, Equatable {
     }
 }
 
+extension ManifestName {
+    /// What it means that a manifest of an inventory does not exist.
+    public enum Absence: Sendable {
+        /// Its history has a later manifest.
+        case replaced
+
+        /// It belongs to the current history, which cannot be released.
+        case missing
+
+        /// It is missing unless its history has a release marker.
+        case missingUnlessReleased
+    }
+
+    /// Judges this manifest's absence by the manifests that exist.
+    public func absence(among existing: [ManifestName], currentHistory: String?) -> Absence {
+        let hasSuccessor = existing.contains { (other: ManifestName) -> Bool in
+            guard other.group == group, other.history == history else { return false }
+            return (other.generation, other.logStart, other.revision)
+                >= (generation, logStart, revision)
+        }
+        // Each rollback adds a manifest to its history, and replaces none.
+        if hasSuccessor, !history.hasSuffix(Self.rollbackSuffix) { return .replaced }
+        return history == currentHistory ? .missing : .missingUnlessReleased
+    }
+}
+
 extension RemoteKeys {
     public var inventories: String { "tiered/\(namespace)/inventories/" }
 

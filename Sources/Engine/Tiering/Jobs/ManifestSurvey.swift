@@ -12,7 +12,7 @@ struct ManifestSurvey {
     /// The inventory's manifests of other histories that have vanished without being released.
     var missing: [ManifestName] = []
 
-    /// The inventory's manifests of this history that are gone, usually because they were replaced.
+    /// The inventory's manifests of this history that are gone without having been replaced.
     var vanished: [ManifestName] = []
 
     /// Whether the inventory cannot be decoded, so that `missing` may be incomplete.
@@ -72,6 +72,8 @@ struct ManifestSurvey {
     /// Writes an inventory of the other histories' manifests and of `added`, which must exist.
     func record(_ added: [ManifestName], _ context: TieringContext, then done: @escaping Then<Void>)
     {
+        // A replacement would let sweeps resume without the manifests that it named.
+        guard !isInventoryDamaged else { return done(.success(())) }
         let (key, inventory) = (
             keys.inventory(of: group), ManifestInventory(foreign + missing + added)
         )
@@ -99,17 +101,16 @@ struct ManifestSurvey {
             guard manifest == nil else {
                 return done(.failure(.unavailable("a listing omits \(key), which exists")))
             }
-            guard name.history != history else {
+            let existing = objects.compactMap { keys.manifestName($0.key) }
+            switch name.absence(among: existing, currentHistory: history) {
+            case .replaced: check(rest, context, then: done)
+            case .missing:
                 var survey = self
                 survey.vanished.append(name)
-                return survey.check(rest, context, then: done)
+                survey.check(rest, context, then: done)
+            case .missingUnlessReleased:
+                context.head(keys.releaseMarker(of: name.history), then: released)
             }
-            // Each rollback adds a manifest to its history, and replaces none.
-            let isReplaced =
-                !name.history.hasSuffix(ManifestName.rollbackSuffix)
-                && foreign.contains { $0.history == name.history }
-            guard !isReplaced else { return check(rest, context, then: done) }
-            context.head(keys.releaseMarker(of: name.history), then: released)
         }
         context.head(key, then: found)
     }

@@ -30,7 +30,7 @@ extension BackupRepository {
     public func discardUploads(of id: String) async throws -> Int? {
         guard BackupSummary.isValidID(id) else { return 0 }
         return try await withLease(isRequired: false) { lease in
-            var collector = ChunkCollector(self, under: lease)
+            var collector = ChunkCollector(self, under: lease, interrupted: id)
             let freed = try await collector.run { name, _ in name.hasPrefix(id + "/") }
             // Only a directory keeps parts of a chunk, and a bucket may deny the listing.
             if freed != nil {

@@ -8,20 +8,34 @@ extension BackupRepository {
     }
 
     /// Like `ids()`, with the backups that must exist although their manifests are not found.
+    public func recordedIDs() async throws -> [String] {
+        try await recordedIDs(in: readableIndex()).sorted()
+    }
+
+    /// Like `recordedIDs()`, but throws `BackupError` if the store may have further backups.
     ///
     /// It also lists the data, and so finds backups that neither the index nor the listing has.
     public func expectedIDs() async throws -> [String] {
-        let index = try await index()
-        var expected = Set(try await ids(including: index))
+        var expected = try await recordedIDs(in: index())
         var folders: Set<String> = []
         try await store.forEachObject(prefix: Self.data) { folders.insert(Self.uploader(of: $0)) }
         for id in folders.subtracting(expected) where try await hasManifest(id) {
             expected.insert(id)
         }
-        for (id, catalog) in index?.catalogs ?? [:] where !expected.contains(id) {
-            if try await store.head(Self.data + catalog) != nil { expected.insert(id) }
+        guard expected.isEmpty, !folders.isEmpty else { return expected.sorted() }
+        throw BackupError(
+            failure: "cannot tell which backups \(location) must have",
+            cause: "it has objects in \(Self.data), but no manifest",
+            fix: "check the store's mounts; for an interrupted backup: martlet backup delete ID"
+        )
+    }
+
+    private func recordedIDs(in index: BackupIndex?) async throws -> Set<String> {
+        var recorded = Set(try await ids(including: index))
+        for (id, catalog) in index?.catalogs ?? [:] where !recorded.contains(id) {
+            if try await store.head(Self.data + catalog) != nil { recorded.insert(id) }
         }
-        return expected.sorted()
+        return recorded
     }
 
     /// Whether the backup was finished and has not been deleted, even if its manifest is missing.
@@ -69,13 +83,19 @@ extension BackupRepository {
         throw BackupError(
             failure: "cannot tell which backups \(location) must have",
             cause: "\(Self.indexKey) is damaged",
-            fix: "take a backup, which writes it again, or delete that object"
+            fix: "check that 'martlet backup list' shows every backup, then delete that object"
         )
     }
 
     /// Adds a backup whose manifest has been written, and any others that the index lacks.
     func addToIndex(_ summary: BackupSummary) async throws {
-        let known = try await readableIndex()
+        let known: BackupIndex?
+        do {
+            known = try await index()
+        } catch is BackupError {
+            // A replacement would let collections resume without the backups that it named.
+            return
+        }
         let others = try await ids(including: known).filter {
             $0 != summary.id && known?.catalogs[$0] == nil
         }
@@ -89,7 +109,7 @@ extension BackupRepository {
     }
 
     /// The name of one object of each backup that has data, which stands in for its catalog.
-    private func objectOfEachFolder() async throws -> [String: String] {
+    func objectOfEachFolder() async throws -> [String: String] {
         var names: [String: String] = [:]
         try await store.forEachObject(prefix: Self.data) { object in
             let name = String(object.key.dropFirst(Self.data.count))
@@ -100,7 +120,7 @@ extension BackupRepository {
 
     /// Reads the index directly before it is written, which makes a lost update unlikely.
     func updateIndex(_ change: (inout BackupIndex) -> Void) async throws {
-        let old = try await readableIndex() ?? BackupIndex()
+        let old = try await index() ?? BackupIndex()
         var new = old
         change(&new)
         if new != old { try await store.put(Self.indexKey, new.encoded) }

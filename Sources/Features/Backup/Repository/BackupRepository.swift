@@ -43,14 +43,19 @@ public struct BackupRepository: Sendable {
     }
 
     /// The summaries of the backups with these IDs, oldest first, and those that cannot be read.
+    ///
+    /// A backup of the index without a manifest is left out, or is unreadable if `reportsMissing`.
     public func summaries(
-        of ids: [String]
+        of ids: [String],
+        reportsMissing: Bool = false
     ) async throws -> (readable: [BackupSummary], unreadable: [(id: String, error: BackupError)]) {
         var (readable, unreadable) = ([BackupSummary](), [(id: String, error: BackupError)]())
         for id in ids {
             do {
                 if let manifest = try await manifestIfPresent(id) {
                     readable.append(manifest.summary)
+                } else if reportsMissing, try await contains(id) {
+                    unreadable.append((id, .manifestMissing(id)))
                 }
             } catch let error as BackupError {
                 unreadable.append((id, error))

@@ -15,6 +15,9 @@ struct ChunkCollector {
     /// The backups that the caller has deleted.
     private let deleted: Set<String>
 
+    /// The backup that the caller knows to be unfinished.
+    private let interrupted: String?
+
     /// The backups whose manifests have been read.
     private var found = BackupIndex()
 
@@ -26,10 +29,16 @@ struct ChunkCollector {
 
     private var store: any ObjectStore { repository.store }
 
-    init(_ repository: BackupRepository, under lease: BackupLease, deleted: Set<String> = []) {
+    init(
+        _ repository: BackupRepository,
+        under lease: BackupLease,
+        deleted: Set<String> = [],
+        interrupted: String? = nil
+    ) {
         self.repository = repository
         self.lease = lease
         self.deleted = deleted
+        self.interrupted = interrupted
     }
 
     /// Deletes the unused objects that `isDue` selects.
@@ -72,12 +81,7 @@ struct ChunkCollector {
         for id in folders.sorted() where found.catalogs[id] == nil { _ = try await read(id) }
         guard let index else {
             guard found.catalogs.isEmpty, deleted.isEmpty, folders.count > 1 else { return true }
-            throw BackupError(
-                failure: "no space was freed, because \(repository.location) has no manifest",
-                cause: "it has the data of \(folders.count) backups, and no index",
-                fix: "check the store's mounts; if none of them was finished, delete "
-                    + "\(BackupRepository.data) from the store"
-            )
+            throw try await indexFolders(count: folders.count)
         }
         for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
         where found.catalogs[id] == nil && !deleted.contains(id) {
@@ -88,13 +92,30 @@ struct ChunkCollector {
                 continue
             }
             guard try await repository.index()?.catalogs[id] != nil else { return false }
-            throw BackupError(
-                failure: "no space was freed, because the manifest of backup \(id) is missing",
-                cause: "\(BackupRepository.indexKey) lists it, and its data is still there",
-                fix: "check the store's mounts; if the backup is gone: martlet backup delete \(id)"
-            )
+            var error = BackupError.manifestMissing(id)
+            error.failure = "no space was freed, because " + error.failure
+            throw error
         }
         return true
+    }
+
+    /// Indexes the folders of a store without manifests, so that they can be given up one by one.
+    ///
+    /// - Returns: The error that tells the operator to do so.
+    private func indexFolders(count: Int) async throws -> BackupError {
+        let others = try await repository.objectOfEachFolder().filter { $0.key != interrupted }
+        var remedy = "run 'martlet backup delete' for each that 'martlet backup list' reports"
+        do {
+            try await repository.updateIndex { $0.catalogs.merge(others) { known, _ in known } }
+        } catch {
+            // The store may be full.
+            remedy = "delete \(BackupRepository.data) from the store"
+        }
+        return BackupError(
+            failure: "no space was freed, because \(repository.location) has no manifest",
+            cause: "it has the data of \(count) backups, which may share it",
+            fix: "check the store's mounts; if none of them was finished, \(remedy)"
+        )
     }
 
     /// Marks a backup's objects as used; returns false if it has no manifest.
