@@ -1,8 +1,9 @@
-"""Fails the first, second, ... nth file system call of each operation of a real node.
+"""Fails each distinct file system call of each operation of a real node in turn.
 
 The operation may fail. After a clean restart, everything that was acknowledged and every backup that
 was not being deleted must be whole. The default run takes a sample of the calls, which $FILE_FAULTS_SEED
-chooses; the long tests take all.
+chooses; the long tests take all, or the share $FILE_FAULTS_FRACTION. The tests are independent, so
+`--dist worksteal` can spread them over workers.
 """
 
 import contextlib
@@ -11,9 +12,13 @@ import os
 import random
 import re
 import shutil
+import subprocess
 import time
+import warnings
+from collections import defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import partial
 
 import grpc
 import pytest
@@ -23,11 +28,13 @@ from kafka.protocol.consumer import FetchRequest
 from harness import MARTLET, ROOT, EtcdClient, RawKafka, create_topic, find_paths, produce, run, wait_until
 from harness.file_faults import FileFaults
 from harness.raw_produce import produce_once
+from harness.system import environment
 from harness.tiering import TIERED, local_start
 
 ERRORS = ("EIO", "ESTALE", "ENOSPC", "EMFILE")
 HARMLESS = ("EINTR", "short")
 SEED = os.environ.get("FILE_FAULTS_SEED", "1")
+FRACTION = float(os.environ.get("FILE_FAULTS_FRACTION", "1"))
 
 # How long an operation may take to finish after a fault, before the node is restarted regardless.
 GRACE_SECONDS = 1.5
@@ -37,6 +44,12 @@ SCHEDULE = ["--backup-interval", "1s", "--backup-keep", "1"]
 def large(number):
     """A value that stays in the journal's files, to which a segment then refers."""
     return b"%04d" % number * 75_000
+
+
+def fingerprint(folder):
+    """Differs once anything below `folder` has been written, but not in a copy by `cp -a`."""
+    statuses = {path.relative_to(folder): path.stat() for path in find_paths(folder, "*")}
+    return {path: status.st_mtime_ns for path, status in statuses.items()}
 
 
 @dataclass
@@ -88,18 +101,25 @@ class Site:
 
     def reset(self):
         self.node.kill()
-        shutil.rmtree(self.state)
-        run("cp", "-a", self.saved, self.state)
+        for name in filter(self.has_changed, ("data", "store")):
+            run("rm", "-rf", self.state / name)
+            run("cp", "-a", self.saved / name, self.state / name)
         self.node.process.log_path.write_text("")
         self.expected, self.key = deepcopy(self.initial), self.state / "old.key"
         self.faults.forget()
 
-    def start(self, *flags):
-        """Returns whether the node became ready; it may stop instead only after a fault."""
+    def has_changed(self, folder):
+        return fingerprint(self.state / folder) != fingerprint(self.saved / folder)
+
+    def launch(self, *flags):
         self.node.env = self.faults.env | {"MARTLET_SHARDS": "1"}
         self.node.flags = ["--admin-api", "anonymous", "--record-memory-bytes", "8MiB", *flags]
         self.node.flags += ["--object-store", self.store, "--encryption-key-file", self.key]
         self.node.start(wait=False)
+
+    def start(self, *flags):
+        """Returns whether the node became ready; it may stop instead only after a fault."""
+        self.launch(*flags)
 
         def has_settled():
             return not self.node.is_running or self.node.get("/readyz")[0] == 200
@@ -124,17 +144,32 @@ class Site:
                 return True
             return condition()
 
-        wait_until(is_over, what, 120, ignore=OSError)
+        wait_until(is_over, what, 120, ignore=OSError, interval=0.03)
 
-    def command(self, *words):
+    def command(self, *words, needs_node=False):
         """Runs `martlet` under the faults. Returns its output, or None if a fault has made it fail."""
-        done = run(MARTLET, *words, env=self.faults.env, check=False)
-        assert done.returncode == 0 or (self.may_fail and done.returncode > 0), done.stderr
-        return done.stdout if done.returncode == 0 else None
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        with subprocess.Popen([MARTLET, *words], env=environment(self.faults.env), **pipes) as process:
+
+            def has_ended():
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    return process.communicate(timeout=0.2)
+                # It would retry until its timeout.
+                if needs_node and not self.node.is_running:
+                    raise ConnectionError("the node has stopped")
+                return None
+
+            try:
+                output, errors = wait_until(has_ended, f"martlet {words[0]}", 120, interval=0)
+            finally:
+                process.kill()
+        assert process.returncode == 0 or (self.may_fail and process.returncode > 0), errors
+        return output if process.returncode == 0 else None
 
     def ask(self, *words):
         endpoint = self.node.kafka if words[0] == "topic" else self.node.http
-        return self.command(*words, "--endpoints", endpoint, "--timeout", "5" if self.is_armed else "60")
+        timeout = "5" if self.is_armed else "60"
+        return self.command(*words, "--endpoints", endpoint, "--timeout", timeout, needs_node=True)
 
     def offline(self, *words):
         return self.command("backup", *words, "--object-store", self.store)
@@ -177,7 +212,7 @@ class Site:
 
     def read_topics(self):
         config = {"group.id": "check", "enable.partition.eof": True, "fetch.wait.max.ms": 10}
-        config |= {"enable.auto.commit": False, "check.crcs": True}
+        config |= {"enable.auto.commit": False, "check.crcs": True, "fetch.queue.backoff.ms": 10}
         values = {topic: [] for topic in self.expected.topics}
         unread, deadline = set(values), time.monotonic() + 60
         with contextlib.closing(Consumer(self.cluster.kafka_config(config))) as consumer:
@@ -193,10 +228,21 @@ class Site:
         return values
 
     def check(self):
-        """Restarts the node without faults, and compares it with what is expected."""
+        """Compares whatever has changed on disk with what is expected."""
         code = self.node.process.poll()
         assert code is None or code >= 0 or code == -9, f"the node crashed:\n{self.node.log}"
         self.node.kill()
+        is_as_saved = (self.expected.keys, self.expected.topics) == (self.initial.keys, self.initial.topics)
+        if not is_as_saved or self.key.name != "old.key" or self.has_changed("data"):
+            self.check_after_a_restart()
+            self.node.kill()
+        if self.expected.backups != self.initial.backups or self.store_differs():
+            listed = {each["id"] for each in json.loads(self.offline("list", "-o", "json"))}
+            assert listed >= set(self.expected.backups)
+            for backup in listed:
+                self.verify(backup)
+
+    def check_after_a_restart(self):
         self.node.process.log_path.write_text("")
         self.start()
         with EtcdClient(self.node.etcd) as client:
@@ -210,11 +256,6 @@ class Site:
             is_whole = values[: len(wanted)] == wanted and len(values) <= len(wanted) + 1
             assert is_whole, f"{topic} has {len(values)} records, expected {len(wanted)}"
         self.put(b"after")
-        if self.saved.exists() and self.store_differs():
-            listed = {each["id"] for each in json.loads(self.offline("list", "-o", "json"))}
-            assert listed >= set(self.expected.backups)
-            for backup in listed:
-                self.verify(backup)
         assert not re.search("corrupt|damaged", self.node.log), self.node.log
 
     def store_differs(self):
@@ -350,6 +391,7 @@ OPERATIONS = [
     first_start, start, flush, compaction, deletion, retention, key_rotation, tiering, backup,
     backup_deletion, backup_expiry, restore,
 ]  # fmt: skip
+SAMPLE = random.Random(SEED).sample(OPERATIONS, 4)
 
 
 def attempt(site, operation, arm):
@@ -382,7 +424,7 @@ def site(make_module_cluster):
     return site
 
 
-@pytest.mark.parametrize("operation", OPERATIONS)
+@pytest.mark.parametrize("operation", SAMPLE)
 def test_a_sample_of_calls(site, operation):
     """Interrupted calls and short transfers must change nothing; that run also counts the calls."""
     rng = random.Random(f"{SEED} {operation.__name__}")
@@ -392,17 +434,64 @@ def test_a_sample_of_calls(site, operation):
     attempt(site, operation, lambda plan: plan.fail_call(number, *ERRORS))
 
 
+def distinct_calls(site, trace, repeats):
+    """Yields the first call of each origin, with its number among that origin's calls.
+
+    With `repeats`, also the last one, the first on each file of the node, and the one that begins each
+    request to the store. Those requests run on a thread pool, so the stack does not tell them apart.
+    """
+    origins, store = defaultdict(list), str(site.store.resolve())
+    for call in trace:
+        origins[call.origin].append(call)
+    for calls in origins.values():
+        first, numbers = calls[0], {1}
+        if first.call == "close":
+            # Its result is ignored, whatever the error.
+            numbers = {1} if repeats else set()
+        elif repeats:
+            paths = [call.path for call in calls]
+            numbers.add(len(calls))
+            if not first.path.startswith(store):
+                numbers.update(paths.index(path) + 1 for path in set(paths))
+            elif first.call in ("open", "open64"):
+                numbers.update(range(1, len(calls)))
+        yield from ((number, calls[number - 1]) for number in sorted(numbers))
+
+
 @pytest.mark.long
 @pytest.mark.timeout(0)  # Each attempt has its own limits.
-@pytest.mark.parametrize("fault", ["EIO", "ESTALE", "ENOSPC", "EMFILE", "short"])
+@pytest.mark.parametrize("fault", ERRORS)
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_every_call(site, operation, fault):
     """A handle that has gone stale stays so, which also reaches the code that tries a call twice."""
-    persistent = fault == "ESTALE"
-    calls = attempt(site, operation, lambda plan: plan.count([fault]))
-    assert calls > 0
-    for number in range(1, calls + 1):
-        attempt(site, operation, lambda plan, n=number: plan.fail_call(n, fault, persistent=persistent))
+
+    def fail(number, call, plan):
+        plan.fail_call(number, fault, persistent=fault == "ESTALE", origin=call.origin)
+
+    def is_reached(number, call):
+        attempt(site, operation, partial(fail, number, call))
+        return bool(site.faults.injected)
+
+    attempt(site, operation, lambda plan: plan.trace(fault))
+    assert (trace := site.faults.injected)
+    distinct = list(distinct_calls(site, trace, repeats=fault == "EIO"))
+    seed = f"{SEED} {operation.__name__} {fault}"
+    chosen = [(n, c) for n, c in distinct if random.Random(f"{seed} {c.origin} {n}").random() < FRACTION]
+    print(f"{len(trace)} calls, {len(distinct)} distinct, {len(chosen)} chosen")
+    # Background work differs from run to run, so a call that does not come gets a second chance.
+    missed = [target for target in chosen if not any(is_reached(*target) for _ in range(2))]
+    if missed:
+        warnings.warn(f"{len(missed)} of {len(chosen)} calls did not recur: {missed[:5]}", stacklevel=1)
+    assert len(missed) <= max(5, len(chosen) // 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_every_call_may_be_short_or_interrupted(site, operation):
+    """These fail nothing, so one run can give them to all calls."""
+    for faults, rate in ((["short"], 1), (HARMLESS, 0.8)):
+        attempt(site, operation, partial(FileFaults.fail_at_random, seed=1, rate=rate, faults=faults))
+        assert site.faults.injected
 
 
 def every_call(faults, action):
@@ -456,7 +545,7 @@ def test_a_node_without_peers_notices_that_its_journal_is_gone(site):
     for path in find_paths(site.node.data, "journal-*"):
         path.unlink()
     kept = set(find_paths(site.node.data, "records-*") + find_paths(site.node.data, "segments/*.log"))
-    site.node.start(wait=False)
+    site.launch()
     assert site.node.process.wait(60) == 3
     assert "shard-0/journal does not match" in site.node.log
     assert all(path.exists() for path in kept)

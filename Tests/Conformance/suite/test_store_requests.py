@@ -230,7 +230,8 @@ CASES = [
     for operation, servers in OPERATIONS.items()
     for server in servers
 ]
-SAMPLE = [CASES[index] for index in sorted(random.Random(SEED).sample(range(len(CASES)), 4))]
+# An expiry waits for several scheduled backups, and its schedule would slow the tests after it.
+SAMPLE = random.Random(SEED).sample([case for case in CASES if Site.expiry not in case.values], 2)
 
 
 @pytest.fixture(scope="module")
@@ -257,6 +258,7 @@ def test_a_sample_of_faults(site, operation, server):
     site.attempt(operation, server, Plan(fault, choose.randint(1, max(count, 1))))
 
 
+@pytest.mark.long
 def test_nothing_is_lost_after_a_restart(site):
     site.check_after_a_restart()
 
@@ -275,7 +277,7 @@ def test_every_fault(site, operation, server):
 
 
 @pytest.mark.parametrize("has_index", [True, pytest.param(False, marks=pytest.mark.long)])
-@pytest.mark.parametrize("kept", [0, 1], ids=["empty", "short"])
+@pytest.mark.parametrize("kept", [pytest.param(0, marks=pytest.mark.long), 1], ids=["empty", "short"])
 def test_a_store_whose_listings_are_all_wrong_keeps_its_backups(site, kept, has_index):
     fault = listing_of(lambda total: kept)
     operation = Site.deletion if has_index else Site.deletion_without_an_index

@@ -3,11 +3,13 @@
 // the process runs. Each injected fault is appended to $FILE_FAULTS_LOG.
 #define _GNU_SOURCE
 #undef _FORTIFY_SOURCE
+#include <ctype.h>
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -39,9 +41,9 @@ enum {
 
 // Calls that can have one of `faults` are counted from 1. Those from `first` to `last` fail, each with
 // a probability of `rate` in a million. If `persistent`, the same call on the same path then keeps failing;
-// `broken` is its hash.
+// `broken` is its hash. If `origin` is set, only its calls count. If `traces`, calls that pass are logged too.
 static volatile struct {
-    uint64_t faults, first, last, rate, seed, calls, persistent, broken;
+    uint64_t faults, first, last, rate, seed, calls, persistent, broken, origin, traces;
 } *plan;
 
 static const char *roots, *log_path;
@@ -92,9 +94,47 @@ static uint64_t hash(uint64_t value, const char *text) {
     return value;
 }
 
-static void record(uint64_t number, const char *fault, const char *call, const char *path) {
+// Hashes the distinct return addresses on the stack, relative to their binaries. It follows the frame
+// pointers, which SwiftPM keeps, until one leaves the stack, as the tagged one of an async function does.
+static uint64_t hash_callers(uint64_t value) {
+    static __thread char *stack_end;
+    if (!stack_end) {
+        pthread_attr_t attributes;
+        void *start;
+        size_t size;
+        if (pthread_getattr_np(pthread_self(), &attributes)) abort();
+        pthread_attr_getstack(&attributes, &start, &size);
+        pthread_attr_destroy(&attributes);
+        stack_end = (char *)start + size;
+    }
+    enum { CALLERS_MAX = 64 };
+    void *seen[CALLERS_MAX], **frame = __builtin_frame_address(0);
+    struct dl_find_object binary;
+    for (int count = 0; count < CALLERS_MAX && _dl_find_object(frame[1], &binary) == 0;) {
+        int index = 0;
+        while (index < count && seen[index] != frame[1]) index++;
+        if (index == count) {
+            seen[count++] = frame[1];
+            value = mix(value + ((char *)frame[1] - (char *)binary.dlfo_map_start));
+        }
+        void **next = frame[0];
+        if (next <= frame || next > (void **)stack_end - 2) break;
+        frame = next;
+    }
+    return value;
+}
+
+// Identifies a call across runs: by its name, its callers, and its path without numbers and random IDs.
+static uint64_t origin_of(const char *call, const char *path) {
+    uint64_t value = hash(1, call);
+    for (const unsigned char *next = (const unsigned char *)path; *next; next++)
+        if (!isxdigit(*next)) value = mix(value + *next);
+    return hash_callers(value);
+}
+
+static void record(uint64_t number, uint64_t origin, const char *fault, const char *call, const char *path) {
     char line[PATH_MAX + 100];
-    int length = snprintf(line, sizeof line, "%lu %s %s %s\n", number, fault, call, path);
+    int length = snprintf(line, sizeof line, "%lu %lu %s %s %s\n", number, origin, fault, call, path);
     int file = syscall(SYS_openat, AT_FDCWD, log_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
     syscall(SYS_write, file, line, length);
     syscall(SYS_close, file);
@@ -109,7 +149,11 @@ static int inject(const char *call, int possible, int at, const char *path) {
     resolve(at, path, whole, sizeof whole);
     errno = saved;
     if (!is_below_a_root(whole)) return 0;
-    uint64_t number = __atomic_add_fetch(&plan->calls, 1, __ATOMIC_SEQ_CST);
+    uint64_t origin = plan->origin || plan->traces ? origin_of(call, whole) : 0;
+    int counts = !plan->origin || origin == plan->origin;
+    uint64_t number = counts ? __atomic_add_fetch(&plan->calls, 1, __ATOMIC_SEQ_CST) : 0;
+    if (plan->traces) record(number, origin, "none", call, whole);
+    errno = saved;
     uint64_t random = mix(mix(plan->seed) + number * 0x9e3779b97f4a7c15);
     uint64_t identity = plan->persistent ? hash(hash(1, call), whole) : 0;
     int is_chosen = number >= plan->first && number <= plan->last && random % 1000000 < plan->rate;
@@ -117,7 +161,7 @@ static int inject(const char *call, int possible, int at, const char *path) {
     plan->broken = identity;
     for (int skip = mix(random) % __builtin_popcount(faults); skip > 0; skip--) faults &= faults - 1;
     int index = __builtin_ctz(faults);
-    record(number, names[index], call, whole);
+    record(number, origin, names[index], call, whole);
     errno = codes[index] ? codes[index] : saved;
     return 1 << index;
 }

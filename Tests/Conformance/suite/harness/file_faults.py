@@ -29,13 +29,14 @@ _MILLION, _NEVER = 1_000_000, 2**64 - 1
 
 class Injection(NamedTuple):
     number: int
+    origin: int  # The same for calls with the same stack on the same kind of path.
     fault: str
     call: str
     path: str
 
 
 class _Plan(ctypes.Structure):
-    _names = ("faults", "first", "last", "rate", "seed", "calls", "persistent", "broken")
+    _names = ("faults", "first", "last", "rate", "seed", "calls", "persistent", "broken", "origin", "traces")
     _fields_ = [(name, ctypes.c_uint64) for name in _names]
 
 
@@ -60,16 +61,16 @@ class FileFaults:
             "FILE_FAULTS_ROOTS": ":".join(str(Path(root).resolve()) for root in roots),
         }
 
-    def count(self, faults=FAULTS):
-        """Fail nothing, but count in `calls` those that could have one of `faults`."""
-        self._begin(faults, first=_NEVER)
+    def trace(self, *faults):
+        """Fail nothing, but list in `injected`, with the fault "none", the calls that could have one."""
+        self._begin(faults, first=_NEVER, traces=True)
 
-    def fail_call(self, number, *faults, persistent=False):
-        """Fail the `number`th call from now on that can have one of `faults`.
+    def fail_call(self, number, *faults, persistent=False, origin=0):
+        """Fail the `number`th call from now on that can have one of `faults`, and has `origin` if given.
 
         If `persistent`, the same call on the same path keeps failing, which defeats retries.
         """
-        self._begin(faults, first=number, last=number, persistent=persistent)
+        self._begin(faults, first=number, last=number, persistent=persistent, origin=origin)
 
     def fail_at_random(self, seed, rate, faults=FAULTS):
         """Fail each call with the probability `rate`, with one of the `faults` that it can have."""
@@ -78,11 +79,11 @@ class FileFaults:
     def stop(self):
         self._plan.faults = 0
 
-    def _begin(self, faults, first=1, last=_NEVER, rate=1, seed=0, persistent=False):
+    def _begin(self, faults, first=1, last=_NEVER, rate=1, seed=0, persistent=False, origin=0, traces=False):
         self.stop()
         plan = self._plan
         plan.first, plan.last, plan.rate, plan.seed, plan.calls = first, last, round(rate * _MILLION), seed, 0
-        plan.persistent, plan.broken = persistent, 0
+        plan.persistent, plan.broken, plan.origin, plan.traces = persistent, 0, origin, traces
         plan.faults = sum(1 << FAULTS.index(fault) for fault in set(faults))
 
     @property
@@ -93,8 +94,8 @@ class FileFaults:
     @property
     def injected(self):
         """Every fault since the last `forget`, oldest first."""
-        rows = (line.split(" ", 3) for line in self._log.read_text(errors="replace").splitlines())
-        return [Injection(int(number), *rest) for number, *rest in rows]
+        rows = (line.split(" ", 4) for line in self._log.read_text(errors="replace").split("\n")[:-1])
+        return [Injection(int(number), int(origin), *rest) for number, origin, *rest in rows]
 
     def forget(self):
         self._log.write_bytes(b"")
