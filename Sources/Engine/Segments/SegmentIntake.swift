@@ -1,7 +1,7 @@
 public import MartletBytes
 public import MartletEnvironment
 public import MartletModel
-internal import MartletStreams
+public import MartletStreams
 
 /// Receives the segments of a partition that this replica lacks from a peer.
 ///
@@ -13,6 +13,7 @@ public final class SegmentIntake<Storage: Disk> {
     private let wanted: SegmentManifest
     private let held: SegmentManifest
     private let origin: Origin
+    private let partitions: (wanted: Partition, held: Partition)?
 
     /// How far the local segments can be trusted.
     public enum Origin: Sendable {
@@ -43,13 +44,17 @@ public final class SegmentIntake<Storage: Disk> {
 
     /// Starts a transfer of the peer's manifest `wanted`, trusting the local files listed in
     /// `held`.
+    ///
+    /// `partitions` are the states that go with the manifests. They matter only if `wanted` has missing
+    /// segments, for the records that are not flushed and for the outcomes of transactions.
     public init(
         on disk: Storage,
         in directory: String,
         of group: GroupID,
         wanted: SegmentManifest,
         held: SegmentManifest,
-        origin: Origin = .snapshot
+        origin: Origin = .snapshot,
+        partitions: (wanted: Partition, held: Partition)? = nil
     ) throws(StorageError) {
         let segments = Segments(
             on: disk,
@@ -61,6 +66,7 @@ public final class SegmentIntake<Storage: Disk> {
         self.wanted = wanted
         self.held = held
         self.origin = origin
+        self.partitions = partitions
         compaction = wanted.compaction
         nextEdition = try segments.nextEdition()
         try passHeld()
@@ -175,25 +181,15 @@ public final class SegmentIntake<Storage: Disk> {
 
     /// Keeps this replica's records of a range that the peer lacks; they may be the only copy.
     private func fill(_ missing: SegmentState) throws(StorageError) -> [SegmentState] {
-        let reader = SegmentReader(on: segments.disk, segments.files, held)
         var copies: [RecordCopy] = []
-        var next = max(missing.baseOffset, held.segments.first?.baseOffset ?? missing.endOffset)
+        var next = max(missing.baseOffset, held.segments.first?.baseOffset ?? .zero)
         while next < missing.endOffset {
-            switch try reader.copy(
-                of: next..<missing.endOffset,
-                bytesMax: Limits.bytesScannedAtOnce
-            )
-            {
+            switch try heldCopy(of: next..<missing.endOffset) {
             case .copy(let found):
-                let copy = RecordCopy(
-                    offsets: found.offsets,
-                    batches: found.batches,
-                    compaction: origin == .discovery ? nil : found.compaction
-                )
-                if let joined = copy.compaction(afterJoining: wanted.compaction) {
-                    copies.append(copy)
-                    compaction.end = min(compaction.end, joined.end)
-                }
+                // The verdict can differ on either side of these offsets.
+                copies += found.split(at: wanted.compaction.tombstonesEnd)
+                    .flatMap { $0.split(at: found.outcomes?.stableEnd ?? .zero) }
+                    .compactMap(admit)
                 next = found.offsets.upperBound
             case .absent(let end): next = end
             case .unknown:
@@ -210,6 +206,32 @@ public final class SegmentIntake<Storage: Disk> {
             SegmentRepair(missing, copies: copies, allowsMissing: true)
         )
         return try rebuild.run()
+    }
+
+    private func heldCopy(of offsets: Range<Offset>) throws(StorageError) -> CopyAnswer {
+        let reader = SegmentReader(on: segments.disk, segments.files, held)
+        let bytesMax = Limits.bytesScannedAtOnce
+        let flushed = try reader.copy(of: offsets, bytesMax: bytesMax)
+        guard let partition = partitions?.held else { return flushed }
+        let answer =
+            offsets.lowerBound < held.endOffset ?? .zero
+            ? flushed : partition.copy(of: offsets, bytesMax: bytesMax, compaction: held.compaction)
+        return answer.withOutcomes(in: partition)
+    }
+
+    /// Returns what to keep of a local copy; nil if it could bring back deleted or aborted records.
+    private func admit(_ found: RecordCopy) -> RecordCopy? {
+        var copy = found
+        if origin == .discovery { copy.compaction = nil }
+        let unlimited = Compaction(end: Offset(.max), tombstonesEnd: Offset(.max))
+        let target = partitions?.wanted.compaction ?? unlimited
+        switch copy.verdict(joining: wanted.compaction, target: target) {
+        case .usable: break
+        case .needsAnotherCompaction(let start): compaction.end = min(compaction.end, start)
+        case .notYet, .needsEarlierRecords: return nil
+        }
+        if let partitions { copy.removeAborts(forgottenBy: partitions.wanted) }
+        return copy
     }
 
     private func openFile(of state: SegmentState) throws(StorageError) -> FileID {

@@ -54,7 +54,7 @@ import Testing
     @Test func aCopyMustNotBringBackOrUncancelRecords() {
         func verdict(own: Compaction, theirs: Compaction?) -> CopyVerdict {
             let copy = RecordCopy(offsets: range(10, 20), batches: [], compaction: theirs)
-            return CopyVerdict(copy, own: own, target: compaction(50, tombstones: 30))
+            return copy.verdict(joining: own, target: compaction(50, tombstones: 30))
         }
         #expect(verdict(own: compaction(5), theirs: compaction(10, tombstones: 5)) == .usable)
         #expect(verdict(own: compaction(5), theirs: compaction(50, tombstones: 10)) == .usable)
@@ -109,21 +109,47 @@ import Testing
             bytesMax: .max,
             isolation: .readUncommitted
         ).batches
-        let copy = RecordCopy(offsets: range(0, 2), batches: batches, compaction: Compaction())
+        var copy = RecordCopy(offsets: range(0, 2), batches: batches, compaction: Compaction())
+        copy.outcomes = TransactionOutcomes(stableEnd: Offset(2), aborted: [.zero])
         var note = CopyMessage(group: GroupID(1_024), id: 1, .answer(.copy(copy))).encoded.array
         guard case .answer(.copy(let decoded)) = try CopyMessage(decoding: ByteSlice(note)).body
         else {
             throw DecodeError.truncated
         }
         #expect(decoded.batches.map(\.stamped) == batches.map(\.stamped))
+        #expect(decoded.outcomes == copy.outcomes)
         note[note.count - 3] ^= 1
         #expect(throws: DecodeError.self) { try CopyMessage(decoding: ByteSlice(note)) }
+    }
+
+    /// The receiver has compacted both offsets, and an earlier repair has set its progress back.
+    @Test func anUndecidedTransactionIsNotTakenWhereItsAbortMayBeForgotten() throws {
+        let read = try partitionWithAnAbort().read(
+            from: .zero,
+            bytesMax: .max,
+            isolation: .readUncommitted
+        )
+        var copy = RecordCopy(of: range(0, 1), from: read.batches, compaction: Compaction())
+        copy.outcomes = TransactionOutcomes(stableEnd: .zero, aborted: [])
+        #expect(copy.verdict(joining: Compaction(), target: compaction(2)) == .notYet)
+        #expect(copy.verdict(joining: Compaction(), target: Compaction()) == .usable)
+    }
+
+    @Test func onlyARenewedPermissionGivesRecordsUp() throws {
+        let stale = try #require(AcceptedLoss("0:4-9:1"))
+        let renewed = try #require(AcceptedLoss("0:4-9:2"))
+        #expect(!LossFence().allowsGivingUp(range(4, 6), under: stale))
+        let fence = LossFence(lost: [range(4, 6), range(9, 11)], permission: stale)
+        #expect(!fence.allowsGivingUp(range(4, 6), under: stale))
+        #expect(fence.allowsGivingUp(range(4, 6), under: renewed))
+        #expect(!fence.allowsGivingUp(range(7, 8), under: renewed))
+        #expect(!fence.allowsGivingUp(range(9, 11), under: renewed))
     }
 
     @Test(arguments: [
         "", "1", "1:5", "1:5-4", "-1:4-5", "1:-4-5", "1:4-9223372036854775807", "a:4-5",
     ])
     func anInvalidLossIsNotAccepted(text: String) {
-        #expect(AcceptedLoss(text) == nil && AcceptedLoss("1:4-5")?.offsets == range(4, 6))
+        #expect(AcceptedLoss(text + ":0") == nil && AcceptedLoss("1:4-5:0")?.offsets == range(4, 6))
     }
 }

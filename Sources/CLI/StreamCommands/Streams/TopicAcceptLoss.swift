@@ -1,9 +1,7 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletController
-import MartletKafkaWire
 import MartletModel
 import MartletUserInput
 
@@ -22,7 +20,7 @@ extension Topics {
                 """
         )
 
-        private static let pollMilliseconds = 200
+        private static let pollMilliseconds = 1_000
 
         @Argument(help: "The topic's name.")
         var name: String
@@ -51,7 +49,6 @@ extension Topics {
                 try await client.setTopic(name, setting, isDryRun: true)
                 if !confirmation.dryRun {
                     try confirmation.ask("Permanently give up the lost records at \(records)?")
-                    try await client.setTopic(name, setting)
                     try await awaitMarkers(for: loss, client)
                 }
                 let value: OutputValue = [
@@ -68,7 +65,7 @@ extension Topics {
         }
 
         private func loss() throws -> AcceptedLoss {
-            guard let loss = AcceptedLoss("\(partition):\(offsets)") else {
+            guard let loss = AcceptedLoss("\(partition):\(offsets):0") else {
                 throw ValidationError(
                     "Expected a partition of 0 or more, and offsets such as 1200-1263 or 7-7."
                 )
@@ -76,7 +73,7 @@ extension Topics {
             return loss
         }
 
-        /// The permission outlasts an interrupted command, so it must not reach beyond the loss.
+        /// The permission must not reach beyond the loss.
         private func checkIsUnreadable(_ loss: AcceptedLoss, _ client: KafkaClient) async throws {
             for end in [loss.offsets.lowerBound.number, loss.offsets.upperBound.number - 1]
             where try await firstUnreadable(in: end..<end + 1, client) == nil {
@@ -88,14 +85,20 @@ extension Topics {
             }
         }
 
-        /// Waits until the leader reads the whole range, and withdraws the permission in any case.
+        /// Renews the permission until the leader reads the whole range, and withdraws it in any case.
         private func awaitMarkers(for loss: AcceptedLoss, _ client: KafkaClient) async throws {
             let end = loss.offsets.upperBound.number
             let deadline = ContinuousClock.now + .seconds(Int(wait))
             var next: Int64? = loss.offsets.lowerBound.number
+            var permission = loss
             var failure: (any Error)?
             do {
                 while let offset = next, ContinuousClock.now < deadline {
+                    permission.renewal = .random(in: 0...UInt64.max)
+                    try await client.setTopic(
+                        name,
+                        [(name: AcceptedLoss.setting, value: permission.description)]
+                    )
                     try await Task.sleep(for: .milliseconds(Self.pollMilliseconds))
                     next = try await firstUnreadable(in: offset..<end, client)
                 }
@@ -131,46 +134,6 @@ extension Topics {
                 next = end
             }
             return nil
-        }
-    }
-}
-
-extension KafkaClient {
-    /// The offset after the batches that one fetch at `offset` returns; nil for a storage error.
-    fileprivate func endOfBatches(
-        in partition: TopicPartition,
-        at offset: Int64
-    ) async throws(KafkaClientError) -> Int64? {
-        let wanted = FetchRequest.Partition(
-            index: partition.index,
-            fetchOffset: offset,
-            partitionMaxBytes: 1 << 20
-        )
-        let request = FetchRequest(
-            maxWaitMs: 0,
-            minBytes: 1,
-            maxBytes: 1 << 20,
-            topics: [FetchRequest.Topic(name: ByteSlice(partition.topic), partitions: [wanted])]
-        )
-        let subject = "partition \(partition.index) of '\(partition.topic)'"
-        return try await persist { () async throws(KafkaClientError) -> Int64? in
-            let partitions = try await topic(partition.topic).partitions
-            guard let leader = partitions.first(where: { $0.index == partition.index })?.leaderID
-            else { throw .refused(.unknownTopicOrPartition, "there is no \(subject)") }
-            guard leader >= 0 else {
-                throw .refused(.leaderNotAvailable, "\(subject) has no leader")
-            }
-            let response: FetchResponse = try await call(request, at: leader)
-            try response.errorCode.check(about: subject)
-            guard let answer = response.topics.first?.partitions.first else {
-                throw .invalidResponse("Fetch lacks the requested partition")
-            }
-            guard answer.errorCode != .kafkaStorageError else { return nil }
-            try answer.errorCode.check(about: subject)
-            guard offset < answer.highWatermark else { return .max }
-            let end = try FetchedBatches(answer, from: offset).nextOffset
-            guard end > offset else { throw .timedOut }
-            return end
         }
     }
 }

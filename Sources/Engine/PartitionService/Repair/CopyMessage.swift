@@ -8,7 +8,8 @@ internal import MartletStreams
 ///
 ///     kind · group, request ID: UInt64 · type: UInt8 · then, with offsets as Int64:
 ///     0 request  start, end
-///     1 copy     start, end · compaction end, tombstones end · stamped batches
+///     1 copy     start, end · compaction end, tombstones end · last stable offset ·
+///                count: UInt32, base offsets of aborted batches · stamped batches
 ///     2 absent   end
 ///     3 unknown
 public struct CopyMessage: Sendable, Equatable {
@@ -37,11 +38,14 @@ public struct CopyMessage: Sendable, Equatable {
         switch body {
         case .request(let range): write(0, range.lowerBound, range.upperBound)
         case .answer(.copy(let copy)):
-            guard let compaction = copy.compaction else {
-                preconditionFailure("a replica knows how far it has compacted")
+            guard let compaction = copy.compaction, let outcomes = copy.outcomes else {
+                preconditionFailure("a replica knows its compaction and its transactions")
             }
             let range = copy.offsets
             write(1, range.lowerBound, range.upperBound, compaction.end, compaction.tombstonesEnd)
+            writer.integer(outcomes.stableEnd.number)
+            writer.integer(UInt32(outcomes.aborted.count))
+            for offset in outcomes.aborted { writer.integer(offset.number) }
             copy.writeBatches(to: &writer)
         case .answer(.absent(let end)): write(2, end)
         case .answer(.unknown): write(3)
@@ -60,9 +64,14 @@ public struct CopyMessage: Sendable, Equatable {
             let offsets = try Self.range(from: &reader)
             let end = Offset(try reader.integer())
             let compaction = Compaction(end: end, tombstonesEnd: Offset(try reader.integer()))
+            let stableEnd = Offset(try reader.integer())
+            let count = try reader.integer(UInt32.self)
+            var aborted: [Offset] = []
+            for _ in 0..<count { aborted.append(Offset(try reader.integer())) }
             let bytes = try reader.slice(reader.remaining)
-            guard let copy = RecordCopy(offsets: offsets, stamped: bytes, compaction: compaction)
+            guard var copy = RecordCopy(offsets: offsets, stamped: bytes, compaction: compaction)
             else { throw .malformed("invalid batches in a copy of records") }
+            copy.outcomes = TransactionOutcomes(stableEnd: stableEnd, aborted: aborted)
             body = .answer(.copy(copy))
         case 2: body = .answer(.absent(until: Offset(try reader.integer())))
         case 3: body = .answer(.unknown)

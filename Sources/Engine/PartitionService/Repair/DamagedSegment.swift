@@ -13,6 +13,7 @@ final class DamagedSegment {
 
     /// The ranges that every other source lacked at the last attempt.
     var lost: [Range<Offset>] = []
+    var lossFence = LossFence()
 
     /// Whether the damage has made a transfer to another replica fail.
     var blocksTransfer = false

@@ -269,6 +269,11 @@ extension RecordRepair {
         let lost = attempt.replacedEnd == nil ? search.lost : []
         report(.lost, lost.filter { !entry.lost.contains($0) }, of: entry.group)
         entry.lost = lost
+        // A node that is still replaying the metadata would take old renewals for new ones.
+        entry.lossFence = LossFence(
+            lost: plane.cluster.readiness == .current ? lost : [],
+            permission: plane.cluster.image.acceptedLoss(in: entry.group)
+        )
         updateCondition(of: entry.group)
         // Another replica can probably serve what this one cannot fetch or store.
         guard attempt.wasIgnored || !search.copies.isEmpty,
@@ -300,7 +305,12 @@ extension RecordRepair {
                         offsets.lowerBound
                     )
                 {
-                    let purpose = RepairRead.Purpose.copy(offsets, id: id, for: node)
+                    let purpose = RepairRead.Purpose.copy(
+                        offsets,
+                        machine.partition,
+                        id: id,
+                        for: node
+                    )
                     return output.submit(
                         .examine(
                             RepairRead(group: group, segments: machine.segments, purpose: purpose)

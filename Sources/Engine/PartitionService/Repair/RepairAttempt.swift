@@ -166,16 +166,18 @@ final class RepairAttempt {
 
     /// Returns false if the attempt has ended, because earlier records must be replaced first.
     private func take(_ answer: CopyAnswer) -> Bool {
-        guard case .copy(let copy) = answer else {
+        guard case .copy(var copy) = answer else {
             search.receive(answer)
             return true
         }
         let own = replacement?.compaction ?? machine.segments.compaction
-        switch CopyVerdict(copy, own: own, target: machine.partition.compaction) {
-        case .usable: search.receive(answer)
+        let verdict = copy.verdict(joining: own, target: machine.partition.compaction)
+        copy.removeAborts(forgottenBy: machine.partition)
+        switch verdict {
+        case .usable: search.receive(.copy(copy))
         case .needsAnotherCompaction(let start) where replacement == nil:
             uncompactedStart = min(start, uncompactedStart ?? start)
-            search.receive(answer)
+            search.receive(.copy(copy))
         case .needsAnotherCompaction, .notYet: search.receive(.unknown)
         case .needsEarlierRecords(let compaction):
             let end = max(copy.offsets.upperBound, machine.replacement?.offsets.upperBound ?? .zero)
@@ -211,12 +213,11 @@ final class RepairAttempt {
         repairs.engine.snapshots.request(replica)
     }
 
-    /// A range is given up only as a whole, because its batches' boundaries are unknown.
     private func markersForAcceptedLoss() -> [RecordCopy] {
         guard replacement == nil, let accepted = cluster.image.acceptedLoss(in: replica.id) else {
             return []
         }
-        abandoned = search.lost.filter { $0.clamped(to: accepted) == $0 }
+        abandoned = search.lost.filter { damaged.lossFence.allowsGivingUp($0, under: accepted) }
         // A later timestamp would end the searches for the times of later records.
         return abandoned.map {
             let markers = machine.partition.markers(
@@ -231,16 +232,11 @@ final class RepairAttempt {
 extension PartitionMachine {
     /// Returns the start of `offsets` if memory still has it.
     func copyFromMemory(_ offsets: Range<Offset>) -> CopyAnswer {
-        let start = max(partition.memoryStartOffset, partition.logStartOffset)
-        guard offsets.lowerBound >= start else { return .absent(until: start) }
-        let read = try? partition.read(
-            from: offsets.lowerBound,
+        partition.copy(
+            of: offsets,
             bytesMax: PartitionLimits.copyBytesMax,
-            isolation: .readUncommitted
+            compaction: segments.compaction
         )
-        guard let run = read?.batches, !run.isEmpty else {
-            return .absent(until: offsets.upperBound)
-        }
-        return .copy(RecordCopy(of: offsets, from: run, compaction: segments.compaction))
+        .withOutcomes(in: partition)
     }
 }

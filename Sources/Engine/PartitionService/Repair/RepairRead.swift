@@ -1,12 +1,13 @@
 public import MartletEnvironment
 public import MartletModel
 public import MartletSegments
+internal import MartletStreams
 
 /// A read of possibly damaged segments, which runs in order with the jobs that replace them.
 public struct RepairRead: Sendable {
     enum Purpose: Sendable {
         case inspection(SegmentState)
-        case copy(Range<Offset>, id: UInt64, for: NodeID)
+        case copy(Range<Offset>, Partition, id: UInt64, for: NodeID)
     }
 
     public let group: GroupID
@@ -22,10 +23,10 @@ public struct RepairRead: Sendable {
                 group: group,
                 found: .damage(segment, try? reader.inspect(segment))
             )
-        case .copy(let offsets, let id, let node):
+        case .copy(let offsets, let partition, let id, let node):
             let answer = try? reader.copy(of: offsets, bytesMax: PartitionLimits.copyBytesMax)
             let found = RepairReadOutcome.Found.answer(
-                answer ?? .unknown,
+                answer?.withOutcomes(in: partition) ?? .unknown,
                 offsets,
                 id: id,
                 for: node

@@ -6,13 +6,16 @@ public import MartletStreams
 ///
 /// A batch has the same bytes on all replicas, wherever their segments end, until compaction changes it.
 public struct RecordCopy: Sendable, Equatable {
-    public let offsets: Range<Offset>
+    public private(set) var offsets: Range<Offset>
 
     /// In offset order; compaction and imports leave gaps.
-    public let batches: [StoredBatch]
+    public private(set) var batches: [StoredBatch]
 
     /// How far the source had compacted them; nil if that is unknown.
-    public let compaction: Compaction?
+    public var compaction: Compaction?
+
+    /// How the batches' transactions ended; nil if the source has no partition state to tell.
+    public var outcomes: TransactionOutcomes?
 
     public init(offsets: Range<Offset>, batches: [StoredBatch], compaction: Compaction?) {
         self.offsets = offsets
@@ -46,24 +49,55 @@ public struct RecordCopy: Sendable, Equatable {
         }
     }
 
-    /// How far segments that are compacted up to `own` count as compacted once they hold this copy.
+    /// The parts before and from the first batch that begins at or after `offset`.
+    func split(at offset: Offset) -> [RecordCopy] {
+        guard let place = batches.firstIndex(where: { $0.baseOffset >= offset }), place > 0 else {
+            return [self]
+        }
+        var (head, tail) = (self, self)
+        (head.batches, tail.batches) = (Array(batches[..<place]), Array(batches[place...]))
+        let middle = max(offset, batches[place - 1].lastOffset.next)
+        (head.offsets, tail.offsets) = (offsets.lowerBound..<middle, middle..<offsets.upperBound)
+        return [head, tail]
+    }
+
+    /// Removes the aborted batches that `receiver` has compacted away, and would take for committed.
+    public mutating func removeAborts(forgottenBy receiver: Partition) {
+        guard let outcomes else { return }
+        let forgotten = Set(outcomes.aborted)
+            .subtracting(TransactionOutcomes(of: self, in: receiver).aborted)
+        batches.removeAll {
+            $0.baseOffset < receiver.compaction.end && forgotten.contains($0.baseOffset)
+        }
+    }
+
+    /// Whether segments that are compacted as far as `own` can take this copy, after `removeAborts`.
     ///
-    /// A less compacted copy brings superseded records back, so that part is compacted again. The
-    /// result is nil if the copy could bring back a deleted or an aborted record, or if it may lack
-    /// the tombstone or the abort marker of a record that those segments still have.
-    public func compaction(afterJoining own: Compaction) -> Compaction? {
-        guard !isExact(for: own) else { return own }
-        guard let theirs = compaction else { return nil }
+    /// `target` is the compaction that their partition's log asks for.
+    public func verdict(joining own: Compaction, target: Compaction) -> CopyVerdict {
+        // An earlier repair may have set `own` back, so aborts may be forgotten up to the target.
+        if let outcomes, hasTransactionalRecords(from: outcomes.stableEnd, before: target.end) {
+            return .notYet
+        }
+        guard !isExact(for: own) else { return .usable }
+        guard let theirs = compaction, theirs.precedes(target) else { return .notYet }
         if own.precedes(theirs) {
             let removedEnd = min(theirs.tombstonesEnd, offsets.upperBound)
-            return removedEnd <= max(offsets.lowerBound, own.end) ? own : nil
+            return removedEnd <= max(offsets.lowerBound, own.end)
+                ? .usable : .needsEarlierRecords(theirs)
         }
         let start = max(offsets.lowerBound, theirs.end)
-        let mayBeAborted = batches.contains {
-            $0.lastOffset >= start && $0.header?.attributes.isTransactional != false
+        // A compaction keeps its last record even if that is aborted.
+        guard theirs.precedes(own), own.tombstonesEnd <= start,
+            outcomes != nil || !hasTransactionalRecords(from: start + -1, before: target.end)
+        else { return .notYet }
+        return start < own.end ? .needsAnotherCompaction(from: start) : .usable
+    }
+
+    private func hasTransactionalRecords(from start: Offset, before end: Offset) -> Bool {
+        batches.contains {
+            $0.lastOffset >= start && $0.baseOffset < end && $0.transactionalProducer != nil
         }
-        guard theirs.precedes(own), own.tombstonesEnd <= start, !mayBeAborted else { return nil }
-        return Compaction(end: min(own.end, start), tombstonesEnd: own.tombstonesEnd)
     }
 
     /// Whether segments that are compacted as far as `own` would hold exactly these batches.
@@ -86,9 +120,27 @@ public struct RecordCopy: Sendable, Equatable {
 
 extension Compaction {
     /// Whether `other` has removed at least as much.
-    public func precedes(_ other: Compaction) -> Bool {
+    fileprivate func precedes(_ other: Compaction) -> Bool {
         end <= other.end && tombstonesEnd <= other.tombstonesEnd
     }
+}
+
+/// Whether another source's batches can replace this replica's, given how far each has compacted.
+///
+/// A replica cannot compact past damage, so its peers get ahead of it, and their copies lack records.
+/// That is harmless for a record that a later one supersedes. It is not for a tombstone or an abort
+/// marker, as long as this replica still has the older records that it cancels.
+public enum CopyVerdict: Sendable, Equatable {
+    case usable
+
+    /// It is usable, but has records from this offset on that this replica had removed.
+    case needsAnotherCompaction(from: Offset)
+
+    /// The source is too far behind this replica, or ahead of the log that it has applied.
+    case notYet
+
+    /// It is usable only after all earlier records have been replaced too.
+    case needsEarlierRecords(Compaction)
 }
 
 /// A source's answer to a request for a range of offsets.
@@ -101,4 +153,29 @@ public enum CopyAnswer: Sendable, Equatable {
 
     /// The source cannot tell now.
     case unknown
+
+    /// Adds the transactions' outcomes to a copy; `source` is the state that matches its batches.
+    public func withOutcomes(in source: Partition) -> CopyAnswer {
+        guard case .copy(var copy) = self else { return self }
+        copy.outcomes = TransactionOutcomes(of: copy, in: source)
+        return .copy(copy)
+    }
+}
+
+extension Partition {
+    /// Returns the start of `offsets` if memory still has it; `compaction` is that of the segments.
+    public func copy(of offsets: Range<Offset>, bytesMax: Int, compaction: Compaction) -> CopyAnswer
+    {
+        let start = max(memoryStartOffset, logStartOffset)
+        guard offsets.lowerBound >= start else { return .absent(until: start) }
+        let found = try? read(
+            from: offsets.lowerBound,
+            bytesMax: bytesMax,
+            isolation: .readUncommitted
+        )
+        guard let run = found?.batches, !run.isEmpty else {
+            return .absent(until: offsets.upperBound)
+        }
+        return .copy(RecordCopy(of: offsets, from: run, compaction: compaction))
+    }
 }

@@ -47,7 +47,9 @@ struct TopicSettingValidator {
     private func validate(acceptedLoss value: String?) -> Result<TopicSetting, AdminError> {
         guard let level = image.level, level >= .integrity else { return .failure(.olderNodes) }
         if let value, AcceptedLoss(value) == nil || value.utf8.count > AdminLimits.settingBytesMax {
-            return .failure(.invalid(AcceptedLoss.setting, value, "expected PARTITION:FIRST-LAST"))
+            return .failure(
+                .invalid(AcceptedLoss.setting, value, "expected PARTITION:FIRST-LAST:RENEWAL")
+            )
         }
         return .success(TopicSetting(name: AcceptedLoss.setting, value: value ?? ""))
     }

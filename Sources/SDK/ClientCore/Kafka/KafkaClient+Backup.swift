@@ -12,24 +12,15 @@ extension KafkaClient {
         committedOnly: Bool,
         bytesMax: Int32
     ) async throws(KafkaClientError) -> FetchResponse.Partition? {
-        let wanted = FetchRequest.Partition(
-            index: partition.index,
-            fetchOffset: position,
-            partitionMaxBytes: bytesMax
-        )
-        let request = FetchRequest(
-            maxWaitMs: 500,
-            minBytes: 1,
-            maxBytes: bytesMax,
-            isolationLevel: committedOnly ? 1 : 0,
-            topics: [FetchRequest.Topic(name: ByteSlice(partition.topic), partitions: [wanted])]
-        )
-        return try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
-            let response: FetchResponse = try await call(request, at: leader)
-            try response.errorCode.check(about: partition.subject)
-            guard let answer = response.topics.first?.partitions.first else {
-                throw .invalidResponse("Fetch lacks the requested partition")
-            }
+        try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
+            let answer = try await fetchOnce(
+                partition,
+                from: position,
+                at: leader,
+                committedOnly: committedOnly,
+                bytesMax: bytesMax,
+                waitMilliseconds: 500
+            )
             guard answer.errorCode != .offsetOutOfRange else { return nil }
             try answer.errorCode.check(about: partition.subject)
             guard answer.records?.joined.isEmpty == false else { throw .timedOut }

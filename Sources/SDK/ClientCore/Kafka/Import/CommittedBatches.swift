@@ -104,28 +104,75 @@ extension KafkaClient {
         before end: Int64 = .max,
         bytesMax: Int32 = 8 << 20
     ) async throws(KafkaClientError) -> CommittedBatches {
+        let answer = try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
+            let answer = try await fetchOnce(
+                partition,
+                from: position,
+                at: leader,
+                committedOnly: true,
+                bytesMax: bytesMax
+            )
+            try answer.errorCode.check(about: partition.subject)
+            return answer
+        }
+        return try CommittedBatches(answer, from: position, before: end)
+    }
+
+    /// The offset after the batches that one fetch at `offset` returns.
+    ///
+    /// - Returns: Nil for a storage error, and `Int64.max` at the end of the log.
+    public func endOfBatches(
+        in partition: TopicPartition,
+        at offset: Int64
+    ) async throws(KafkaClientError) -> Int64? {
+        try await atLeader(of: partition) { (leader) async throws(KafkaClientError) -> Int64? in
+            let answer = try await fetchOnce(
+                partition,
+                from: offset,
+                at: leader,
+                committedOnly: false,
+                bytesMax: 1 << 20
+            )
+            guard answer.errorCode != .kafkaStorageError else {
+                // A former leader may go on answering, as a follower.
+                forgetLeader(of: partition)
+                return nil
+            }
+            try answer.errorCode.check(about: partition.subject)
+            guard offset < answer.highWatermark else { return .max }
+            let end = try FetchedBatches(answer, from: offset).nextOffset
+            guard end > offset else { throw .timedOut }
+            return end
+        }
+    }
+
+    /// Sends one fetch for one partition; the caller checks the partition's error code.
+    func fetchOnce(
+        _ partition: TopicPartition,
+        from position: Int64,
+        at broker: Int32,
+        committedOnly: Bool,
+        bytesMax: Int32,
+        waitMilliseconds: Int32 = 0
+    ) async throws(KafkaClientError) -> FetchResponse.Partition {
         let wanted = FetchRequest.Partition(
             index: partition.index,
             fetchOffset: position,
             partitionMaxBytes: bytesMax
         )
         let request = FetchRequest(
-            maxWaitMs: 0,
+            maxWaitMs: waitMilliseconds,
             minBytes: 1,
             maxBytes: bytesMax,
-            isolationLevel: 1,
+            isolationLevel: committedOnly ? 1 : 0,
             topics: [FetchRequest.Topic(name: ByteSlice(partition.topic), partitions: [wanted])]
         )
-        let answer = try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
-            let response: FetchResponse = try await call(request, at: leader)
-            try response.errorCode.check(about: partition.subject)
-            guard let answer = response.topics.first?.partitions.first else {
-                throw .invalidResponse("Fetch lacks the requested partition")
-            }
-            try answer.errorCode.check(about: partition.subject)
-            return answer
+        let response: FetchResponse = try await call(request, at: broker)
+        try response.errorCode.check(about: partition.subject)
+        guard let answer = response.topics.first?.partitions.first else {
+            throw .invalidResponse("Fetch lacks the requested partition")
         }
-        return try CommittedBatches(answer, from: position, before: end)
+        return answer
     }
 
     /// The partition's leader, from the cache unless a request to it has failed since.

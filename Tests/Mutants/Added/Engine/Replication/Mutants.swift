@@ -151,6 +151,12 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// A member is removed before its replicas have moved.
     case removalSkipsHandover
 
+    /// A replica tells a damaged peer that it lacks the records that are only in its segments.
+    case peersCopyOnlyFromMemory
+
+    /// A repair keeps only the last batch of each copy.
+    case repairDropsBatches
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,

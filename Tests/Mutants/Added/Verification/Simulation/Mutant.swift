@@ -99,6 +99,8 @@ extension Mutant {
                 SimulationOptions(membershipSeed: seed, mayVaryVoters: false)
             } else if groups == .removalSkipsHandover {
                 SimulationOptions(replacementSeed: seed)
+            } else if groups == .peersCopyOnlyFromMemory || groups == .repairDropsBatches {
+                SimulationOptions(damageSeed: seed)
             } else if isOfExchangedDisks {
                 SimulationOptions(exchangeSeed: seed)
             } else if isOfStreams {
