@@ -4,6 +4,7 @@ internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
+internal import MartletStreams
 
 // The follower's side of a snapshot on its way: chunks are written as they come, and the last makes it
 // whole. Nothing that the node could start from is touched before.
@@ -142,15 +143,38 @@ extension SnapshotThread {
         // After a lost snapshot, the files may have records that no older one lists.
         let saved = mayHaveLostSnapshot(group) ? nil : try savedSegments(of: group)
         let held = if let saved { saved } else { try partitions.discover(group) }
+        let needsOwn = saved != nil && replica.segments.segments.contains(where: \.isMissing)
+        let own = needsOwn ? try savedPartition(of: group) : nil
         let intake = try SegmentIntake(
             on: snapshots.disk,
             in: snapshots.directory,
             of: group,
             wanted: replica.segments,
             held: held,
-            origin: saved == nil ? .discovery : suspects.contains(group) ? .suspect : .snapshot
+            origin: saved == nil ? .discovery : suspects.contains(group) ? .suspect : .snapshot,
+            partitions: own.map { (wanted: replica.partition, held: $0) }
         )
         parcel.expect(intake, of: replica)
+    }
+
+    /// The partition in this disk's last snapshot; nil if there is none or it is damaged.
+    private func savedPartition(of group: GroupID) throws(StorageError) -> Partition? {
+        let latest: SnapshotDescriptor?
+        do throws(StorageError) {
+            latest = try snapshots.latest(of: group)
+        } catch .damaged {
+            return nil
+        }
+        guard let latest else { return nil }
+        do throws(RecoveryError) {
+            let source = try SnapshotCodec.source(of: latest, of: group, from: snapshots)
+            guard case .partition(let replica) = source else { return nil }
+            return replica.partition
+        } catch {
+            guard case .storage(let failure) = error else { return nil }
+            guard case .damaged = failure else { throw failure }
+            return nil
+        }
     }
 
     /// All is here: a snapshot of this node's own says so.
