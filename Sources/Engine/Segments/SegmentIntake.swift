@@ -13,7 +13,7 @@ public final class SegmentIntake<Storage: Disk> {
     private let wanted: SegmentManifest
     private let held: SegmentManifest
     private let origin: Origin
-    private let partitions: (wanted: Partition, held: Partition)?
+    private let partitions: (wanted: Partition, held: Partition?)?
 
     /// How far the local segments can be trusted.
     public enum Origin: Sendable {
@@ -54,7 +54,7 @@ public final class SegmentIntake<Storage: Disk> {
         wanted: SegmentManifest,
         held: SegmentManifest,
         origin: Origin = .snapshot,
-        partitions: (wanted: Partition, held: Partition)? = nil
+        partitions: (wanted: Partition, held: Partition?)? = nil
     ) throws(StorageError) {
         let segments = Segments(
             on: disk,

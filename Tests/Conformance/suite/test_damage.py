@@ -87,6 +87,10 @@ def test_a_node_that_starts_with_damage_is_needed_for_the_quorum(make_cluster, p
     path = max(find_paths(folder, pattern), key=lambda path: path.stat().st_blocks)
     if damage == "deleted":
         path.unlink()
+    elif pattern == "*.snap":
+        # Successive snapshots share a file, and an older one may suffice.
+        for position in range(100, path.stat().st_size, 4096):
+            flip_byte(path, position)
     else:
         flip_byte(path, 500_000 if pattern == "records-*" else 100)
     node.start()

@@ -267,6 +267,10 @@ def test_a_rollback_is_noticed_without_its_manifest(make_cluster, store, tmp_pat
     shutil.rmtree(node.data)
     shutil.copytree(tmp_path / "copy", node.data)
     segments = find_paths(store, "*.index")
+    # The release of an earlier rollback does not cover this one.
+    history = next(store.glob("tiered/*/manifests/*/*"))
+    (history.parents[2] / "released").mkdir()
+    (history.parents[2] / "released" / f"{history.name}.before-rollback").touch()
     shutil.rmtree(next(store.glob("tiered/*/manifests")))
     tier(cluster.start(), "events", [b"new"], 2)
     assert "newer than its partition" in node.log

@@ -33,6 +33,18 @@ struct LastCopyTests {
         return partition
     }
 
+    @Test func transactionsOfUnknownOutcomeAreUsableOnlyPastTheCompactionTarget() throws {
+        let read = try transactions().read(
+            from: .zero,
+            bytesMax: 4_096,
+            isolation: .readUncommitted
+        )
+        let copy = RecordCopy(of: .zero..<Offset(6), from: read.batches, compaction: nil)
+        let target = Compaction(end: Offset(6), tombstonesEnd: .zero)
+        #expect(copy.verdict(joining: Compaction(), target: Compaction()) == .usable)
+        #expect(copy.verdict(joining: Compaction(), target: target) == .notYet)
+    }
+
     @Test(arguments: [true, false], [Int64(0), 2])
     func itKeepsWhatIsNeitherAbortedNorPossiblyDeleted(isFlushed: Bool, tombstonesEnd: Int64) throws
     {

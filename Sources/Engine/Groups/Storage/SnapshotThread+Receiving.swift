@@ -152,7 +152,7 @@ extension SnapshotThread {
             wanted: replica.segments,
             held: held,
             origin: saved == nil ? .discovery : suspects.contains(group) ? .suspect : .snapshot,
-            partitions: own.map { (wanted: replica.partition, held: $0) }
+            partitions: (wanted: replica.partition, held: own)
         )
         parcel.expect(intake, of: replica)
     }

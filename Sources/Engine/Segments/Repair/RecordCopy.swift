@@ -76,7 +76,8 @@ public struct RecordCopy: Sendable, Equatable {
     /// `target` is the compaction that their partition's log asks for.
     public func verdict(joining own: Compaction, target: Compaction) -> CopyVerdict {
         // An earlier repair may have set `own` back, so aborts may be forgotten up to the target.
-        if let outcomes, hasTransactionalRecords(from: outcomes.stableEnd, before: target.end) {
+        let undecided = outcomes?.stableEnd ?? (compaction == nil ? .zero : nil)
+        if let undecided, hasTransactionalRecords(from: undecided, before: target.end) {
             return .notYet
         }
         guard !isExact(for: own) else { return .usable }
@@ -101,7 +102,7 @@ public struct RecordCopy: Sendable, Equatable {
     }
 
     /// Whether segments that are compacted as far as `own` would hold exactly these batches.
-    public func isExact(for own: Compaction) -> Bool {
+    private func isExact(for own: Compaction) -> Bool {
         guard compaction != own else { return true }
         guard offsets.lowerBound >= own.end else { return false }
         return compaction.map { offsets.lowerBound >= $0.end } == true || hasEveryOffset

@@ -59,8 +59,14 @@ struct ManifestJob {
                 then: onSuccess(else: done) { _ in replace(survey, isLeaderConfirmed: true) }
             )
         }
-        guard listed == nil else { return setAside(ahead, survey) }
-        recordMissing(ahead, survey)
+        // The release of an earlier rollback must not cover this one.
+        let marker = scope.keys.releaseMarker(of: ahead.history + ManifestName.rollbackSuffix)
+        context.request(
+            .delete([marker]),
+            then: onSuccess(else: done) { _ in
+                if listed == nil { recordMissing(ahead, survey) } else { setAside(ahead, survey) }
+            }
+        )
     }
 
     /// Records a manifest that cannot be set aside as missing, which stops the partition's sweeps.

@@ -18,7 +18,8 @@ final class RemoteArchive: RecordArchive {
             let segment = partition.remote.segments(from: offsets.lowerBound).first
         else { return completion(.unknown) }
         // The store's segments are compacted on a schedule of their own.
-        let compaction = partition.compaction == Compaction() ? partition.compaction : nil
+        let target = partition.compaction
+        let compaction = target == Compaction() ? target : nil
         let fail = { (error: TieringError, end: Offset) in
             guard case .damaged = error else { return completion(.unknown) }
             completion(.absent(until: end))
@@ -37,7 +38,7 @@ final class RemoteArchive: RecordArchive {
                     .compactMap { try? StoredBatch(stamped: $0.received) }
                 let copy = RecordCopy(of: offsets, from: run, compaction: compaction)
                 let own = context.shard.partitions.segments(of: group)?.compaction
-                let isUsable = own.map(copy.isExact) ?? false
+                let isUsable = own.map { copy.verdict(joining: $0, target: target) } == .usable
                 completion(isUsable ? .copy(copy) : .absent(until: copy.offsets.upperBound))
             }
         }
