@@ -22,10 +22,11 @@ from copy import copy
 
 import grpc
 import pytest
+from kafka.protocol.consumer import FetchRequest
 
 from access.exchanges import EXCHANGES, LoginError
-from harness import cache, rpc, wait_until
-from harness.admin import add_http_listeners
+from harness import cache, create_topic, produce, rpc, wait_until
+from harness.admin import AdminAPI, APIError, add_http_listeners, with_admin_api
 from harness.cluster import PASSWORD, USER
 from test_access_matrix import Site, table
 
@@ -252,6 +253,70 @@ def test_a_transaction_across_a_pause_ends_with_its_exec(make_cluster):
         assert reply.startswith(b"-CLUSTERDOWN"), reply
         with suppress(ConnectionError):
             assert call(b"PING") in (b"+PONG\r\n", b"")
+
+
+def waiting_reads(account, node):
+    """Calls that wait for the next change of a key, a partition or a service, and return it."""
+    api, kafka = AdminAPI.of(account, node), account.raw_kafka(node)
+    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))
+    watch = account.etcd(node).watch.Watch(iter([create]))
+    revision, version = next(watch).header.revision, api.get("services/shop")["version"]
+    topic = FetchRequest.FetchTopic
+    partitions = [topic.FetchPartition(partition=0, fetch_offset=0, partition_max_bytes=1000)]
+    topics = [topic(topic="orders", partitions=partitions)]
+    fetch = FetchRequest(
+        version=11, replica_id=-1, rack_id="a", max_wait_ms=30_000, min_bytes=1, topics=topics
+    )
+    return {
+        "watch": lambda: next(watch),
+        "fetch": lambda: bytes(kafka.call(fetch).responses[0].partitions[0].records or b""),
+        "changes": lambda: api.get("keyspaces/default/changes", after=revision, wait_ms=30_000),
+        "service": lambda: api.get("services/shop", after=version, wait_ms=30_000),
+    }
+
+
+@pytest.mark.long
+def test_reads_that_wait_across_a_pause_get_nothing_from_after_their_revocation(make_cluster):
+    tenants = with_admin_api(make_cluster(3, secured=True, start=False))
+    admin, user = tenants.create_tenant("acme"), tenants.create_user("acme/ann")
+    api, etcd, (first, _, node) = AdminAPI.of(admin), admin.etcd(), tenants.cluster.nodes
+
+    def change_acls(change, user, names):
+        rules = [
+            {"user": user, "operation": "all", "resource_type": kind, "resource_name": name}
+            for kind, name in itertools.product(("keyspace", "topic", "service"), names)
+        ]
+        wait_until(lambda: api.patch("acls", {change: rules}), "an ACL change", ignore=APIError)
+
+    def write(text):
+        retrying(lambda: etcd.put(b"key", text.encode()))
+        body = {"address": "10.0.0.1", "port": 80, "ttl_seconds": 3600}
+        wait_until(lambda: api.put(f"services/shop/instances/{text}", body), "an instance", ignore=APIError)
+
+    create_topic(admin, "orders")
+    write("public")
+    change_acls("add", "ann", ["*"])
+    tenants.sync()
+    with ThreadPoolExecutor(5) as pool:
+        reads = {name: pool.submit(read) for name, read in waiting_reads(user, node).items()}
+        permitted = pool.submit(waiting_reads(admin, node)["watch"])
+        time.sleep(1)
+        assert not any(read.done() for read in reads.values())
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            time.sleep(4)
+            # The backlog makes the metadata catch up last.
+            for change in ["add", "remove"] * 75:
+                change_acls(change, "other", [f"{number:060}" for number in range(20)])
+            change_acls("remove", "ann", ["*"])
+            write("secret")
+            produce(admin, "orders", [b"secret"], {"bootstrap.servers": first.kafka})
+        finally:
+            node.process.send_signal(signal.SIGCONT)
+        assert permitted.result().events[0].kv.value == b"secret"
+        assert [
+            name for name, read in reads.items() if "secret" in str(read.exception() or read.result())
+        ] == []
 
 
 def test_a_joining_member_needs_a_login_and_is_ready_once_it_votes(make_cluster):

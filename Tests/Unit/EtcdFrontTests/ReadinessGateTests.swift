@@ -52,6 +52,26 @@ import Testing
         #expect(node.front.context.budgets.requests.used == 0)
     }
 
+    @Test func aWatchHoldsItsEventsWhileTheMetadataCatchesUp() throws {
+        let node = Node(shardCount: 1)
+        let client = try TestClient(node)
+        let watch = client.open(.watch)
+        try client.say(WatchRequest(requestUnion: .createRequest(.init(key: "k"))), on: watch)
+        let control = try #require(node.shard.engine.replicas[.control])
+        node.shard.engine.readiness.didFallBehind(control)
+        control.catchUp.mayBeDeposed = true
+        control.catchUp.target = (LogIndex(1_000_000), .zero)
+        for _ in 0..<2 {
+            node.put(PutRequest(key: "k"))
+            node.turn()
+        }
+        try #require(node.shard.readiness == .catchingUp)
+        #expect(try client.take(watch, as: WatchResponse.self).flatMap(\.events).isEmpty)
+        node.assumeCaughtUp()
+        node.pass(milliseconds: 200)
+        #expect(try client.take(watch, as: WatchResponse.self).flatMap(\.events).count == 2)
+    }
+
     @Test func aNodeThatWasNeverCompleteOnlyDescribesItself() throws {
         let node = Node(isAlone: false, isStarting: true)
         node.pass(milliseconds: 20_000)

@@ -138,7 +138,7 @@ struct LoginRoutes: Sendable {
         guard user != nil || !closes else {
             throw APIError(.invalidRequest, "name the user whose connections to close")
         }
-        let image = await caller.refreshed().metadata
+        let image = try await caller.refreshed().metadata
         guard image.level ?? .first >= .isolation else {
             throw APIError(
                 .conflict,

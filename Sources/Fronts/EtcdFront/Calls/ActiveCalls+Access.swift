@@ -147,6 +147,11 @@ extension ActiveCalls {
         return false
     }
 
+    /// Whether events must not be sent yet, because the node may have missed the caller's revocation.
+    func awaitsMetadata(_ call: Call) -> Bool {
+        !context.shard.readiness.mayAnswer && !call.caller.identity.isBackup
+    }
+
     /// Whether a call that a cut-off replica admitted would now see old changes under old permissions.
     private func isReplaying(to call: Call) -> Bool {
         call.wasCutOff && context.shard.readiness(of: call.group) == .catchingUp

@@ -46,6 +46,9 @@ final class WatchHandler: CallHandler {
     /// No stream's progress notification is due before this time.
     private var nextProgressAt: Instant?
 
+    /// Whether a stream holds events until the node has caught up.
+    private var hasDeferred = false
+
     init(_ calls: ActiveCalls) {
         self.calls = calls
         context = calls.context
@@ -73,9 +76,11 @@ final class WatchHandler: CallHandler {
 
     func resume(_ call: Call) {
         while calls.isWritable(call) {
-            guard let held = streams[call.id]?.held.popFirst() else {
+            guard let held = streams[call.id]?.held.first else {
                 return setWritable(call, true)
             }
+            if deferIfBehind(held.response, to: call) { return }
+            streams[call.id]?.held.removeFirst()
             transmit(held.response, isFragmenting: held.isFragmenting, to: call)
         }
     }
@@ -101,8 +106,14 @@ final class WatchHandler: CallHandler {
         sharedEvents.forget()
     }
 
-    /// Sends the progress notifications that are due.
+    /// Sends the deferred events and the progress notifications that are due.
     func tick() {
+        if hasDeferred, context.shard.readiness.mayAnswer {
+            hasDeferred = false
+            for id in streams.ids where streams[id]?.held.isEmpty == false {
+                if let call = calls[id] { resume(call) }
+            }
+        }
         guard let next = nextProgressAt, context.now >= next else { return }
         nextProgressAt = nil
         for id in streams.ids {
@@ -216,7 +227,9 @@ final class WatchHandler: CallHandler {
         var skipsPacing = response.events.isEmpty
         // A link's backlog says nothing about this client, and must not end its call.
         if skipsPacing, case .serving = call.role { skipsPacing = !calls.hasBacklog(call) }
-        if streams[call.id]?.held.isEmpty == true, skipsPacing || calls.isWritable(call) {
+        if streams[call.id]?.held.isEmpty == true, skipsPacing || calls.isWritable(call),
+            !deferIfBehind(response, to: call)
+        {
             transmit(response, isFragmenting: isFragmenting, to: call)
             if calls.isWritable(call) { return }
         } else {
@@ -233,6 +246,15 @@ final class WatchHandler: CallHandler {
             )
         }
         setWritable(call, false)
+    }
+
+    /// Returns true if the response must be held until current metadata can authorize it.
+    private func deferIfBehind(_ response: WatchResponse, to call: Call) -> Bool {
+        guard !response.events.isEmpty, calls.awaitsMetadata(call),
+            calls.mayRead(response.events, call)
+        else { return false }
+        hasDeferred = true
+        return true
     }
 
     private func transmit(_ response: WatchResponse, isFragmenting: Bool, to call: Call) {

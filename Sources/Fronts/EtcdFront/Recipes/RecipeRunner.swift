@@ -257,6 +257,7 @@ final class RecipeRunner {
         guard calls.mayRead([Event(kv: leader)], call) else {
             return calls.fail(call, calls.interruption(of: call))
         }
+        guard !calls.awaitsMetadata(call) else { return calls.fail(call, ErrorMapping.catchingUp) }
         calls.send(call, LeaderResponse(header: calls.header(call, revision: revision), kv: leader))
         if !calls.isWritable(call) { setWritable(call, false) }
     }

@@ -174,7 +174,8 @@ final class FetchHandler: RequestHandler {
                 client: operation.call.quotaClient
             )
         )
-        operation.options.mayReturnRecords = true
+        // A node that fell behind while the fetch waited may have missed the consumer's revocation.
+        operation.options.mayReturnRecords = context.shard.readiness.mayAnswer
         limitToAllowance(&operation.options)
         let options = operation.options
         operation.options.diskReads = nil

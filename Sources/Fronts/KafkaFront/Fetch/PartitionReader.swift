@@ -38,7 +38,7 @@ struct FetchOptions: Sendable {
     /// The limit for the records of all partitions; the first batch is returned even if it is larger.
     var bytesMax = 0
 
-    /// False while the node's response budget is used up.
+    /// False while the node catches up, or its response budget is used up.
     var mayReturnRecords = true
 
     /// For each partition that had a linearizable read since the fetch arrived, whether it succeeded.

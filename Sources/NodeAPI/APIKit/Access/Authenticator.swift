@@ -75,12 +75,7 @@ public struct Authenticator: Sendable {
 
     /// A caller without an identity, whose metadata tells whether it needs one.
     public func anonymousCaller(on connection: HTTPConnection) async throws(APIError) -> Caller {
-        guard var image = await node.servingMetadata() else {
-            throw APIError(
-                .unavailable,
-                "the node has not caught up with the cluster: retry, or use another node"
-            )
-        }
+        var image = try await node.requireServingMetadata()
         // The cluster may have just been secured through another node.
         if !image.tenancy.requiresAuthentication, !allowsAnonymous {
             image = await refresh() ?? image
@@ -212,5 +207,15 @@ public struct Authenticator: Sendable {
             tasks.cancelAll()
         }
         return await node.metadata()
+    }
+}
+
+extension LocalNode {
+    func requireServingMetadata() async throws(APIError) -> MetadataImage {
+        if let image = await servingMetadata() { return image }
+        throw APIError(
+            .unavailable,
+            "the node has not caught up with the cluster: retry, or use another node"
+        )
     }
 }

@@ -55,16 +55,18 @@ public struct Caller: Sendable {
     }
 
     /// The same caller under the node's current metadata, for a request or stream that has lasted.
-    public func refreshed() async -> Caller {
+    ///
+    /// Waits while the node catches up, and throws a retriable error if that takes too long.
+    public func refreshed() async throws(APIError) -> Caller {
         var caller = self
-        caller.metadata = await node.metadata() ?? metadata
+        caller.metadata = try await node.requireServingMetadata()
         return caller
     }
 
     /// Throws if the caller could no longer log in as it did; otherwise the same as ``refreshed()``.
     @discardableResult
     public func confirm() async throws(APIError) -> Caller {
-        let current = await refreshed()
+        let current = try await refreshed()
         var error = current.metadata.rejection(of: identity, at: Date().milliseconds)
         let isSameUser = identity.proof?.storedUser.map {
             current.metadata.users[$0] == metadata.users[$0]
