@@ -93,6 +93,18 @@ public final class DataDirectory: Sendable {
         try change { $0.others = others }
     }
 
+    /// Whether the home shard has a journal, or the watermarks can tell that it is lost.
+    public func hasJournalOrWatermarks() throws(DataDirectoryError) -> Bool {
+        let (watermarks, journal) = (
+            "\(path)/\(JournalWatermarks.fileName)", "\(path)/shard-0/journal"
+        )
+        return try Self.checked(in: path) { () throws(FileError) -> Bool in
+            if try FileSystem.status(of: watermarks) != nil { return true }
+            guard try FileSystem.status(of: journal) != nil else { return false }
+            return try !FileSystem.list(journal).isEmpty
+        }
+    }
+
     /// Whether the directory has been subject to ADR 87 since its creation.
     public var isGuarded: Bool { identity.withLock { $0.isGuarded } }
 

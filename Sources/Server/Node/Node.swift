@@ -65,7 +65,6 @@ public final class Node: Sendable {
             shards: try given.shardRequest(nodeCount: nodeCount),
             keys: keys?.directoryKeys
         )
-        try given.markStarted()
         if let keys { log.tell(keys.logRecord) }
         let cipher = keys?.cipher
         let configuration = try await ForcedStart(
@@ -75,12 +74,14 @@ public final class Node: Sendable {
             tls: certificates.peer,
             log: log
         ).run()
+        try configuration.checkFirstStart(in: directory)
         let recovered = try await NodeStorage.recover(
             for: configuration,
             in: directory,
             cipher: cipher,
             log: log
         )
+        try configuration.markStarted()
         do {
             let node = try await Node(
                 configuration,

@@ -227,6 +227,11 @@ def test_the_marker_file_keeps_an_empty_directory_from_founding(make_cluster, tm
     for path, text in ((inside, "inside the data directory"), (marker / "x", "cannot use")):
         done = run(*node.command[:-1], path, check=False)
         assert (done.returncode != 0, text in done.stderr) == (True, True), done.stderr
+
+    node.data.mkdir()
+    shutil.copy(node.folder / "data" / "node.json", node.data)
+    for _ in range(2):
+        assert "has run before" in run(*node.command, check=False).stderr
     marker.unlink()
     node.start()
     assert marker.exists()

@@ -27,7 +27,18 @@ extension NodeConfiguration {
         )
     }
 
-    /// Creates the marker file; call it once the data directory is in use, and before the node serves.
+    /// The same check for a founder whose directory has kept `node.json` but lost its data.
+    func checkFirstStart(in directory: DataDirectory) throws(CLIError) {
+        guard markerFile != nil, guardedFounders(in: directory)?.isEmpty == false else { return }
+        do throws(DataDirectoryError) {
+            if try directory.hasJournalOrWatermarks() { return }
+        } catch {
+            throw error.complaint
+        }
+        try checkFirstStart()
+    }
+
+    /// Creates the marker file; call it once the storage is recovered, and before the node serves.
     func markStarted() throws(CLIError) {
         guard let markerFile else { return }
         let text =
