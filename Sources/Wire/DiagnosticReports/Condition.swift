@@ -22,8 +22,8 @@ public enum Check: String, Sendable, CaseIterable {
 
     /// The checks that have conditions of single tenants.
     public static let ofTenants: [Check] = [
-        .replication, .disk, .memory, .keyspaces, .storageQuotas, .minISR, .connections, .backups,
-        .mirrors, .writeBack,
+        .replication, .disk, .memory, .keyspaces, .storageQuotas, .minISR, .integrity,
+        .connections, .backups, .mirrors, .writeBack,
     ]
 
     /// The checks that are critical when groups that have a leader reject writes.

@@ -8,6 +8,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from harness import consume, create_topic, find_paths, produce, wait_until
+from harness.admin import AdminAPI, with_admin_api
 from harness.damage import flip_byte, flip_record, holds_record
 from harness.diagnosis import doctor, wait_for_check
 from harness.mounts import small_disk, use_small_disk
@@ -263,3 +264,60 @@ def test_the_object_store_repairs_an_only_replica(make_cluster):
     flip_record(node, marker(20))
     wait_for_repair(node)
     assert values(cluster, "orders") == records
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_uploaded_first", [False, True])
+def test_the_object_store_repairs_compacted_transactions(make_cluster, is_uploaded_first):
+    cluster = make_cluster(1, flags=FLAGS)
+    (node,) = cluster.nodes
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
+    create_topic(cluster, "orders")
+    producer = Producer(cluster.kafka_config({"transactional.id": "writer"}))
+    producer.init_transactions()
+    # Record 0 is superseded, and record 2 is aborted.
+    for number, key in enumerate("abbcad"):
+        producer.begin_transaction()
+        producer.produce("orders", marker(number), key)
+        producer.flush()
+        (producer.abort_transaction if number == 2 else producer.commit_transaction)()
+
+    def compact():
+        settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "max.compaction.lag.ms=1000"]
+        cluster.cli("topic", "set", "orders", *settings, "segment.ms=1000", "--yes")
+        wait_until(lambda: marker(0) not in values(cluster, "orders"), "a compaction")
+
+    def upload():
+        command = ["topic", "set", "orders", "remote.storage.enable=true", "segment.ms=1000", "--yes"]
+        wait_until(lambda: cluster.cli(*command), "tiering", ignore=AssertionError)
+        wait_until(lambda: node.metric("martlet_tiered_bytes"), "an upload")
+
+    for step in (upload, compact) if is_uploaded_first else (compact, upload):
+        step()
+    node.stop()
+    for number in (1, 3):
+        flip_record(node, marker(number))
+    node.start()
+    kept = [marker(number) for number in (1, 3, 4, 5)]
+    assert [value for value in values(cluster, "orders") if value != marker(0)] == kept
+    wait_for_repair(node)
+    wait_until(lambda: values(cluster, "orders") == kept, "another compaction")
+
+
+@pytest.mark.long
+def test_only_its_own_tenant_is_told_of_a_loss(make_cluster):
+    tenants = with_admin_api(make_cluster(1, secured=True, start=False, flags=FLAGS))
+    (node,) = tenants.cluster.nodes
+    acme, other = tenants.create_tenant("acme"), tenants.create_tenant("other")
+    records = [marker(number) + os.urandom(COPIED) for number in range(800)]
+    produce(acme, create_topic(acme, "orders"), records, {"batch.num.messages": 1})
+    wait_until(lambda: holds_record(node, marker(40)), "a flush")
+    flip_record(node, marker(20))
+
+    def integrity(account):
+        return {check["name"]: check for check in AdminAPI.of(account).get("health")["checks"]}["integrity"]
+
+    wait_until(lambda: "of topic orders are lost" in integrity(acme)["finding"], "the loss", 120)
+    assert integrity(other)["status"] == "ok"
+    acme.cli("topic", "accept-loss", "orders", "-p", "0", "--offsets", "20-20")
+    wait_until(lambda: integrity(acme)["status"] == "ok", "the check to pass")

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletController
 import MartletGroups
 import MartletModel
+import MartletSegments
 import MartletStreams
 import Testing
 
@@ -40,6 +41,20 @@ struct RemoteReadTests {
             #expect(try query.latestBatch(from: offset, before: end)?.baseOffset == Offset(19))
         }
         #expect(query.upcoming(from: Offset(8), before: end).map(\.key.block) == [4, 0, 1, 2, 3])
+    }
+
+    @Test(arguments: [0, 4, 9] as [Int64])
+    func aBlockRepairsACompactedReplica(tombstonesEnd: Int64) throws {
+        let batches = try Partition(records: 9).batches
+        let block = try #require(try BuiltSegment([batches[2], batches[6]]).blocks().first)
+        let own = Compaction(end: Offset(9), tombstonesEnd: Offset(tombstonesEnd))
+        let copy = block.copy(of: Offset(2)..<Offset(7), [], tombstonesEnd: own.tombstonesEnd)
+        #expect(copy.batches.map(\.baseOffset) == [Offset(2), Offset(6)])
+        #expect(copy.outcomes == TransactionOutcomes(stableEnd: Offset(7), aborted: []))
+        let expected: CopyVerdict =
+            tombstonesEnd == 9
+            ? .usable : .needsAnotherCompaction(from: Offset(max(2, tombstonesEnd)))
+        #expect(copy.verdict(joining: own, target: own) == expected)
     }
 
     @Test func aTenantsScanEvictsOnlyItsOwnBlocks() {

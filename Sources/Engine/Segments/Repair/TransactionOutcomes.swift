@@ -1,5 +1,5 @@
 public import MartletModel
-internal import MartletStreams
+public import MartletStreams
 
 /// What the source of a copy knows about its transactions, which a replica forgets when it compacts.
 public struct TransactionOutcomes: Sendable, Equatable {
@@ -15,16 +15,20 @@ public struct TransactionOutcomes: Sendable, Equatable {
     }
 
     init(of copy: RecordCopy, in partition: Partition) {
-        let aborts = Dictionary(grouping: partition.abortedTransactions(in: copy.offsets)) {
-            $0.producerID
-        }
+        let aborted = partition.abortedTransactions(in: copy.offsets)
+        self.init(of: copy, aborted, stableEnd: partition.lastStableOffset)
+    }
+
+    /// `aborted` must include the source's aborted transactions that overlap the copy.
+    public init(of copy: RecordCopy, _ aborted: [AbortedTransaction], stableEnd: Offset) {
+        let aborts = Dictionary(grouping: aborted) { $0.producerID }
         let batches = copy.batches.filter { batch in
             guard let producer = batch.transactionalProducer else { return false }
             return aborts[producer, default: []].contains {
                 $0.firstOffset <= batch.lastOffset && batch.lastOffset < $0.lastOffset
             }
         }
-        self.init(stableEnd: partition.lastStableOffset, aborted: batches.map(\.baseOffset))
+        self.init(stableEnd: stableEnd, aborted: batches.map(\.baseOffset))
     }
 }
 

@@ -17,9 +17,7 @@ final class RemoteArchive: RecordArchive {
         guard context.keys != nil, let partition = context.shard.partition(group),
             let segment = partition.remote.segments(from: offsets.lowerBound).first
         else { return completion(.unknown) }
-        // The store's segments are compacted on a schedule of their own.
-        let target = partition.compaction
-        let compaction = target == Compaction() ? target : nil
+        let tombstonesEnd = partition.compaction.tombstonesEnd
         let fail = { (error: TieringError, end: Offset) in
             guard case .damaged = error else { return completion(.unknown) }
             completion(.absent(until: end))
@@ -33,15 +31,31 @@ final class RemoteArchive: RecordArchive {
                 guard case .success(let block) = result else {
                     return fail(result.failure ?? .superseded, end)
                 }
-                // The block's own batches have resolved timestamps, which a segment's index does not.
-                let run = block.batches.drop { $0.lastOffset < offsets.lowerBound }
-                    .compactMap { try? StoredBatch(stamped: $0.received) }
-                let copy = RecordCopy(of: offsets, from: run, compaction: compaction)
-                let own = context.shard.partitions.segments(of: group)?.compaction
-                let isUsable = own.map { copy.verdict(joining: $0, target: target) } == .usable
-                completion(isUsable ? .copy(copy) : .absent(until: copy.offsets.upperBound))
+                let copy = block.copy(of: offsets, index.aborted, tombstonesEnd: tombstonesEnd)
+                completion(.copy(copy))
             }
         }
+    }
+}
+
+extension RemoteBlock {
+    /// Copies the start of `offsets`, which replicas must still hold, so the store has not compacted it.
+    ///
+    /// It was uploaded from files that were compacted at least up to the partition's `tombstonesEnd`,
+    /// which stays fixed while there are remote segments.
+    func copy(
+        of offsets: Range<Offset>,
+        _ aborted: [AbortedTransaction],
+        tombstonesEnd: Offset
+    ) -> RecordCopy {
+        // The block's own batches have resolved timestamps, which a segment's index does not.
+        let run = batches.drop { $0.lastOffset < offsets.lowerBound }
+            .compactMap { try? StoredBatch(stamped: $0.received) }
+        let compaction = Compaction(end: tombstonesEnd, tombstonesEnd: tombstonesEnd)
+        var copy = RecordCopy(of: offsets, from: run, compaction: compaction)
+        // Only stable records are uploaded.
+        copy.outcomes = TransactionOutcomes(of: copy, aborted, stableEnd: copy.offsets.upperBound)
+        return copy
     }
 }
 
