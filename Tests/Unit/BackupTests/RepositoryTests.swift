@@ -166,7 +166,11 @@ import Testing
         let first = try await backUp(["old"], at: 1)
         store[BackupRepository.indexKey] = "damaged"
         let second = try await backUp(["new"], at: 2)
-        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        let third = try await backUp(["newest"], at: 3)
+        let error = await #expect(throws: BackupError.self) {
+            try await repository.delete([third.id])
+        }
+        #expect(error?.failure.hasPrefix("deleted backup \(third.id), but cannot tell") == true)
         store[BackupRepository.indexKey] = nil
         try await repository.delete([])
         #expect(try await repository.index()?.catalogs.keys.sorted() == [first.id, second.id])

@@ -8,6 +8,7 @@ extension BackupRepository {
     ///
     /// - Returns: The bytes freed, or nil if another job is running; a later call then frees them.
     /// - Throws: `BackupError` if a backup is unknown, or if a remaining one cannot be accounted for.
+    ///   In the second case `ids` are deleted, and the error says so.
     @discardableResult
     public func delete(_ ids: [String], grace: Duration = .zero) async throws -> Int? {
         // A full store has no room for a lease, or for a new index.
@@ -22,7 +23,14 @@ extension BackupRepository {
             }
             for id in ids { try await store.delete(Self.manifests + id) }
             var collector = ChunkCollector(self, under: lease, deleted: Set(ids))
-            return try await collector.run { name, age in released.contains(name) || age > grace }
+            do {
+                return try await collector.run { name, age in released.contains(name) || age > grace
+                }
+            } catch var error as BackupError where !ids.isEmpty {
+                error.failure =
+                    "deleted backup \(ids.joined(separator: ", ")), but \(error.failure)"
+                throw error
+            }
         }
     }
 
