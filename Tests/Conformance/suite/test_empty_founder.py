@@ -229,6 +229,11 @@ def test_the_marker_file_keeps_an_empty_directory_from_founding(make_cluster, tm
         assert (done.returncode != 0, text in done.stderr) == (True, True), done.stderr
 
     node.data.mkdir()
+    link = node.data / "link"
+    link.symlink_to(marker.parent)
+    assert "inside the data directory" in run(*node.command[:-1], link / marker.name, check=False).stderr
+    link.unlink()
+
     shutil.copy(node.folder / "data" / "node.json", node.data)
     for _ in range(2):
         assert "has run before" in run(*node.command, check=False).stderr

@@ -84,7 +84,12 @@ extension Settings {
     private func markerFile(outside directory: String) throws(CLIError) -> String? {
         guard let value = nonEmpty(.markerFile) else { return nil }
         let file = try path(value)
-        guard try TextFile.isPath(file, inside: directory) else { return file }
+        var isInside = try TextFile.isPath(file, inside: directory)
+        // A symbolic link that leads out of the directory is lost with it too.
+        for name in file.split(separator: "/") where !isInside && name != "." && name != ".." {
+            isInside = try TextFile.isPath("\(file[..<name.startIndex]).", inside: directory)
+        }
+        guard isInside else { return file }
         throw CLIError(
             failure: "\(value.label) is inside the data directory \(directory)",
             cause: "it would be lost together with the data",
