@@ -238,7 +238,15 @@ final class TieringContext {
         guard let key = keys?.key(of: segment.id, part: block?.part, in: group) else {
             preconditionFailure("a download was started before the namespace was known")
         }
-        download(key, range: block?.range, then: then, decode: decode)
+        let located: Then<Value> = { [unowned self] result in
+            guard case .failure(.damaged(let reason)) = result,
+                let (topic, index) = shard.metadata?.partition(of: group)
+            else { return then(result) }
+            let end = block?.endOffset ?? segment.endOffset
+            let place = "offset \(end) of partition \(index) of topic \(topic.name)"
+            then(.failure(.damaged("\(reason) (the damage ends before \(place))")))
+        }
+        download(key, range: block?.range, then: located, decode: decode)
     }
 
     /// Reads an object, and decodes it on a worker thread.

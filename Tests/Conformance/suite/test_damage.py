@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 
 import pytest
@@ -251,6 +252,51 @@ def test_a_lost_abort_marker_hides_no_later_transaction(make_cluster):
     wait_for_check(cluster, "integrity", "critical", "offsets 1-1 of partition 0")
     cluster.cli("topic", "accept-loss", "orders", "-p", "0", "--offsets", "1-1")
     assert values(cluster, "orders") == [b"committed", *filler]
+
+
+@pytest.mark.long
+def test_an_only_replica_corrects_its_references(make_cluster):
+    cluster = make_cluster(1, flags=FLAGS)
+    (node,) = cluster.nodes
+    records = [
+        marker(number) + os.urandom(REFERENCED if number < 160 and number % 2 else COPIED)
+        for number in range(800)
+    ]
+    produce(cluster, create_topic(cluster, "orders"), records, {"batch.num.messages": 1})
+    wait_until(lambda: holds_record(node, marker(200)), "a flush")
+    node.stop()
+    path = min(find_paths(node.data, "*.refs"))
+    for position in (30, path.stat().st_size - 9):
+        flip_byte(path, position)
+    node.start()
+    wait_for_repair(node)
+    wait_until(lambda: not path.exists(), "the file to be replaced")
+    assert values(cluster, "orders") == records
+
+
+@pytest.mark.long
+def test_a_loss_in_both_tiers_is_named_and_trimmed(make_cluster):
+    cluster = make_cluster(1, flags=FLAGS)
+    (node,) = cluster.nodes
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
+    config = {"remote.storage.enable": "true", "segment.bytes": "1048576"}
+    wait_until(lambda: create_topic(cluster, "first", config=config), "tiering", ignore=KafkaException)
+    records = fill(cluster, "orders", COPIED, config)
+    wait_until(lambda: node.metric("martlet_tiered_bytes") > 4 << 20, "uploads", 120)
+    node.stop()
+    flip_record(node, marker(20))
+    for path in find_paths(node.data / "objects", "*.0"):
+        path.write_bytes(path.read_bytes().replace(marker(20), marker(9999)))
+    node.start()
+    wait_for_check(cluster, "integrity", "critical", "offsets 20-20 of partition 0 of topic orders are lost")
+    finding = wait_for_check(cluster, "tiering", "critical", "of topic orders")["tiering"]["finding"]
+    command = ["topic", "accept-loss", "orders", "-p", "0", "--offsets", "20-20"]
+    assert "will stop there again" in cluster.cli(*command).stderr
+    cluster.cli("topic", "set", "orders", "local.retention.ms=1000", "--yes")
+    wait_until(lambda: "only in the object store" in cluster.cli(*command, check=False).stderr, "retention")
+    end = re.search(r"ends before offset (\d+)", finding)[1]
+    cluster.cli("topic", "trim", "orders", "-p", "0", "--before", end, "--yes")
+    assert values(cluster, "orders") == records[int(end) :]
 
 
 @pytest.mark.long

@@ -37,10 +37,26 @@ import Testing
         #expect(before > 100_000 && abs(3 * story.keptBytes - 2 * before) < before / 10)
     }
 
+    @Test func oneWrongByteInAReferenceIsCorrectedAndReported() throws {
+        let story = try SplicedStory(seed: 0, filled: true)
+        let path = story.path(1, "refs")
+        try #require(!story.rig.stored(path).isEmpty)
+        for position in story.rig.stored(path).indices {
+            story.rig.raw.file(at: path)?.rot(at: position, bit: 3)
+            #expect(try story.wrongSegments() == [])
+            let file = try story.disk.open(story.path(1), .read)
+            #expect(try story.disk.check(file, upTo: story.contents[1].count) != nil)
+            story.disk.close(file)
+            story.rig.raw.file(at: path)?.rot(at: position, bit: 3)
+        }
+    }
+
     @Test func anUnreadableReferenceProtectsItsBytes() throws {
         let story = try SplicedStory(seed: 0, filled: true)
         for wrong in [[1], []] {
-            story.rig.raw.file(at: story.path(1, "refs"))?.rot(at: 20, bit: 0)
+            for position in [20, 21] {
+                story.rig.raw.file(at: story.path(1, "refs"))?.rot(at: position, bit: 0)
+            }
             try story.restart(losingPower: true)
             try story.releaseAll()
             #expect(try story.wrongSegments() == wrong)

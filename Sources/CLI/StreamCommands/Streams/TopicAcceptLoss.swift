@@ -21,6 +21,8 @@ extension Topics {
         )
 
         private static let pollMilliseconds = 1_000
+        private static let tieringPage =
+            "see docs/operations/tiered-storage.md#an-object-is-damaged"
 
         @Argument(help: "The topic's name.")
         var name: String
@@ -45,6 +47,7 @@ extension Topics {
             let records = "offsets \(offsets) of partition \(partition) of topic \(name)"
             try await kafka.withClient { client in
                 try await checkIsUnreadable(loss, client)
+                let isTiered = try await checkTiers(loss, client)
                 let setting = [(name: AcceptedLoss.setting, value: Optional(loss.description))]
                 try await client.setTopic(name, setting, isDryRun: true)
                 if !confirmation.dryRun {
@@ -55,12 +58,18 @@ extension Topics {
                     "name": .text(name), "partition": .integer(partition),
                     "first": .number(loss.offsets.lowerBound.number),
                     "last": .number(loss.offsets.upperBound.number - 1),
-                    "accepted": .flag(!confirmation.dryRun),
+                    "accepted": .flag(!confirmation.dryRun), "tiered": .flag(isTiered),
                 ]
                 value.show(as: output.format) {
                     let verb = confirmation.dryRun ? "would give" : "gave"
-                    Output.message("\(verb) up the lost records at \(records)")
+                    let scope = isTiered ? ", on the disks only" : ""
+                    Output.message("\(verb) up the lost records at \(records)\(scope)")
                 }
+                guard isTiered else { return }
+                Output.warn(
+                    "their tiered object is not repaired, so consumers will stop there again after "
+                        + "local retention; \(Self.tieringPage)"
+                )
             }
         }
 
@@ -83,6 +92,25 @@ extension Topics {
                     fix: "give the offsets that 'martlet doctor' names"
                 )
             }
+        }
+
+        /// Returns whether the records were uploaded, and throws if they have also left the disks.
+        private func checkTiers(_ loss: AcceptedLoss, _ client: KafkaClient) async throws -> Bool {
+            func offset(_ query: OffsetQuery) async throws -> Int64 {
+                try await client.offsets(of: query, in: name, partitions: [partition])[partition]
+                    ?? -1
+            }
+            let first = loss.offsets.lowerBound.number
+            guard try await offset(.localStart) <= first else {
+                throw CommandFailure(
+                    failure:
+                        "offset \(first) of partition \(partition) is only in the object store",
+                    cause:
+                        "this command gives up records on the disks, and changes no tiered object",
+                    fix: "run 'martlet doctor'; if it names a damaged object, \(Self.tieringPage)"
+                )
+            }
+            return try await offset(.lastTiered) >= first
         }
 
         /// Renews the permission until the leader reads the whole range, and withdraws it in any case.

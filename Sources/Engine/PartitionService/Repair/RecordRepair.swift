@@ -217,7 +217,8 @@ extension RecordRepair {
         }
         guard !damage.isIntact else { return forget([entry]) }
         if entry.inspection == nil, damage.ranges.isEmpty {
-            let reason = "the segment at offset \(entry.state.baseOffset) has a corrupt header"
+            let reason =
+                "the segment at offset \(entry.state.baseOffset) has a corrupt header or reference"
             engine.context.report(.recordsUnreadable(entry.group, reason))
         }
         if damage.ranges != entry.ranges {

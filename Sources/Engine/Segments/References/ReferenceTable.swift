@@ -17,6 +17,14 @@ struct SegmentReference {
     let storedPosition: Int
     let extent: JournalExtent
 
+    /// Whether one stored byte is wrong.
+    ///
+    /// Larger damage looks the same once in 280,000 times; the segment's checksums then fail.
+    var isCorrected = false
+
+    /// What the ledger must keep; nil protects every file that the reference may have named.
+    var claim: JournalExtent? { isCorrected ? nil : extent }
+
     var end: Int { position + extent.byteCount }
 
     /// The bytes of this and all earlier references, which the `.log` file omits.
@@ -31,17 +39,61 @@ struct SegmentReference {
         return writer.slice
     }
 
-    fileprivate static func checksum(of bytes: ByteSlice, number: Int) -> UInt32 {
+    private static func checksum(of bytes: ByteSlice, number: Int) -> UInt32 {
         var checksum = CRC32C(continuing: UInt32(number + 1))
         checksum.add(bytes)
         return checksum.value
     }
 }
 
+extension SegmentReference {
+    /// Every error in one byte, by its syndrome; a CRC is linear, so the data does not matter.
+    private static let byteErrors: [UInt32: (position: Int, mask: UInt8)] = {
+        let zeros = [UInt8](repeating: 0, count: encodedBytes)
+        let base = syndrome(of: ByteSlice(zeros), number: 0)
+        var errors: [UInt32: (position: Int, mask: UInt8)] = [:]
+        for position in zeros.indices {
+            for mask in 1...UInt8.max {
+                var bytes = zeros
+                bytes[position] = mask
+                errors[syndrome(of: ByteSlice(bytes), number: 0) ^ base] = (position, mask)
+            }
+        }
+        return errors
+    }()
+
+    /// Decodes `encodedBytes` bytes, of which one may be wrong.
+    fileprivate init?(_ encoded: ByteSlice, number: Int) {
+        var reader = ByteReader(encoded)
+        let syndrome = Self.syndrome(of: encoded, number: number)
+        if syndrome != 0 {
+            guard let error = Self.byteErrors[syndrome] else { return nil }
+            var bytes = encoded.array
+            bytes[error.position] ^= error.mask
+            reader = ByteReader(ByteSlice(bytes))
+        }
+        guard let position = try? reader.integer(UInt64.self),
+            let stored = try? reader.integer(UInt64.self), stored <= position, position < 1 << 48,
+            let extent = try? JournalExtent(&reader)
+        else { return nil }
+        self.init(position: Int(position), storedPosition: Int(stored), extent: extent)
+        isCorrected = syndrome != 0
+    }
+
+    /// The bits in which the stored and the computed checksum differ.
+    private static func syndrome(of bytes: ByteSlice, number: Int) -> UInt32 {
+        var reader = ByteReader(bytes[encodedBytes - 4..<encodedBytes])
+        guard let stored = try? reader.integer(UInt32.self) else {
+            preconditionFailure("four bytes hold a checksum")
+        }
+        return stored ^ checksum(of: bytes[0..<encodedBytes - 4], number: number)
+    }
+}
+
 /// The contents of a `.refs` file: references in order of position, decoded on demand.
 ///
-/// A torn or corrupt reference is nil. Lookups skip it, so the bytes from there to the next reference
-/// are wrong and fail the segment's checksums.
+/// A reference that cannot be corrected is nil. Lookups skip it, so the bytes from there to the next
+/// reference are wrong and fail the segment's checksums.
 struct ReferenceTable: RandomAccessCollection {
     var bytes = ByteSlice.empty
 
@@ -59,19 +111,7 @@ struct ReferenceTable: RandomAccessCollection {
     subscript(number: Int) -> SegmentReference? {
         let start = number * SegmentReference.encodedBytes
         let end = start + SegmentReference.encodedBytes
-        guard end <= bytes.count else { return nil }
-        var reader = ByteReader(bytes[start..<end])
-        guard let position = try? reader.integer(UInt64.self),
-            let stored = try? reader.integer(UInt64.self), stored <= position, position < 1 << 48,
-            let extent = try? JournalExtent(&reader),
-            let checksum = try? reader.integer(UInt32.self),
-            checksum == SegmentReference.checksum(of: bytes[start..<end - 4], number: number)
-        else { return nil }
-        return SegmentReference(
-            position: Int(position),
-            storedPosition: Int(stored),
-            extent: extent
-        )
+        return end <= bytes.count ? SegmentReference(bytes[start..<end], number: number) : nil
     }
 
     /// Returns the last valid reference that starts before `position`, and the count up to it.

@@ -15,7 +15,8 @@ public protocol SplicingDisk: Disk {
         origins: [Int: JournalEntryID]
     ) throws(DiskError) -> Int
 
-    /// Returns the damage if a file that the segment's first bytes need is missing or too short.
+    /// Returns the damage if a file that the segment's first bytes need is missing or too short,
+    /// or if one of their references had to be corrected.
     func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError?
 
     /// Reads the references of all stored `groups`, after the journal's recovery and before any flush.
@@ -111,7 +112,7 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
     private func storedClaims(of path: String) -> [JournalExtent?] {
         guard path.hasSuffix(SegmentFiles.referencesSuffix) else { return [] }
         do throws(DiskError) {
-            return try ReferenceTable(at: path, on: base)?.map { $0?.extent } ?? []
+            return try ReferenceTable(at: path, on: base)?.map { $0?.claim } ?? []
         } catch {
             return [nil]
         }

@@ -74,11 +74,12 @@ final class SplicedFile<Base: Disk> {
         return max(tail.last?.end ?? 0, tail.logBytes + tail.omittedBytes) + (tail.isClean ? 0 : 1)
     }
 
-    /// Returns the damage if a file that the first `byteCount` bytes need is missing or too short.
+    /// See `SplicingDisk.check`.
     func check(upTo byteCount: Int) throws(DiskError) -> StorageError? {
         let table = try table()
         let (count, last) = table.head(before: byteCount)
-        for case let reference? in table[..<count] {
+        for case (let number, let reference?) in table[..<count].enumerated() {
+            if reference.isCorrected { return damage(ofReference: number) }
             if let damage = try extents.check(reference.extent) { return damage }
         }
         let size = try disk.size(of: log) + (last?.omittedBytes ?? 0)
@@ -86,7 +87,11 @@ final class SplicedFile<Base: Disk> {
         guard count < table.count, table[count] == nil else {
             return .damaged(path: logPath, offset: size, reason: "the file is truncated")
         }
-        let offset = count * SegmentReference.encodedBytes
+        return damage(ofReference: count)
+    }
+
+    private func damage(ofReference number: Int) -> StorageError {
+        let offset = number * SegmentReference.encodedBytes
         return .damaged(path: path, offset: offset, reason: "reference checksum mismatch")
     }
 
@@ -159,7 +164,7 @@ final class SplicedFile<Base: Disk> {
         (tail, cachedTable) = (nil, nil)
         if count < table.count {
             try disk.truncate(try openReferences(), to: count * SegmentReference.encodedBytes)
-            let kept = table[..<count].map { $0?.extent }
+            let kept = table[..<count].map { $0?.claim }
             extents.ledger?.setClaims(kept, of: path, cipher: extents.cipher)
         }
         try disk.truncate(log, to: size - (last?.omittedBytes ?? 0))

@@ -18,8 +18,12 @@ final class RemoteArchive: RecordArchive {
             let segment = partition.remote.segments(from: offsets.lowerBound).first
         else { return completion(.unknown) }
         let tombstonesEnd = partition.compaction.tombstonesEnd
-        let fail = { (error: TieringError, end: Offset) in
-            guard case .damaged = error else { return completion(.unknown) }
+        let fail = { [context] (error: TieringError, end: Offset) in
+            // A merge may have replaced the segment since the download began.
+            let remote = context.shard.partition(group)?.remote
+            guard case .damaged = error, remote?.segments(from: offsets.lowerBound).first == segment
+            else { return completion(.unknown) }
+            context.report(error)
             completion(.absent(until: end))
         }
         context.loadIndex(of: segment, in: group) { [context] result in

@@ -176,6 +176,12 @@ public enum OffsetQuery: Sendable, Equatable {
     /// Behind the last record that no open transaction may still take back.
     case committedEnd
 
+    /// The first record that is still on the replicas' disks (KIP-405).
+    case localStart
+
+    /// The last record in the object store, or -1 (KIP-1005).
+    case lastTiered
+
     /// The first record of this time or later, in milliseconds since 1970.
     case time(Int64)
 
@@ -183,6 +189,8 @@ public enum OffsetQuery: Sendable, Equatable {
         switch self {
         case .start: -2
         case .end, .committedEnd: -1
+        case .localStart: -4
+        case .lastTiered: -5
         case .time(let milliseconds): milliseconds
         }
     }

@@ -45,7 +45,9 @@ final class NodeHealthService: Sendable {
         }
         settings.noteDamage = { [board] reason in
             let finding = "an object was missing or damaged in the last hour: \(reason)"
-            let fix = "restore it from the store's versions or from a backup; \(page)"
+            let fix =
+                "restore it from the store's versions, or delete all records up to the end of "
+                + "the damage with 'martlet topic trim'; \(page)"
             let condition = Condition(.tiering, .critical, finding, fix: fix)
             board.raise(.tieredDamage, condition, forMinutes: 60)
         }
