@@ -188,11 +188,19 @@ public final class Node: Sendable {
 
     /// Waits until this node knows that all members have every feature, or the task is cancelled.
     public func waitForNewestLevel() async {
+        await waitForMetadata { $0?.haveAllStarted == true && $0?.level == .newest }
+    }
+
+    /// Lets a node without peers register, which `/readyz` requires; a full disk can prevent that.
+    public func waitForRegistrationIfAlone() async {
+        guard configuration.firstPeers.isEmpty else { return }
+        let deadline = ContinuousClock.now + .seconds(3)
+        await waitForMetadata { $0?.hasStarted(configuration.id) == true || deadline < .now }
+    }
+
+    private func waitForMetadata(until isDone: (MetadataImage?) -> Bool) async {
         let node = configuration.localNode(home: host.shards[ShardID.home.number])
-        while !Task.isCancelled {
-            if let image = await node.metadata(), image.haveAllStarted, image.level == .newest {
-                return
-            }
+        while !Task.isCancelled, !isDone(await node.metadata()) {
             try? await Task.sleep(for: .milliseconds(20))
         }
     }

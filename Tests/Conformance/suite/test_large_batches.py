@@ -117,7 +117,9 @@ def test_a_single_node_keeps_the_batches_after_a_corrupt_reference(make_cluster,
     (table,) = wait_until(lambda: find_paths(node.data, "*.refs"), "references")
     node.stop()
     contents = bytearray(table.read_bytes())
+    # One wrong byte would be corrected.
     contents[position] ^= 1
+    contents[position + 1] ^= 1
     table.write_bytes(contents)
     node.start()
     wait_until(lambda: node.metric("martlet_groups_damaged"), "the loss to be reported")

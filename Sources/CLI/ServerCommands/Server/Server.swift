@@ -53,6 +53,7 @@ enum Server {
             }
             nodes.append(node)
         }
+        for node in nodes { await node.waitForRegistrationIfAlone() }
         announce(nodes)
         Output.flush()
         ServiceManager.notify(.ready, log: nodes.first?.log)

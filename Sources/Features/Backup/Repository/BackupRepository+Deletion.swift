@@ -24,7 +24,8 @@ extension BackupRepository {
             for id in ids { try await store.delete(Self.manifests + id) }
             var collector = ChunkCollector(self, under: lease, deleted: Set(ids))
             do {
-                return try await collector.run { name, age in released.contains(name) || age > grace
+                return try await collector.run { name, age in
+                    released.contains(name) || age > grace
                 }
             } catch var error as BackupError where !ids.isEmpty {
                 error.failure =

@@ -104,7 +104,7 @@ struct ChunkCollector {
     /// - Returns: The error that tells the operator to do so.
     private func indexFolders(count: Int) async throws -> BackupError {
         let others = try await repository.objectOfEachFolder().filter { $0.key != interrupted }
-        var remedy = "run 'martlet backup delete' for each that 'martlet backup list' reports"
+        var remedy = "run 'martlet backup delete ID' for each that 'martlet backup list' reports"
         do {
             try await repository.updateIndex { $0.catalogs.merge(others) { known, _ in known } }
         } catch {

@@ -47,7 +47,7 @@ final class NodeHealthService: Sendable {
             let finding = "an object was missing or damaged in the last hour: \(reason)"
             let fix =
                 "restore it from the store's versions, or delete all records up to the end of "
-                + "the damage with 'martlet topic trim'; \(page)"
+                + "the damage with the command 'topic trim'; \(page)"
             let condition = Condition(.tiering, .critical, finding, fix: fix)
             board.raise(.tieredDamage, condition, forMinutes: 60)
         }
