@@ -103,15 +103,16 @@ docs: setup server-under-test ## rewrite the manual's generated tables
 format: ## format every Swift file in place
 	swift format --in-place --parallel --recursive $(FORMATTED)
 
-# The tests mostly wait for elections and timeouts, so three at a time fit two cores.
+# The tests spend two thirds of their time waiting for elections and timeouts, so several fit on each core.
 conformance: setup server-under-test ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
 	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
 ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
-	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000 --short)
+	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),5) --operations $(if $(FULL_TESTS),3000,1000 --short)
 endif
 ifneq ($(PART),scripts)
 	Tools/build test --build-tests
-	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),3) --dist loadfile --durations 10 -m '$(MARK)' -k '$(FILTER)'
+	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),4) --dist $(or $(DIST),loadfile) --durations 10 \
+		-m '$(MARK)' -k '$(FILTER)'
 endif
 
 simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1, or SEED=42

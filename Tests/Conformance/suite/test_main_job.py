@@ -1,7 +1,7 @@
 """Real clients on three secured nodes, while one node is killed and then all three are replaced.
 
 The scenario runs once; each test then reads one client's writes back from the three new nodes.
-$PACKAGE_COUNT limits how much of Debian's package index is used.
+With FULL_TESTS=1 it uses all of Debian's package index, unless $PACKAGE_COUNT limits it.
 """
 
 import os
@@ -22,14 +22,15 @@ from harness.workloads import (
     wait_for_progress,
 )
 
-pytestmark = pytest.mark.timeout(1000)
+IS_FULL = os.environ.get("FULL_TESTS") == "1"
+pytestmark = [pytest.mark.timeout(1000), *([pytest.mark.long] if IS_FULL else [])]
 
 UNREPLICATED = {b"key-%d" % number: b"value-%d" % number for number in range(300)}
 
 
 @pytest.fixture(scope="module")
 def job(make_module_cluster, java):
-    packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0)) or None)
+    packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0 if IS_FULL else 3000)) or None)
     cluster = make_module_cluster(3, secured=True, dns_only=True, client_certs=True)
     replacements = {old: cluster.new_node() for old in list(cluster.nodes)}
     create_topic(cluster, "unreplicated", partitions=3, replicas=1)
