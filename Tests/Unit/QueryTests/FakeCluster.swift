@@ -44,7 +44,8 @@ final class FakeCluster: QuerySource, TopicSource {
         }
         let offsets = partitions.map { log in
             switch query {
-            case .start: startOffset
+            case .start, .localStart: startOffset
+            case .lastTiered: Int64(-1)
             case .end, .committedEnd: Int64(log.count)
             case .time(let time): Int64(log.firstIndex { $0.timestamp >= time } ?? log.count)
             }
