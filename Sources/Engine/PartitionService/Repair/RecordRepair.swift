@@ -259,7 +259,9 @@ extension RecordRepair {
         trackMissing(in: machine, of: entry.group)
         forgetReplaced()
         compactions.enqueue(machine, of: attempt.replica)
-        if !damaged.contains(where: { $0.group == entry.group }) {
+        // A read of the old edition may have left a suspicion, which is not damage.
+        let remaining = damaged.filter { $0.inspection != nil || $0.state.isMissing }
+        if !remaining.contains(where: { $0.group == entry.group }) {
             engine.context.counters.groupsRepaired += 1
         }
     }
