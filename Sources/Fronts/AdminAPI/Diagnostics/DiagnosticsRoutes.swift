@@ -15,12 +15,14 @@ enum DiagnosticsRoutes {
             let isTenant = caller.identity.tenant != .default && !caller.permissions.isClusterAdmin
             let facts = try await caller.client.withEtcd { client -> ClusterFacts in
                 if isTenant { return try await ClusterFacts.readTenant(from: client) }
-                return try await ClusterFacts.read(from: client, withTraffic: false)
+                return try await readFacts(for: caller, from: client, withTraffic: false)
             }
             return try .json(HealthSummary(facts))
         }
         table.add(.get, "diagnostics") { _, caller in
-            let facts = try await caller.client.withEtcd { try await ClusterFacts.read(from: $0) }
+            let facts = try await caller.client.withEtcd {
+                try await readFacts(for: caller, from: $0)
+            }
             return try .json(["checks": Checks.run(on: facts)])
         }
         table.add(.get, "traffic", query: ["limit", "history_ms"]) { request, caller in
@@ -42,9 +44,22 @@ enum DiagnosticsRoutes {
         table.add(.get, "debug-bundle") { _, caller in try await bundle(for: caller) }
     }
 
+    /// Without `health`, the etcd front has not decided on the caller, so only a known admin gets the rest.
+    private static func readFacts(
+        for caller: Caller,
+        from client: EtcdClient,
+        withTraffic: Bool = true
+    ) async throws -> ClusterFacts {
+        let facts = try await ClusterFacts.read(from: client, withTraffic: withTraffic)
+        guard facts.health != nil || caller.permissions.isClusterAdmin else {
+            throw APIError(.unavailable, "the node cannot report yet: retry, or use another node")
+        }
+        return facts
+    }
+
     private static func bundle(for caller: Caller) async throws -> Response {
         let bundle = try await caller.client.withEtcd(timeoutSeconds: 30) { client in
-            var bundle = DebugBundle(try await ClusterFacts.read(from: client))
+            var bundle = DebugBundle(try await readFacts(for: caller, from: client))
             await bundle.complete(from: client)
             return bundle
         }

@@ -9,6 +9,7 @@ import json
 import re
 import socket
 import struct
+import threading
 
 import h2.connection
 import h2.events
@@ -96,12 +97,15 @@ class Exchange:
 class GRPC(Exchange):
     # A stream ends with Unavailable, so that its client logs in again.
     port, refusals = "etcd", ("7", "14", "16")
+    # The pool loads descriptors on first use, and is not thread-safe.
+    descriptors_lock = threading.Lock()
 
     def prepare(self, row, token):
         service, name = row.operation.split("/")
-        method = self.site.descriptors.FindServiceByName(service).methods_by_name[name]
-        message = message_factory.MessageFactory(self.site.descriptors).GetPrototype(method.input_type)()
-        body = json_format.ParseDict(self.site.fields(row), message).SerializeToString()
+        with self.descriptors_lock:
+            method = self.site.descriptors.FindServiceByName(service).methods_by_name[name]
+            message = message_factory.MessageFactory(self.site.descriptors).GetPrototype(method.input_type)()
+            body = json_format.ParseDict(self.site.fields(row), message).SerializeToString()
         self.h2 = h2.connection.H2Connection()
         self.h2.initiate_connection()
         head = {
