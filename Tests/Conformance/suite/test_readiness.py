@@ -11,12 +11,13 @@ a snapshot and changes its leader. Before each phase, the cluster changes what t
 
 import http.client
 import itertools
+import queue
 import re
 import signal
 import socket
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
 from copy import copy
 
@@ -297,9 +298,14 @@ def test_reads_that_wait_across_a_pause_get_nothing_from_after_their_revocation(
     write("public")
     change_acls("add", "ann", ["*"])
     tenants.sync()
-    with ThreadPoolExecutor(5) as pool:
+    renewal = rpc.LeaseKeepAliveRequest(ID=etcd.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=600)).ID)
+    renewals = queue.SimpleQueue()
+    renewed = user.etcd(node).lease.LeaseKeepAlive(iter(renewals.get, None))
+    renewals.put(renewal)
+    next(renewed)
+    with ThreadPoolExecutor(8) as pool:
         reads = {name: pool.submit(read) for name, read in waiting_reads(user, node).items()}
-        permitted = pool.submit(waiting_reads(admin, node)["watch"])
+        permitted = {name: pool.submit(read) for name, read in waiting_reads(admin, node).items()}
         time.sleep(1)
         assert not any(read.done() for read in reads.values())
         node.process.send_signal(signal.SIGSTOP)
@@ -309,14 +315,59 @@ def test_reads_that_wait_across_a_pause_get_nothing_from_after_their_revocation(
             for change in ["add", "remove"] * 75:
                 change_acls(change, "other", [f"{number:060}" for number in range(20)])
             change_acls("remove", "ann", ["*"])
+            renewals.put(renewal)
+            renewals.put(None)
             write("secret")
             produce(admin, "orders", [b"secret"], {"bootstrap.servers": first.kafka})
         finally:
             node.process.send_signal(signal.SIGCONT)
-        assert permitted.result().events[0].kv.value == b"secret"
+        assert permitted["watch"].result().events[0].kv.value == b"secret"
+        wait(permitted.values(), timeout=10)
+        assert [name for name, read in permitted.items() if not read.done()] == []
+        with pytest.raises(grpc.RpcError):
+            next(renewed)
         assert [
             name for name, read in reads.items() if "secret" in str(read.exception() or read.result())
         ] == []
+
+
+@pytest.mark.long
+def test_a_cache_read_that_waits_for_a_link_across_a_pause_is_authorized_again(make_cluster):
+    tenants = cache.with_cache(make_cluster(3, secured=True, start=False))
+    admin, user = tenants.create_tenant("acme"), tenants.create_user("acme/ann")
+    api, writer, (*peers, node) = AdminAPI.of(admin), cache.client(admin), tenants.cluster.nodes
+    rules = [{"user": "ann", "operation": "all", "resource_type": "cache-key", "resource_name": "*"}]
+    api.patch("acls", {"add": rules})
+    tenants.sync()
+    readers = {f"key{number}": cache.RawConnection.of(user, node) for number in range(12)}
+
+    def send_signal(number, nodes):
+        for each in nodes:
+            each.process.send_signal(number)
+
+    def write(key, value):
+        wait_until(lambda: writer.set(key, value), "a write", ignore=cache.UNAVAILABLE)
+
+    for key in readers:
+        write(key, "public")
+    with ThreadPoolExecutor(len(readers)) as pool:
+        try:
+            send_signal(signal.SIGSTOP, peers)
+            for key, reader in readers.items():
+                reader.send([["GET", key]])
+            time.sleep(0.3)
+            send_signal(signal.SIGSTOP, [node])
+            send_signal(signal.SIGCONT, peers)
+            time.sleep(3)
+            wait_until(lambda: api.patch("acls", {"remove": rules}), "an ACL change", ignore=APIError)
+            for key in readers:
+                pool.submit(write, key, "secret")
+            time.sleep(1)
+        finally:
+            send_signal(signal.SIGCONT, [node, *peers])
+    for reader in readers.values():
+        with reader:
+            assert reader.read()[1] != b"secret"
 
 
 def test_a_joining_member_needs_a_login_and_is_ready_once_it_votes(make_cluster):

@@ -22,6 +22,13 @@ import Testing
         return node
     }
 
+    private func makeMetadataLag(on node: Node) throws {
+        let control = try #require(node.shard.engine.replicas[.control])
+        node.shard.engine.readiness.didFallBehind(control)
+        control.catchUp.mayBeDeposed = true
+        control.catchUp.target = (LogIndex(1_000_000), .zero)
+    }
+
     @Test(arguments: [1, 3]) func callsWaitForTheReplica(shardCount: Int) throws {
         let node = try laggingNode(shardCount: shardCount)
         let client = try TestClient(node)
@@ -57,10 +64,7 @@ import Testing
         let client = try TestClient(node)
         let watch = client.open(.watch)
         try client.say(WatchRequest(requestUnion: .createRequest(.init(key: "k"))), on: watch)
-        let control = try #require(node.shard.engine.replicas[.control])
-        node.shard.engine.readiness.didFallBehind(control)
-        control.catchUp.mayBeDeposed = true
-        control.catchUp.target = (LogIndex(1_000_000), .zero)
+        try makeMetadataLag(on: node)
         for _ in 0..<2 {
             node.put(PutRequest(key: "k"))
             node.turn()
@@ -70,6 +74,22 @@ import Testing
         node.assumeCaughtUp()
         node.pass(milliseconds: 200)
         #expect(try client.take(watch, as: WatchResponse.self).flatMap(\.events).count == 2)
+    }
+
+    @Test func anAdmittedReadWaitsWhileTheMetadataCatchesUp() throws {
+        let node = Node(shardCount: 1)
+        let client = try TestClient(node)
+        try client.exchange()
+        let read = client.open(.range)
+        client.http.finishRequest(read, RangeRequest(key: "k").encoded)
+        try client.send(client.http.takeOutput())
+        try makeMetadataLag(on: node)
+        try client.exchange()
+        #expect(client.reply(read).status == nil)
+        node.assumeCaughtUp()
+        node.pass(milliseconds: 200)
+        try client.exchange()
+        #expect(client.reply(read).status == .ok)
     }
 
     @Test func aNodeThatWasNeverCompleteOnlyDescribesItself() throws {

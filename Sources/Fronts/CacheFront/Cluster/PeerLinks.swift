@@ -32,14 +32,16 @@ final class PeerLinks {
 
     private final class Outbound {
         let id: UInt64
+        let openedAt: Instant
 
         /// Paused until the other node has confirmed the link.
         let stream: PeerStream
         var pending: [UInt64: Completion] = [:]
         var usedAt = Instant.zero
 
-        init(id: UInt64, from shard: UInt8, to peer: NodeID, over rpc: PeerRPC) {
+        init(id: UInt64, from shard: UInt8, to peer: NodeID, over rpc: PeerRPC, at now: Instant) {
             self.id = id
+            openedAt = now
             stream = PeerStream(to: peer, over: rpc) {
                 CacheNote.link(id, .request($0), shard: shard)
             }
@@ -75,7 +77,8 @@ final class PeerLinks {
         let now = context.clock.now
         let number = context.peers.pending.makeID()
         let link =
-            outbound[peer] ?? Outbound(id: number, from: ownShard, to: peer, over: context.peers)
+            outbound[peer]
+            ?? Outbound(id: number, from: ownShard, to: peer, over: context.peers, at: now)
         if outbound.updateValue(link, forKey: peer) == nil { open(link.id, to: peer) }
         var writer = ByteWriter(capacity: batch.body.count + 2 * batch.units.count + 64)
         writer.varint(number)
@@ -166,6 +169,12 @@ final class PeerLinks {
     private func receiveResults(_ segment: ReliableStream.Segment, on id: UInt64, from peer: NodeID)
     {
         guard let link = outbound[peer], link.id == id else { return }
+        // The waiting batches were authorized under a lease that has ended, so they are dispatched again.
+        if link.stream.isPaused,
+            context.clock.now >= link.openedAt + PartitionLeases.leaseNanoseconds
+        {
+            return fail(peer)
+        }
         link.stream.isPaused = false
         do throws(DecodeError) {
             for message in try link.stream.receive(segment) {

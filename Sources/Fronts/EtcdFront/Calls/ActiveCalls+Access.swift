@@ -147,7 +147,7 @@ extension ActiveCalls {
         return false
     }
 
-    /// Whether events must not be sent yet, because the node may have missed the caller's revocation.
+    /// Whether the call must not be served yet, because the node may have missed the caller's revocation.
     func awaitsMetadata(_ call: Call) -> Bool {
         !context.shard.readiness.mayAnswer && !call.caller.identity.isBackup
     }

@@ -278,9 +278,8 @@ final class CallDispatcher {
         calls.tracer.didComplete(call, result)
         if calls.isRaisingAlarm(call) { return calls.fail(call, KeyspaceError.noSpace) }
         guard let request = managementRequests.remove(id) else {
-            // The caller may have lost its access while the read waited.
-            if case .readable = result, call.method.policy.selectsKeyspace, !reauthorize(call) {
-                return
+            if case .readable = result, call.method.policy.selectsKeyspace {
+                return completeRead(call)
             }
             return handler(of: call).complete(call, result)
         }
@@ -290,6 +289,20 @@ final class CallDispatcher {
             return calls.requestRead(call, of: .control)
         }
         if authorizeManagement(call) { handler(of: call).receive(call, request.message) }
+    }
+
+    /// The caller may have lost its access while the read waited, which only current metadata can tell.
+    private func completeRead(_ call: Call) {
+        guard reauthorize(call) else { return }
+        guard calls.awaitsMetadata(call) else { return handler(of: call).complete(call, .readable) }
+        context.gate.wait(for: ReadinessGate.Need()) { [unowned self, id = call.id] failure in
+            guard let call = calls[id], call.role != .forwarding else { return }
+            if let failure { return calls.fail(call, failure) }
+            guard calls.machine(call) != nil else {
+                return calls.fail(call, ErrorMapping.keyspaceMoved)
+            }
+            completeRead(call)
+        }
     }
 
     func deliver(_ deliveries: [WatchDelivery]) {
@@ -349,7 +362,7 @@ final class CallDispatcher {
     private func admitRequest(of call: Call, byteCount: Int) -> Bool {
         let (method, policy) = (call.method, call.method.policy)
         guard policy != .open else { return true }
-        // The replica may have fallen behind since the call was opened. A renewal is decided by the log.
+        // The replica may have fallen behind since the call was opened. A renewal waits in its handler.
         let need = ReadinessGate.Need(method: method, group: call.group, mayForward: false)
         if method != .leaseKeepAlive, let status = context.gate.rejection(of: need) {
             let isInterrupted =

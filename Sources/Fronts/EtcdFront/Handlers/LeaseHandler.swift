@@ -16,7 +16,7 @@ final class LeaseHandler: MovableCallHandler {
         /// The token that opened the stream; each renewal counts as a use and postpones its expiry.
         let token: ByteSlice?
 
-        /// A lease that the local state denies the caller, to be checked again after a linearizable read.
+        /// A lease that the local state cannot grant the caller, to be checked again after a linearizable read.
         var deniedLease: Int64?
 
         /// The leases whose renewals have no outcome yet, oldest first.
@@ -184,10 +184,11 @@ final class LeaseHandler: MovableCallHandler {
 
     private func startRenewals(_ call: Call) {
         while let lease = streams[call.id]?.startRenewal() {
-            if renewalError(of: lease, call) == nil {
+            let mayBeRevoked = call.caller.isChecked && calls.awaitsMetadata(call)
+            if !mayBeRevoked, renewalError(of: lease, call) == nil {
                 proposer.propose(call, .leaseKeepAlive, LeaseKeepAliveRequest(id: lease))
             } else {
-                // This node may not have applied the caller's user or permission yet.
+                // This node may not have applied the caller's user, permission or revocation yet.
                 streams[call.id]?.deniedLease = lease
                 calls.requestRead(call, of: call.group)
             }

@@ -73,6 +73,9 @@ final class FetchHandler: RequestHandler {
     private var waiting = WaitingFetches()
     private var lastID: UInt64 = 0
 
+    /// Whether a pass has left out records until the node has caught up.
+    private var hasDeferred = false
+
     /// The record bytes per partition in the response that was assembled last; the buffer is reused.
     private var assembledBytes: [(group: GroupID, byteCount: Int)] = []
 
@@ -128,7 +131,14 @@ final class FetchHandler: RequestHandler {
         }
     }
 
-    func tick() { expire(waiting.takeOverdue(at: now)) }
+    func tick() {
+        expire(waiting.takeOverdue(at: now))
+        guard hasDeferred, context.shard.readiness.mayAnswer else { return }
+        hasDeferred = false
+        for id in operations.keys.sorted() {
+            if let operation = operations[id] { wake(operation) }
+        }
+    }
 
     /// Answers a connection's waiting fetches with what there is.
     func expire(_ client: ClientConnection) {
@@ -176,6 +186,7 @@ final class FetchHandler: RequestHandler {
         )
         // A node that fell behind while the fetch waited may have missed the consumer's revocation.
         operation.options.mayReturnRecords = context.shard.readiness.mayAnswer
+        if !operation.options.mayReturnRecords { hasDeferred = true }
         limitToAllowance(&operation.options)
         let options = operation.options
         operation.options.diskReads = nil
