@@ -68,7 +68,10 @@ public final class OutboundClient: Sendable {
             options.maxConnections
         // Servers close idle connections, and a request that races with that fails.
         configuration.connectionPool.idleTimeout = .seconds(15)
-        client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+        // If a request and its connection are on different event loops, AsyncHTTPClient 1.37 can return
+        // the connection to the pool after it has closed, and then traps.
+        let loop = HTTPClient.defaultEventLoopGroup.next()
+        client = HTTPClient(eventLoopGroupProvider: .shared(loop), configuration: configuration)
     }
 
     deinit { close() }
