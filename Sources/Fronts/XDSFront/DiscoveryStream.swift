@@ -156,6 +156,9 @@ actor DiscoveryStream {
         let identity = caller.identity
         for await _ in changes.stream {
             let oldest = try await context.catalogs.oldestServableRevision(of: identity.tenant)
+            // The catalogue can catch up before this stream hears of a changed ACL.
+            let version = try await caller.refreshed().metadata.tenancy.version
+            if version > caller.metadata.tenancy.version { try await checkAccess() }
             // The update that ends the catch-up wakes the sender again.
             guard revision >= oldest else { continue }
             let responses = session.takeResponses()
