@@ -54,7 +54,7 @@ def test_a_frozen_node_and_a_stuck_disk(make_cluster, tmp_path):
     first, second, third = cluster.nodes
     shim = Faults(tmp_path).install(second)
     cluster.start()
-    third.process.send_signal(signal.SIGSTOP)
+    third.process.freeze()
     checks = wait_for_check(cluster, "quorum", "warning", "n3 is down", TOLERANT, node=first)
     assert "not checked: n3" in checks["fsync"]["finding"]
     third.process.send_signal(signal.SIGCONT)

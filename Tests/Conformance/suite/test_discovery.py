@@ -156,7 +156,7 @@ def test_dns_waits_for_a_catch_up_but_not_for_a_quorum(make_cluster):
     api.put("services/shop/policy", {"dns": True})
     wait_until(lambda: dig(node, "shop.acme").answer, "the view")
     client = account.etcd(others[0], "__martlet_services")
-    node.process.send_signal(signal.SIGSTOP)
+    node.process.freeze()
     try:
         # A shorter pause is ordinary replication lag.
         time.sleep(4)

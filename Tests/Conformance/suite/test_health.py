@@ -364,7 +364,7 @@ def test_an_overloaded_node(tenants):
         request = rpc.RangeRequest(key=b"key", serializable=True).SerializeToString()
         calls = []
         for _ in range(10):
-            node.process.send_signal(signal.SIGSTOP)
+            node.process.freeze()
             calls += [read.future(request, 60) for _ in range(200)]
             time.sleep(0.1)
             node.process.send_signal(signal.SIGCONT)

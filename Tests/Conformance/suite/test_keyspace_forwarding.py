@@ -218,7 +218,7 @@ def test_a_forwarded_watch_outlasts_a_long_election(cluster, keyspace):
     cluster.etcd(holder, name).maintenance.MoveLeader(rpc.MoveLeaderRequest(targetID=target))
     try:
         for node in paused:
-            node.process.send_signal(signal.SIGSTOP)
+            node.process.freeze()
         # The successor steps down, and the origin remembers it for longer than this.
         time.sleep(6)
     finally:

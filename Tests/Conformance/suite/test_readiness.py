@@ -163,7 +163,7 @@ class Sweep:
 
     def rejoin(self):
         node = self.cluster.nodes[2]
-        node.process.send_signal(signal.SIGSTOP)
+        node.process.freeze()
         # A shorter pause is ordinary replication lag.
         time.sleep(4)
         self.write_backlog(10)
@@ -233,12 +233,12 @@ def test_a_transaction_across_a_pause_ends_with_its_exec(make_cluster):
 
         wait_until(lambda: call(b"SET key 1") == b"+OK\r\n", "the cache")
         assert [call(b"MULTI"), call(b"SET key 2")] == [b"+OK\r\n", b"+QUEUED\r\n"]
-        node.process.send_signal(signal.SIGSTOP)
+        node.process.freeze()
         try:
             # Longer than a pause that counts as lag, and than a command's wait.
             time.sleep(6)
             for other in others:
-                other.process.send_signal(signal.SIGSTOP)
+                other.process.freeze()
             connection.sendall(b"EXEC\r\n")
             node.process.send_signal(signal.SIGCONT)
             resumed_at = time.monotonic()
@@ -308,7 +308,7 @@ def test_reads_that_wait_across_a_pause_get_nothing_from_after_their_revocation(
         permitted = {name: pool.submit(read) for name, read in waiting_reads(admin, node).items()}
         time.sleep(1)
         assert not any(read.done() for read in reads.values())
-        node.process.send_signal(signal.SIGSTOP)
+        node.process.freeze()
         try:
             time.sleep(4)
             # The backlog makes the metadata catch up last.

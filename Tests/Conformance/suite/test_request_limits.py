@@ -3,7 +3,6 @@
 import base64
 import json
 import random
-import signal
 import time
 
 import grpc
@@ -146,7 +145,7 @@ def test_elections_and_leases_follow_the_election_timeout(cluster):
     assert client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=1)).TTL == 5
     began = time.monotonic()
     # A killed leader's port would refuse connections, which starts an election at once.
-    leader.process.send_signal(signal.SIGSTOP)
+    leader.process.freeze()
     wait_until(lambda: client.put(b"after", b"v"), "a write after the election", ignore=grpc.RpcError)
     leader.kill()
     # A lower bound only: with the default timing, an election takes at most a second.

@@ -224,7 +224,7 @@ def test_a_lagging_node_ends_the_logins_of_a_user_that_was_created_again(site, n
     user = site.create_user(f"acme/{name}")
     kafka, resp = user.raw_kafka(site.far), cache.client(user, site.far)
     assert resp.ping()
-    os.kill(site.far.process.pid, signal.SIGSTOP)
+    site.far.process.freeze()
     try:
         wait_until(lambda: site.api.status("DELETE", f"users/{name}") == 404, "the deletion")
         site.api.post("users", {"name": name, "password": "another-password"})

@@ -25,7 +25,7 @@ def test_totals_stay_exact_under_random_faults(make_cluster):
         node.start()
 
     def freeze_node(node, instance):
-        node.process.send_signal(signal.SIGSTOP)
+        node.process.freeze()
         try:
             pipeline.wait_for_progress()
         finally:
