@@ -133,8 +133,9 @@ def test_a_lagging_survivor_reads_its_records_and_keeps_the_others(make_cluster,
     assert values(cluster, "state") == [b"1", b"3"]
 
 
-@pytest.mark.long
-def test_a_rollback_keeps_the_newer_objects(make_cluster, store, tmp_path):
+@pytest.fixture
+def rolled_back(make_cluster, store, tmp_path):
+    """A stopped node whose disk is older than its last tiered record."""
     cluster = start(make_cluster, store, "events")
     node = cluster.nodes[0]
     set_grace(cluster, 0)
@@ -145,6 +146,12 @@ def test_a_rollback_keeps_the_newer_objects(make_cluster, store, tmp_path):
     node.stop()
     shutil.rmtree(node.data)
     shutil.copytree(tmp_path / "copy", node.data)
+    return cluster
+
+
+@pytest.mark.long
+def test_a_rollback_keeps_the_newer_objects(rolled_back, store):
+    cluster = rolled_back
     tier(cluster.start(), "events", [b"new"], 2)
     (source,) = (topic["source"] for topic in status(store)["topics"] if "rollback" in topic["source"])
     recover(cluster, store, "events", "--as", "before", "--from", source)
@@ -255,17 +262,8 @@ def test_tiering_follows_vault_with_a_token_that_only_decrypts(make_cluster, sto
 
 
 @pytest.mark.long
-def test_a_rollback_is_noticed_without_its_manifest(make_cluster, store, tmp_path):
-    cluster = start(make_cluster, store, "events")
-    node = cluster.nodes[0]
-    set_grace(cluster, 0)
-    tier(cluster, "events", [b"first"], 1)
-    node.stop()
-    shutil.copytree(node.data, tmp_path / "copy")
-    tier(cluster.start(), "events", [b"lost"], 2)
-    node.stop()
-    shutil.rmtree(node.data)
-    shutil.copytree(tmp_path / "copy", node.data)
+def test_a_rollback_is_noticed_without_its_manifest(rolled_back, store):
+    cluster = rolled_back
     segments = find_paths(store, "*.index")
     # The release of an earlier rollback does not cover this one.
     history = next(store.glob("tiered/*/manifests/*/*"))
@@ -273,7 +271,7 @@ def test_a_rollback_is_noticed_without_its_manifest(make_cluster, store, tmp_pat
     (history.parents[2] / "released" / f"{history.name}.before-rollback").touch()
     shutil.rmtree(next(store.glob("tiered/*/manifests")))
     tier(cluster.start(), "events", [b"new"], 2)
-    assert "newer than its partition" in node.log
+    assert "newer than its partition" in cluster.nodes[0].log
     assert all(file.exists() for file in segments)
     assert not find_paths(store, "*.garbage")
 
