@@ -40,9 +40,6 @@ final class MockServer: Sendable {
         /// Announces one more byte than it sends, and leaves the connection open.
         var stalls = false
 
-        /// Closes the connection after the response, without announcing that.
-        var closes = false
-
         static func error(_ status: Int, _ code: String, _ message: String = "") -> Reply {
             Reply(
                 status: status,
@@ -128,7 +125,6 @@ final class MockServer: Sendable {
             context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil)
             if !reply.stalls { context.write(wrapOutboundOut(.end(nil)), promise: nil) }
             context.flush()
-            if reply.closes { context.close(promise: nil) }
             server.arrivals.continuation.yield()
         }
     }

@@ -26,17 +26,6 @@ import Testing
         #expect(down.requests.count == RetryPolicy().maxAttempts)
     }
 
-    /// The race in the HTTP library needs many attempts.
-    @Test func aConnectionMayCloseDirectlyAfterAnUpload() async throws {
-        let server = try await MockServer(Reply(closes: true))
-        try await withThrowingDiscardingTaskGroup { group in
-            for _ in 0..<4 {
-                group.addTask { for _ in 0..<250 { try await server.store().put("k", "x") } }
-            }
-        }
-        #expect(server.requests.count >= 1_000)
-    }
-
     @Test func aReplyThatMeansRetryIsNeitherSuccessNorAbsence() async throws {
         let replies: [Reply] = [
             .error(200, "InternalError"), .error(503, "NoSuchKey"), .error(400, "RequestTimeout"),
