@@ -84,6 +84,19 @@ import Testing
         #expect(store.keys == [BackupRepository.indexKey])
     }
 
+    @Test func aDeletionSurvivesALostUpdateOfTheIndex() async throws {
+        let first = try await backUp(["old"], at: 1)
+        let second = try await backUp(["new"], at: 2) {
+            let index = store[BackupRepository.indexKey]
+            try await repository.delete([first.id])
+            store[BackupRepository.indexKey] = index
+        }
+        #expect(try await repository.recordedIDs() == [second.id])
+        try await repository.delete([])
+        #expect(dataKeys.allSatisfy { $0.contains(second.id) })
+        #expect(try await texts(of: second.id) == ["new"])
+    }
+
     @Test func aRunningBackupKeepsTheChunksOfItsDeletedParent() async throws {
         let first = try await backUp(["shared"], at: 1)
         let second = try await backUp(["shared", "new"], at: 2) {

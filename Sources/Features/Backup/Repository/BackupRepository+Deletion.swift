@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletObjectStorage
 
 extension BackupRepository {
@@ -24,9 +25,14 @@ extension BackupRepository {
             for id in ids { try await store.delete(Self.manifests + id) }
             var collector = ChunkCollector(self, under: lease, deleted: Set(ids))
             do {
-                return try await collector.run { name, age in
+                let freed = try await collector.run { name, age in
                     released.contains(name) || age > grace
                 }
+                // The other job may write back an index that still lists them. The store may be full.
+                for id in ids where freed == nil {
+                    try? await store.put(Self.tombstone(of: id), .empty)
+                }
+                return freed
             } catch var error as BackupError where !ids.isEmpty {
                 error.failure =
                     "deleted backup \(ids.joined(separator: ", ")), but \(error.failure)"

@@ -33,7 +33,9 @@ extension BackupRepository {
     private func recordedIDs(in index: BackupIndex?) async throws -> Set<String> {
         var recorded = Set(try await ids(including: index))
         for (id, catalog) in index?.catalogs ?? [:] where !recorded.contains(id) {
-            if try await store.head(Self.data + catalog) != nil { recorded.insert(id) }
+            if try await store.head(Self.data + catalog) != nil, try await !hasTombstone(id) {
+                recorded.insert(id)
+            }
         }
         return recorded
     }
@@ -106,6 +108,13 @@ extension BackupRepository {
             index.catalogs.merge(unaccounted) { recorded, _ in recorded }
             for backup in added { index.catalogs[backup.id] = backup.catalog }
         }
+    }
+
+    /// Marks a deleted backup whose data remains; it is collected like any unused object.
+    static func tombstone(of id: String) -> String { "\(data)\(id)/deleted" }
+
+    func hasTombstone(_ id: String) async throws -> Bool {
+        try await store.head(Self.tombstone(of: id)) != nil
     }
 
     /// The name of one object of each backup that has data, which stands in for its catalog.

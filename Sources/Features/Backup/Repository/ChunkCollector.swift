@@ -86,8 +86,10 @@ struct ChunkCollector {
         for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
         where found.catalogs[id] == nil && !deleted.contains(id) {
             // An older release deletes a backup without changing the index.
-            if unused[catalog] == nil, try await store.head(BackupRepository.data + catalog) == nil
-            {
+            let lacksCatalog =
+                unused[catalog] == nil
+                ? try await store.head(BackupRepository.data + catalog) == nil : false
+            if try await repository.hasTombstone(id) || lacksCatalog {
                 gone.insert(id)
                 continue
             }
