@@ -223,7 +223,7 @@ let table = """
     BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
                         Workloads ArgumentParser AsyncHTTPClient NIOCore NIOHTTP1 NIOPosix NIOSSL
     CLISupport          AdminClient Bytes Client ClientCore Controller EtcdFront Files JSON
-                        KafkaWire KeyspaceModel Node PKI Resilience Sockets UserInput YAML
+                        KafkaWire KeyspaceModel Node PKI Resilience Resources Sockets UserInput YAML
                         ArgumentParser NIOSSL
     ClusterCommands     AdminClient Bytes CLISupport Client ClientCore Controller Credentials
                         DiagnosticReports Diagnostics Doctor Environment EtcdWire Files JSON

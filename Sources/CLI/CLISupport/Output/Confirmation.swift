@@ -1,4 +1,5 @@
 package import ArgumentParser
+package import MartletResources
 
 #if canImport(Glibc)
 import Glibc
@@ -15,6 +16,43 @@ package struct Confirmation: ParsableArguments {
 
     @Flag(help: "Show what would change, and change nothing.")
     package var dryRun = false
+
+    @Option(
+        name: .customLong("accept"),
+        help: ArgumentHelp(
+            "Proceed despite this loss or unknown, which the plan names. Can be repeated.",
+            valueName: "risk"
+        )
+    )
+    package var acceptedRisks: [String] = []
+
+    /// Shows a plan, and returns whether to carry it out, which is false in a dry run.
+    ///
+    /// - Parameters:
+    ///   - plan: What the command verified.
+    ///   - name: What the user must type instead of "yes", if a whole resource is deleted.
+    /// - Returns: False in a dry run.
+    /// - Throws: If a risk was not accepted, or the user declines. A dry run only warns of such a risk.
+    package func approve(_ plan: LossPlan, typing name: String? = nil) throws -> Bool {
+        var plan = plan
+        plan.accept(acceptedRisks)
+        for text in plan.effects + plan.risks.filter(\.isAccepted).map(\.description) {
+            Output.warn(text)
+        }
+        if !plan.unaccepted.isEmpty {
+            let cause = plan.unaccepted.map(\.description).joined(separator: "; ")
+            let flags = plan.namesToAccept.map { "--accept \($0)" }.joined(separator: " ")
+            let fixes = Set(plan.unaccepted.map(\.fix)).sorted() + ["or add \(flags)"]
+            let fix = fixes.joined(separator: "; ")
+            guard dryRun else {
+                throw CommandFailure(failure: "refusing to \(plan.action)", cause: cause, fix: fix)
+            }
+            Output.warn("this would be refused: \(cause); \(fix)")
+        }
+        if dryRun { return false }
+        if let name { try askForName("", name) } else { try ask("Really \(plan.action)?") }
+        return true
+    }
 
     /// Whether `ask` prompts.
     ///

@@ -1,0 +1,61 @@
+/// What an irreversible operation would discard, and what could not be checked.
+///
+/// An operation builds its plan once. The dry run, the prompt and the action all use that value, so they
+/// cannot disagree. See ADR 89.
+public struct LossPlan: Sendable, Equatable, Codable {
+    /// A loss that the request does not imply, or a check that did not finish.
+    public struct Risk: Sendable, Equatable, Codable {
+        public enum Kind: String, Sendable, Codable {
+            case loss, unknown
+        }
+
+        public let kind: Kind
+
+        /// The word that accepts it, such as `tiered-records`. Scripts depend on it, so it never changes.
+        public let name: String
+
+        /// A sentence that says what is lost, or what could not be checked and why.
+        public let description: String
+
+        /// How to avoid it.
+        public let fix: String
+
+        public var isAccepted = false
+
+        private enum CodingKeys: String, CodingKey {
+            case kind, name, description, fix
+            case isAccepted = "accepted"
+        }
+    }
+
+    /// The operation as a verb phrase, such as "delete topic orders".
+    public let action: String
+
+    /// Sentences about what the request itself asks to discard. They need no further consent.
+    public var effects: [String]
+
+    public private(set) var risks: [Risk] = []
+
+    public init(_ action: String, effects: [String] = []) {
+        self.action = action
+        self.effects = effects
+    }
+
+    /// The risks that forbid the operation.
+    public var unaccepted: [Risk] { risks.filter { !$0.isAccepted } }
+
+    /// The names that a user must give for the operation to proceed, sorted and without duplicates.
+    public var namesToAccept: [String] { Set(unaccepted.map(\.name)).sorted() }
+
+    public mutating func add(_ kind: Risk.Kind, _ name: String, _ description: String, fix: String)
+    {
+        risks.append(Risk(kind: kind, name: name, description: description, fix: fix))
+    }
+
+    /// Accepts the risks with these names. A name without such a risk has no effect.
+    public mutating func accept(_ names: [String]) {
+        for index in risks.indices where names.contains(risks[index].name) {
+            risks[index].isAccepted = true
+        }
+    }
+}
