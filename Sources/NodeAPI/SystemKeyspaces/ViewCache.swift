@@ -18,23 +18,8 @@ public actor ViewCache<View: KeyspaceView> {
         var follower: Task<Void, Never>
         var subscribers: [UInt64: AsyncStream<Snapshot>.Continuation] = [:]
         var wasUsed = true
-        var confirmation: Confirmation?
-        var confirmer: Task<Void, Never>?
+        let catchUp: ViewCatchUp
     }
-
-    /// The view has reached a revision that the etcd front served in a `LocalNode.readinessEpoch`.
-    private struct Confirmation {
-        let group: GroupID
-        let epoch: UInt64
-        let revision: Int64
-
-        /// When the read began, or the epoch was last found unchanged.
-        var checkedAt: ContinuousClock.Instant
-    }
-
-    /// Spares most reads a message to the keyspace's shard; being cut off takes much longer.
-    private static var epochLifetime: Duration { .milliseconds(50) }
-    private static var pollInterval: Duration { .milliseconds(10) }
 
     /// A view is dropped when it has not been used for one to two of these intervals.
     private static var idleInterval: Duration { .seconds(300) }
@@ -121,20 +106,7 @@ public actor ViewCache<View: KeyspaceView> {
         within limit: Duration,
         where condition: @escaping @Sendable (Snapshot) -> Bool
     ) async -> Snapshot? {
-        let updates = await updates(of: tenant)
-        return await withTaskGroup(of: Snapshot?.self) { tasks in
-            tasks.addTask {
-                for await snapshot in updates where condition(snapshot) { return snapshot }
-                return nil
-            }
-            tasks.addTask {
-                try? await Task.sleep(for: limit)
-                return nil
-            }
-            let first = await tasks.next() ?? nil
-            tasks.cancelAll()
-            return first
-        }
+        await updates(of: tenant).first(within: limit, where: condition)
     }
 
     func stop() async {
@@ -144,12 +116,11 @@ public actor ViewCache<View: KeyspaceView> {
         entries = [:]
         for entry in stopped {
             entry.follower.cancel()
-            entry.confirmer?.cancel()
             for subscriber in entry.subscribers.values { subscriber.finish() }
         }
         for entry in stopped {
             await entry.follower.value
-            await entry.confirmer?.value
+            await entry.catchUp.stop()
         }
     }
 
@@ -162,51 +133,18 @@ public actor ViewCache<View: KeyspaceView> {
         within limit: Duration
     ) async throws -> (snapshot: Snapshot, revision: Int64) {
         let start = ContinuousClock.now
-        while !isStopped, ContinuousClock.now < start + limit {
-            if use(tenant) != nil,
-                let revision = try await confirmedRevision(of: tenant, since: start),
+        let period = start..<start + max(limit, .zero)
+        while !isStopped, ContinuousClock.now < period.upperBound {
+            if use(tenant) == nil {
+                _ = await first(of: tenant, within: period.upperBound - .now) { _ in true }
+            } else if let revision = try await entries[tenant]?.catchUp.revision(during: period),
                 let snapshot = use(tenant)
             {
                 return (snapshot, revision)
             }
-            try await Task.sleep(for: Self.pollInterval)
+            try Task.checkCancellation()
         }
         throw notCaughtUp
-    }
-
-    /// The revision at which the view last caught up: nil while it has yet to, and zero if it cannot.
-    ///
-    /// One serializable read per epoch subjects the view to the etcd front's readiness rule (ADR 86).
-    private func confirmedRevision(
-        of tenant: TenantID,
-        since start: ContinuousClock.Instant
-    ) async throws -> Int64? {
-        let now = ContinuousClock.now
-        if let known = entries[tenant]?.confirmation, start < known.checkedAt + Self.epochLifetime {
-            return known.revision
-        }
-        guard let group = await keyspace.group(of: tenant),
-            let epoch = try await keyspace.node.readinessEpoch(of: group)
-        else { return 0 }
-        guard let entry = entries[tenant] else { return nil }
-        if let known = entry.confirmation, known.group == group, known.epoch >= epoch {
-            entries[tenant]?.confirmation?.checkedAt = now
-            return known.revision
-        }
-        if entry.confirmer == nil {
-            entries[tenant]?.confirmer = Task { await confirm(tenant, in: group, epoch: epoch) }
-        }
-        return nil
-    }
-
-    private func confirm(_ tenant: TenantID, in group: GroupID, epoch: UInt64) async {
-        let start = ContinuousClock.now
-        let reached = try? await read(as: .maintenance(in: tenant), from: "", isSerializable: true)
-        if reached == nil { try? await Task.sleep(for: Self.epochLifetime) }
-        entries[tenant]?.confirmer = nil
-        entries[tenant]?.confirmation = reached.map {
-            Confirmation(group: group, epoch: epoch, revision: $0.revision, checkedAt: start)
-        }
     }
 
     private nonisolated func snapshot(
@@ -228,7 +166,11 @@ public actor ViewCache<View: KeyspaceView> {
     private func use(_ tenant: TenantID, expecting group: GroupID? = nil) -> Snapshot? {
         guard !isStopped else { return nil }
         guard let entry = entries[tenant] else {
-            entries[tenant] = Entry(follower: follow(tenant))
+            let catchUp = ViewCatchUp(keyspace, of: tenant) { [self] in
+                try await read(as: .maintenance(in: tenant), from: "", isSerializable: true)
+                    .revision
+            }
+            entries[tenant] = Entry(follower: follow(tenant), catchUp: catchUp)
             if sweeper == nil { sweeper = Task { await sweep() } }
             return nil
         }
