@@ -1728,6 +1728,8 @@ components:
     flagVersion: {name: version, in: query, description: A version from the history; by default the current one., schema: {type: integer, minimum: 1, maximum: 9007199254740991}}
     ifFlagVersion: {name: if_version, in: query, description: "Fail with 409 unless this is the set's version; 0 means that the set must not exist.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
     flagComment: {name: comment, in: query, description: "The reason for the change, in at most 512 bytes.", schema: {type: string, maxLength: 512}}
+    dryRun: {name: dry_run, in: query, description: "Return the plan, and change nothing.", schema: {type: boolean, default: false}}
+    accept: {name: accept, in: query, description: "The names of the plan's risks to proceed despite, separated by commas.", schema: {type: string}}
     flagDryRun: {name: dry_run, in: query, description: Only report what would change., schema: {type: boolean, default: false}}
     tenant: {name: tenant, in: query, description: "A tenant other than the caller's, which only a cluster admin may name.", schema: {type: string, minLength: 1}}
     search: {name: search, in: query, description: "Return only items that contain this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
@@ -1761,6 +1763,10 @@ components:
                 type: string
                 enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
               message: {type: string}
+              plan: {$ref: "#/components/schemas/LossPlan"}
+    Plan:
+      description: The plan of a dry run.
+      content: {application/json: {schema: {type: object, required: [plan], properties: {plan: {$ref: "#/components/schemas/LossPlan"}}}}}
     FlagVersions:
       description: Versions of flag sets.
       content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/FlagSetVersion"}}}}}}
@@ -1795,6 +1801,25 @@ components:
               version: {type: string}
 
   schemas:
+    LossPlan:
+      type: object
+      description: What an irreversible request discards. The request fails with 409 and this plan unless `accept` names every risk.
+      required: [action, effects, risks]
+      properties:
+        action: {type: string}
+        effects: {type: array, description: What the request itself asks to discard., items: {type: string}}
+        risks:
+          type: array
+          description: Losses that the request does not imply, and checks that did not finish.
+          items:
+            type: object
+            required: [kind, name, description, fix, accepted]
+            properties:
+              kind: {type: string, enum: [loss, unknown]}
+              name: {type: string}
+              description: {type: string}
+              fix: {type: string}
+              accepted: {type: boolean}
     CheckResult:
       type: object
       required: [name, status, finding]
