@@ -47,6 +47,12 @@ public struct LossPlan: Sendable, Equatable, Codable {
     /// The names that a user must give for the operation to proceed, sorted and without duplicates.
     public var namesToAccept: [String] { Set(unaccepted.map(\.name)).sorted() }
 
+    /// What the unaccepted risks are, for an error message.
+    public var refusalCause: String { unaccepted.map(\.description).joined(separator: "; ") }
+
+    /// How to avoid the unaccepted risks, for an error message.
+    public var refusalFix: String { Set(unaccepted.map(\.fix)).sorted().joined(separator: "; ") }
+
     public mutating func add(_ kind: Risk.Kind, _ name: String, _ description: String, fix: String)
     {
         risks.append(Risk(kind: kind, name: name, description: description, fix: fix))

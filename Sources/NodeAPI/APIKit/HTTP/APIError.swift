@@ -1,7 +1,7 @@
 public import HTTPTypes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletResources
+public import MartletResources
 internal import MartletSessions
 
 /// A failed request, as the response's body describes it.
@@ -19,6 +19,9 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
 
     public var code: Code
     public var message: String
+
+    /// The plan of an operation that was refused for its risks.
+    public var plan: LossPlan?
 
     public init(_ code: Code, _ message: String) {
         self.code = code

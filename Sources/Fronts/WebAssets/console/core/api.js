@@ -14,10 +14,12 @@ export class APIError extends Error {
   /**
    * @param {number} status
    * @param {string} message
+   * @param {import("../ui/dialog.js").Plan} [plan] The plan, if it was refused for its risks.
    */
-  constructor(status, message) {
+  constructor(status, message, plan) {
     super(message);
     this.status = status;
+    this.plan = plan;
   }
 
   /** Whether the node or the cluster was unavailable, as opposed to rejecting the request. */
@@ -69,7 +71,8 @@ function readJSON(response) {
 async function responseError(response) {
   // A proxy's error page is not JSON.
   const body = await response.json().catch(() => null);
-  return new APIError(response.status, body?.message ?? `HTTP status ${response.status}`);
+  const message = body?.message ?? `HTTP status ${response.status}`;
+  return new APIError(response.status, message, body?.plan);
 }
 
 /** Changes take no signal: leaving a page must not abandon one halfway. */
@@ -82,7 +85,7 @@ export const api = {
   put: (path, body, query) => request("PUT", path, { body, query }),
   /** @type {(path: string, body: object, query?: Query) => Promise<any>} */
   patch: (path, body, query) => request("PATCH", path, { body, query }),
-  /** @type {(path: string, query?: Query) => Promise<void>} */
+  /** @type {(path: string, query?: Query) => Promise<any>} */
   delete: (path, query) => request("DELETE", path, { query }),
   /** @type {(path: string) => Promise<Blob>} */
   blob: (path) => request("GET", path, { read: (response) => response.blob() }),

@@ -1,12 +1,16 @@
 // Modal dialogs. The native element traps the focus, closes on Escape and restores the focus.
 
-import { h, uniqueID } from "../core/dom.js";
+import { fill, h, uniqueID } from "../core/dom.js";
+import { sentence } from "../core/format.js";
 import { button } from "./buttons.js";
-import { field, textInput } from "./fields.js";
+import { checkboxField, field, textInput } from "./fields.js";
 import { form } from "./form.js";
+import { notice } from "./states.js";
 import { toast } from "./toast.js";
 
 /** @typedef {import("../core/dom.js").Child} Child */
+/** @typedef {{kind: "loss" | "unknown", name: string, description: string, fix: string}} Risk */
+/** @typedef {{action: string, effects: string[], risks: Risk[]}} Plan */
 
 /**
  * Shows a dialog element, and removes it when it closes.
@@ -65,6 +69,78 @@ export function submitButton(label, isDangerous) {
  */
 export function confirmDialog({ text, ...options }) {
   formDialog({ ...options, fields: h("p", text), isDangerous: true });
+}
+
+/**
+ * Shows a plan inside a form, which cannot be submitted until each risk is accepted.
+ * @param {Plan} plan
+ * @returns {Child}
+ */
+export function planView({ effects, risks }) {
+  const names = [...new Set(risks.map((risk) => risk.name))];
+  const riskView = (name) => {
+    const named = risks.filter((risk) => risk.name === name);
+    const sentences = [...named.map((risk) => risk.description), ...named.map((risk) => risk.fix)];
+    const input = h("input", { type: "checkbox", name: "accept", value: name, required: true });
+    return notice("warn",
+      [...new Set(sentences)].map((text) => h("p", sentence(text))),
+      checkboxField(`Accept this risk (${name})`, input));
+  };
+  return [effects.map((effect) => h("p", sentence(effect))), names.map(riskView)];
+}
+
+/** @type {(parent: Element) => string[] | undefined} The accepted risks of a `planView`. */
+export function acceptedRisks(parent) {
+  const names = [...parent.querySelectorAll("[name=accept]:checked")].map((input) => input.value);
+  return names.length ? names : undefined;
+}
+
+/**
+ * Shows the plan of an irreversible request, and sends the request once the user agrees.
+ * @param {object} options
+ * @param {string} options.title
+ * @param {string} [options.action] The submit button's label, if it is not the title.
+ * @param {string} [options.name] What the user must type, if a whole resource is deleted.
+ * @param {(consent: {dry_run?: true, accept?: string[]}, preview?: any) => Promise<any>}
+ *   options.request Sends the request with these parameters. A dry run's response has a `plan`,
+ *   and is passed to the real request as `preview`.
+ * @param {(result: any) => string | Promise<string>} options.done Returns a confirmation.
+ */
+export function planDialog({ title, action = title, name, request, done }) {
+  const content = h("div.stack", { "aria-live": "polite" });
+  const confirm = submitButton(action, true);
+  const input = name !== undefined && textInput({ oninput: updateButton });
+  let preview;
+
+  function updateButton() {
+    confirm.disabled = !preview || (input && input.value.trim() !== name);
+  }
+
+  async function load() {
+    fill(content, h("p", "Checking what this would change…"));
+    try {
+      preview = await request({ dry_run: true });
+      fill(content, planView(preview.plan));
+    } catch (error) {
+      fill(content, notice("bad", h("p", sentence(error.message)), button("Try again", load)));
+    }
+    updateButton();
+  }
+
+  async function submit() {
+    try {
+      return await done(await request({ accept: acceptedRisks(content) }, preview));
+    } catch (error) {
+      if (!error.plan) throw error;
+      fill(content,
+        notice("bad", "Nothing was changed, because there is a new risk."), planView(error.plan));
+    }
+  }
+
+  updateButton();
+  const typing = input && field(["Type ", h("code", name), " to confirm"], input);
+  formDialog({ title, fields: [content, typing], action: confirm, submit });
+  load();
 }
 
 /**
