@@ -48,10 +48,15 @@ public struct EndpointProbe: Sendable {
 
     /// Whether the server answers ApiVersions.
     public func servesKafka(tls: NIOSSLContext?) async -> Bool {
+        await isApacheKafka(tls: tls) != nil
+    }
+
+    /// Tells Apache Kafka from Martlet by its APIs; nil if the server does not answer ApiVersions.
+    public func isApacheKafka(tls: NIOSSLContext?) async -> Bool? {
         let access = ClientAccess(timeoutSeconds: timeoutSeconds, tls: tls)
         let connection = try? await BrokerConnection.open(endpoint, access)
         await connection?.close()
-        return connection != nil
+        return connection?.hasDelegationTokens
     }
 
     /// Sends an HTTP/1.1 request.

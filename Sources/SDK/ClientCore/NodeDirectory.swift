@@ -32,6 +32,9 @@ public struct NodeDirectory: Codable, Sendable {
     /// The cluster's random identity; empty until the node knows one.
     public var cluster = ""
 
+    /// Whether the node has caught up with a leader of the control group; nil from older nodes.
+    public var hasQuorum: Bool?
+
     /// The listener that was asked.
     public var current = Listener()
     public var listeners: [Listener] = []

@@ -7,21 +7,63 @@ extension Connection {
     /// The result of the last search, which all copies of a connection share.
     final class Ports: Sendable {
         let last = Mutex(PortSearch.unknown)
+
+        /// The given addresses that may still lead to further ports.
+        let late = Mutex<[Endpoint]>([])
+
+        /// The last port whose node had a quorum.
+        let preferred = Mutex<Endpoint?>(nil)
     }
 
     private static let searchPauseMax = Duration.seconds(8)
 
+    /// Without any quorum, a node that does not answer delays a command by this long.
+    private static let quorumProbeSeconds = 2
+
     /// The ports that have been found, or else the given addresses; nodes that answer late are appended.
+    ///
+    /// The list is rotated to start at a node that had a quorum.
     package var addresses: [Endpoint] {
         let found = ports.last.withLock { $0.endpoints }
-        return found.isEmpty ? given : found
+        let all = found.isEmpty ? given : found
+        let start = ports.preferred.withLock { $0 }.flatMap(all.firstIndex) ?? 0
+        return Array(all[start...] + all[..<start])
     }
 
     /// Why the last search found no port, which explains a failed connection better than its error.
     var searchFailure: CommandFailure? { ports.last.withLock { $0.failure } }
 
-    /// Looks for the ports, unless they are known.
+    /// Looks for the ports, unless they are known, and puts a node that has a quorum first.
+    ///
+    /// The node is chosen before a request is sent, so no change is repeated (ADR 90). If none has a quorum,
+    /// the order stays, for the commands that need none.
     package func search() async -> PortSearch {
+        let result = await findPorts()
+        guard case .found = result, given.count > 1 else { return result }
+        let finder = PortFinder(self, timeoutSeconds: Self.quorumProbeSeconds)
+        var asked: [Endpoint] = []
+        while case let unasked = addresses.filter({ !asked.contains($0) }), !unasked.isEmpty {
+            if await preferQuorum(among: unasked) { break }
+            asked += unasked
+            // A node that is cut off is idle, so the search may have ended before the others answered.
+            await addLatePorts(with: finder)
+        }
+        return .found(addresses)
+    }
+
+    /// Returns whether one of the nodes has a quorum.
+    private func preferQuorum(among endpoints: [Endpoint]) async -> Bool {
+        let probe = PortProbe(self, timeoutSeconds: Self.quorumProbeSeconds)
+        let attempts = endpoints.map { endpoint -> @Sendable () async -> Endpoint? in
+            { await probe.mayHaveQuorum(endpoint) ? endpoint : nil }
+        }
+        guard let endpoint = await PortProbe.first(of: attempts, patience: PortFinder.grace.before)
+        else { return false }
+        ports.preferred.withLock { $0 = endpoint }
+        return true
+    }
+
+    private func findPorts() async -> PortSearch {
         // Too many programs use 8080 for it to tell the protocol.
         let service = settings.service
         let areUsual = service != .http && given.allSatisfy { $0.port == service.defaultPort }
@@ -31,24 +73,29 @@ extension Connection {
         let finder = PortFinder(self, timeoutSeconds: settings.timeoutSeconds)
         let (result, late) = await finder.search(from: given)
         ports.last.withLock { $0 = result }
-        if !late.isEmpty { Task { try? await keepSearching(from: late, with: finder) } }
+        ports.late.withLock { $0 = late }
+        if !late.isEmpty { Task { try? await keepSearching(with: finder) } }
         return result
     }
 
     /// Lets a command that runs for long fail over to nodes that were down or slow when it started.
-    private func keepSearching(from addresses: [Endpoint], with finder: PortFinder) async throws {
-        var (waiting, pause) = (addresses, Duration.seconds(1))
-        while !waiting.isEmpty {
+    private func keepSearching(with finder: PortFinder) async throws {
+        var pause = Duration.seconds(1)
+        while ports.late.withLock({ !$0.isEmpty }) {
             try await Task.sleep(for: pause)
             pause = min(pause * 2, Self.searchPauseMax)
-            let (result, late) = await finder.search(from: waiting)
-            guard case .found(let found) = result else { continue }
-            waiting = late
-            ports.last.withLock { last in
-                let known = last.endpoints
-                last = .found(known + found.filter { !known.contains($0) })
-            }
+            await addLatePorts(with: finder)
         }
+    }
+
+    private func addLatePorts(with finder: PortFinder) async {
+        let (result, late) = await finder.search(from: ports.late.withLock { $0 })
+        guard case .found(let found) = result else { return }
+        ports.last.withLock { last in
+            let known = last.endpoints
+            last = .found(known + found.filter { !known.contains($0) })
+        }
+        ports.late.withLock { $0 = late }
     }
 
     /// Returns the addresses to connect to, for a command that outlasts failed connections.

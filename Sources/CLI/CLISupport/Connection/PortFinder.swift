@@ -28,7 +28,7 @@ package enum PortSearch: Sendable {
 /// Finds the ports that a command needs, from any client addresses of the nodes (ADR 81).
 struct PortFinder: Sendable {
     /// Once one address has led to a port, how long those before and after it in the list may still take.
-    private static let grace = (before: Duration.seconds(1), after: Duration.milliseconds(100))
+    static let grace = (before: Duration.seconds(1), after: Duration.milliseconds(100))
 
     /// Bounds the connections that one directory can cause.
     private static let attemptsMax = 8

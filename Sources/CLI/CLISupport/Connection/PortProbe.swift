@@ -46,9 +46,28 @@ struct PortProbe: Sendable {
         try await directory(at: endpoint, tls: httpTLS)
     }
 
+    /// False if the server is down or says that it has no quorum; only Martlet can say so.
+    func mayHaveQuorum(_ endpoint: Endpoint) async -> Bool {
+        if service == .kafka {
+            // Apache Kafka would log the request for the directory as an error.
+            let probe = EndpointProbe(endpoint, timeoutSeconds: timeoutSeconds)
+            guard let isApacheKafka = await probe.isApacheKafka(tls: tls), !Task.isCancelled else {
+                return false
+            }
+            if isApacheKafka { return true }
+        }
+        do throws(ConnectionFailure) {
+            return try await directory(at: endpoint).hasQuorum != false
+        } catch {
+            return error.reason == Self.noDirectory
+        }
+    }
+
     /// Returns the first result; each attempt starts when the one before has failed or is slow.
-    static func first<Value: Sendable>(of attempts: [@Sendable () async -> Value?]) async -> Value?
-    {
+    static func first<Value: Sendable>(
+        of attempts: [@Sendable () async -> Value?],
+        patience: Duration = patience
+    ) async -> Value? {
         await withTaskGroup(of: (value: Value?, isTimer: Bool).self) { group in
             defer { group.cancelAll() }
             var (waiting, running) = (attempts[...], 0)

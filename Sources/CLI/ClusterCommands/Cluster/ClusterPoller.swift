@@ -70,7 +70,7 @@ struct ClusterPoller {
         return try await Progress.during("waiting for \(operation)") {
             while true {
                 do {
-                    return try await target.withClient(at: target.connection.addresses, poll)
+                    return try await target.withClient(at: target.connection.located(), poll)
                 } catch let error as ClientError
                     where error.isTransient && answeredAt + Self.outageMax > .now
                 {

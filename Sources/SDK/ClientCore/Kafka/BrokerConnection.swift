@@ -102,6 +102,9 @@ public struct BrokerConnection: Sendable {
 
     public var isOpen: Bool { channel.isActive && !shared.hasEnded.load(ordering: .relaxed) }
 
+    /// Whether the broker lists CreateDelegationToken, as Apache Kafka does and Martlet does not.
+    var hasDelegationTokens: Bool { versions[38] != nil }
+
     /// Fails the requests in flight and starts to close the connection.
     ///
     /// It does not wait for the TLS shutdown, which a frozen broker would never complete.
