@@ -27,6 +27,14 @@ import Testing
         return try #require(Checks.run(on: facts).first { $0.name == name })
     }
 
+    @Test(arguments: [(true, CheckResult.Status.warning), (false, .critical)])
+    func aMemberThatHasNotStartedHasNoVote(hasLeader: Bool, status: CheckResult.Status) {
+        let members = [Member(id: 1, name: "n1"), Member(id: 2)]
+        var facts = ClusterFacts(MemberListResponse(members: members))
+        (facts.hasQuorum, facts.unreachable) = (hasLeader, [2])
+        #expect(Checks.run(on: facts).first { $0.name == "quorum" }?.status == status)
+    }
+
     @Test func oneSlowSyncAmongFewIsNoProblem() throws {
         #expect(
             try check("fsync") { $0.fsync = FsyncReport(count: 9, p99Us: 900_000) }.status == .ok

@@ -5,8 +5,11 @@ internal import MartletModel
 // The checks of the members and their groups.
 extension Checks {
     var quorum: Verdict {
-        let down = facts.downMembers
-        let count = VoterCount(facts.members, down: down.map(\.id), health: facts.health)
+        // A member that was added has no name until its node starts, and no vote until that has caught up.
+        let started = facts.members.filter { !$0.name.isEmpty }
+        let added = facts.members.filter(\.name.isEmpty)
+        let down = facts.downMembers.filter { !$0.name.isEmpty }
+        let count = VoterCount(started, down: down.map(\.id), health: facts.health)
         let spare = count.spare
         let outage = "\(facts.names(down)) \(down.count == 1 ? "is" : "are") down"
         let hasLeader = facts.health.map { health in
@@ -29,6 +32,14 @@ extension Checks {
             let margin = spare == 0 ? "one more failure loses the quorum" : "\(spare) more can fail"
             let fix = "start or replace \(facts.names(down)); see docs/operations/node-lost.md"
             return Verdict(.warning, "\(outage); \(margin)", fix: fix)
+        }
+        guard added.isEmpty else {
+            return Verdict(
+                .warning,
+                "added, but not started yet: member \(facts.names(added))",
+                fix:
+                    "start the new node with --join, or remove its member; see docs/operations/scale.md"
+            )
         }
         let voting = count.voters < facts.members.count ? "\(count.voters) vote and " : ""
         let members = Format.count(facts.members.count, "member")
