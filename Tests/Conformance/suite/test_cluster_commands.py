@@ -262,7 +262,7 @@ def test_health_without_a_quorum_for_a_password_user(cluster):
         node.kill()
     wait_until(lambda: cluster.nodes[0].get("/readyz")[0] != 200, "the quorum to be lost")
     report = as_json(cluster, "cluster health --timeout 3", code=2)
-    assert (report["complete"], report["unhealthy_groups"][0]["problem"]) == (False, "leaderless")
+    assert (report["complete"], report["unhealthy_groups"][0]["problem"]) == (True, "leaderless")
     assert sorted(report["unhealthy_groups"][0]["missing"]) == ["n2", "n3"]
     assert not any(node["safe_to_stop"] for node in report["nodes"])
 

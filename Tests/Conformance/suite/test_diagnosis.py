@@ -221,7 +221,9 @@ def test_a_bundle(tenants, acme, tmp_path):
     produce(acme, "orders", [(b"canary-key", b"canary-value")])
 
     def collect():
-        result = json.loads(tenants.root.cli("debug", "bundle", "-o", "json", cwd=tmp_path).stdout)
+        done = tenants.root.cli("debug", "bundle", "-o", "json", cwd=tmp_path, check=False)
+        result = json.loads(done.stdout)
+        assert (done.returncode, result["complete"]) == (2, False)
         missing = [each["what"] for each in result["missing"] if "older event" not in each["what"]]
         return missing == ["n3"] and tmp_path / result["file"]
 

@@ -35,10 +35,9 @@ def test_a_password_without_a_quorum(make_cluster, tmp_path):
     for node in cluster.nodes[1:]:
         node.kill()
     checks = wait_for_check(cluster, "quorum", "critical", "n1 has no quorum: n2, n3 are down")
-    assert checks["disk"]["status"] == "unknown"
-    assert "a password login needs a quorum" in checks["disk"]["finding"]
-    done = cluster.cli("debug", "bundle", tmp_path / "bundle")
-    assert "missing the nodes' reports" in done.stderr
+    assert "not checked: n2, n3" in checks["disk"]["finding"]
+    done = cluster.cli("debug", "bundle", tmp_path / "bundle", check=False)
+    assert (done.returncode, "missing n2" in done.stderr) == (2, True)
     members = json.loads(read_bundle(tmp_path / "bundle")["members.json"])
     assert sorted(member["name"] for member in members if member["down"]) == ["n2", "n3"]
 
@@ -76,7 +75,7 @@ def test_many_elections_leave_the_rare_events(make_cluster, tmp_path):
     create_topic(cluster, "wide", 600)
     cluster.nodes[2].kill()
     wait_for_check(cluster, "replication", "warning", "under-replicated")
-    cluster.cli("debug", "bundle", tmp_path / "bundle")
+    assert cluster.cli("debug", "bundle", tmp_path / "bundle", check=False).returncode == 2
     files = read_bundle(tmp_path / "bundle")
     events = [json.loads(line) for line in files["timeline.jsonl"].splitlines()]
     own = [event for event in events if event["node"] == "n1"]

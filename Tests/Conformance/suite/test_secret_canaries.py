@@ -290,7 +290,7 @@ def test_private_keys_and_plaintext(canaries, tmp_path):
 
 def test_the_debug_bundle(canaries, tmp_path):
     """This comes last, so that the nodes remember the events of all other tests."""
-    canaries.tenants.admin.cli("debug", "bundle", tmp_path / "bundle.tar.gz")
+    canaries.tenants.admin.cli("debug", "bundle", tmp_path / "bundle.tar.gz", check=False)
     files = read_bundle(tmp_path / "bundle.tar.gz")
     assert "nodes/n1/settings.json" in files or "nodes/n2/settings.json" in files
     canaries.errors += files.values()

@@ -55,8 +55,8 @@ extension Cluster {
             }
             if !report.isComplete {
                 Output.note(
-                    "a password login needs a quorum, so only the control group is shown; "
-                        + "a client certificate shows all groups"
+                    "the login did not succeed without a quorum, so only the control group is shown; "
+                        + "check the user and the password"
                 )
             }
             guard let node else {
@@ -79,40 +79,28 @@ extension Cluster {
 
         private func firstReport(from target: EtcdTarget) async throws -> HealthReport {
             try await target.connection.locatedInOneCluster().firstAnswer { endpoint in
-                try await fetch(from: target, at: [endpoint])
+                try await fetch(from: target, at: endpoint)
             }
         }
 
-        /// A password login needs a quorum, so this checks for one before it logs in.
         private func fetch(
             from target: EtcdTarget,
-            at addresses: [Endpoint]
+            at endpoint: Endpoint
         ) async throws -> HealthReport {
-            var anonymous = target.connection.access
-            anonymous.user = nil
-            return try await EtcdClient.withConnection(
-                to: addresses,
-                keyspace: target.keyspace,
-                anonymous
-            ) { client in
-                let list: MemberListResponse = try await client.call(
-                    .memberList,
-                    MemberListRequest()
-                )
-                guard target.connection.access.user != nil else {
-                    return try await read(from: client, list)
-                }
-                if try await Self.hasQuorum(client) {
-                    return try await target.withClient(at: addresses) {
-                        try await read(from: $0, list)
-                    }
-                }
-                do throws(ClientError) {
-                    return try await read(from: client, list)
-                } catch {
-                    guard error.isDenial else { throw error }
-                }
-                let down = await Self.unreachable(list.members, anonymous)
+            let examiner = ClusterExaminer(target: target)
+            let list = try await examiner.memberList(at: endpoint, isLinearizable: false)
+            let (access, hasQuorum) = await examiner.login(at: endpoint)
+            do {
+                return try await EtcdClient.withConnection(
+                    to: [endpoint],
+                    keyspace: target.keyspace,
+                    access
+                ) { try await read(from: $0, list) }
+            } catch let error as ClientError
+                where error.isTransient && hasQuorum == false && access.user != nil
+            {
+                // A keyspace does not reject a wrong password until it has a leader.
+                let down = await Self.unreachable(list.members, examiner.anonymous)
                 return HealthReport(withoutQuorum: list, down: down)
             }
         }
@@ -128,16 +116,6 @@ extension Cluster {
             await facts.readReports(from: client, withTraffic: false)
             report.check(facts)
             return report
-        }
-
-        private static func hasQuorum(_ client: EtcdClient) async throws(ClientError) -> Bool {
-            do throws(ClientError) {
-                _ = try await client.memberList()
-                return true
-            } catch {
-                guard error.isTransient else { throw error }
-                return false
-            }
         }
 
         /// The members that accept no connection.

@@ -9,9 +9,9 @@ struct ClusterExaminer {
     let target: EtcdTarget
 
     /// The least timeout of a call once a node has responded, because that node waits for the others.
-    let timeoutSecondsMin: Int64
+    var timeoutSecondsMin: Int64 = 0
 
-    private var anonymous: ClientAccess {
+    var anonymous: ClientAccess {
         var access = target.connection.access
         access.user = nil
         return access
@@ -24,13 +24,7 @@ struct ClusterExaminer {
         _ body: (ClusterFacts, EtcdClient?) async -> Value
     ) async throws(ClientError) -> Value {
         let (endpoint, list) = try await firstResponder()
-        var access = target.connection.access
-        var quorum: Bool?
-        // A password login needs a quorum. Without one, the cluster may still admit anonymous callers.
-        if access.user != nil {
-            quorum = await hasQuorum(at: endpoint)
-            if quorum == false { access.user = nil }
-        }
+        var (access, quorum) = await login(at: endpoint)
         access.timeoutSeconds = max(access.timeoutSeconds, timeoutSecondsMin)
         var facts = ClusterFacts(list)
         var client: EtcdClient?
@@ -42,12 +36,8 @@ struct ClusterExaminer {
         } catch {
             await client?.close()
             client = nil
-            let lacksLogin = quorum == false && error.isDenial
-            guard lacksLogin || error.isTransient else { throw error }
-            facts.failure =
-                lacksLogin
-                ? "a password login needs a quorum; a client certificate does not"
-                : error.description
+            guard error.isTransient else { throw error }
+            facts.failure = error.description
         }
         if facts.health == nil {
             if quorum == nil { quorum = await hasQuorum(at: endpoint) }
@@ -62,6 +52,19 @@ struct ClusterExaminer {
         return value
     }
 
+    /// How to connect for a node's reports, and whether it has a quorum, if that had to be asked.
+    ///
+    /// A node without a quorum checks a password against its own replicas. If it has no authentication,
+    /// it holds a login until a leader confirms that, so the password is sent only if it is needed.
+    func login(at endpoint: Endpoint) async -> (access: ClientAccess, hasQuorum: Bool?) {
+        let access = target.connection.access
+        guard access.user != nil else { return (access, nil) }
+        let quorum = await hasQuorum(at: endpoint)
+        guard quorum == false else { return (access, quorum) }
+        let needsLogin = await anonymousReportError(at: endpoint)?.isDenial == true
+        return (needsLogin ? access : anonymous, false)
+    }
+
     /// The first node that can report the cluster's health, or else the first that responds.
     private func firstResponder() async throws(ClientError) -> (Endpoint, MemberListResponse) {
         var failures: [ConnectionFailure] = []
@@ -72,7 +75,8 @@ struct ClusterExaminer {
             do throws(ClientError) {
                 let list = try await memberList(at: endpoint, isLinearizable: false)
                 if endpoints.count == 1 { return (endpoint, list) }
-                if await canReport(at: endpoint) { return (endpoint, list) }
+                let error = await anonymousReportError(at: endpoint)
+                if error?.reasonForNoReport == nil { return (endpoint, list) }
                 damaged = damaged ?? (endpoint, list)
             } catch .connectionFailed(let more) {
                 failures += more
@@ -84,15 +88,14 @@ struct ClusterExaminer {
         return damaged
     }
 
-    /// False only if the node says that its data is damaged or still empty.
-    private func canReport(at endpoint: Endpoint) async -> Bool {
+    private func anonymousReportError(at endpoint: Endpoint) async -> ClientError? {
         do {
             _ = try await EtcdClient.withConnection(to: [endpoint], anonymous) {
                 try await $0.health()
             }
-            return true
+            return nil
         } catch {
-            return (error as? ClientError)?.reasonForNoReport == nil
+            return error as? ClientError
         }
     }
 
@@ -106,7 +109,7 @@ struct ClusterExaminer {
         }
     }
 
-    private func memberList(
+    func memberList(
         at endpoint: Endpoint,
         isLinearizable: Bool
     ) async throws(ClientError) -> MemberListResponse {

@@ -19,8 +19,8 @@ struct DebugCommand: ParsableCommand {
             abstract: "Save every node's state and a timeline of events to a new tar.gz file.",
             discussion: """
                 The archive has names and addresses, but no keys, values or credentials. It needs \
-                no quorum, and lists what it could not collect. Nodes keep their events in memory, \
-                so run it before you restart them.
+                no quorum. If a node or a part is missing, it saves the rest, lists what is missing \
+                and exits with 2. Nodes keep their events in memory, so run it before you restart them.
 
                 Example:
                   martlet debug bundle incident.tar.gz
@@ -55,13 +55,17 @@ struct DebugCommand: ParsableCommand {
                 ["what": .text($0.what), "reason": .text($0.reason)]
             }
             output.show(
-                ["file": .text(path), "bytes": .integer(archive.count), "missing": .list(missing)],
+                [
+                    "file": .text(path), "bytes": .integer(archive.count),
+                    "complete": .flag(bundle.isComplete), "missing": .list(missing),
+                ],
                 message: "saved \(path) (\(Format.bytes(Double(archive.count))))"
+                    + (bundle.isComplete ? "" : ", which is incomplete")
             )
-            guard output.format == .table else { return }
-            for omission in bundle.omissions {
+            for omission in bundle.omissions where output.format == .table {
                 Output.note("missing \(omission.what): \(omission.reason)")
             }
+            if !bundle.isComplete { throw ExitCode.degraded }
         }
 
         private static func requireAbsent(_ path: String) throws(CommandFailure) {

@@ -18,12 +18,16 @@ public struct DebugBundle: Sendable {
         var createdMs: Int64
         var source: String
         var files: [String]
+        var complete: Bool
         var missing: [Omission]
     }
 
     /// The archive's directory, such as `martlet-bundle-20270105T093000Z`.
     public let name: String
     public private(set) var omissions: [Omission] = []
+
+    /// Whether everything was collected; events that a node no longer has do not count.
+    public private(set) var isComplete = true
 
     private let createdAt = Date()
     private let facts: ClusterFacts
@@ -80,6 +84,7 @@ public struct DebugBundle: Sendable {
             createdMs: createdAt.milliseconds,
             source: facts.name(of: facts.source),
             files: files.map(\.path).sorted(),
+            complete: isComplete,
             missing: omissions
         )
         var tar = TarArchive(modificationTime: Int(createdAt.timeIntervalSince1970))
@@ -137,11 +142,13 @@ public struct DebugBundle: Sendable {
         for member in answers {
             guard let dropped = member.report?.events?.dropped, dropped > 0 else { continue }
             let what = "\(member.name): \(Format.count(dropped, "older event"))"
-            omit(what, "a node keeps the latest events of each kind; its log has them all")
+            let reason = "a node keeps the latest events of each kind; its log has them all"
+            omissions.append(Omission(what: what, reason: reason))
         }
     }
 
     private mutating func omit(_ what: String, _ reason: String) {
+        isComplete = false
         let omission = Omission(what: what, reason: reason)
         if !omissions.contains(omission) { omissions.append(omission) }
     }
