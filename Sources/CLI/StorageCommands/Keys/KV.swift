@@ -201,28 +201,22 @@ struct KV: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            try await etcd.withClient(.keyspace) { client, _ in
-                let create = WatchCreateRequest(
-                    key: keys.start,
-                    rangeEnd: keys.end,
-                    startRevision: revision
-                )
-                let request = WatchRequest(requestUnion: .createRequest(create))
-                try await client.stream(.watch, request) { (response: WatchResponse) in
-                    guard !response.canceled else {
-                        throw ClientError.refused(code: 11, Self.reason(response))
-                    }
-                    if response.created, output == .table { print("TYPE\tREVISION\tKEY\tVALUE") }
-                    response.events.forEach(show)
-                    try Output.check()
+            let request = WatchCreateRequest(
+                key: keys.start,
+                rangeEnd: keys.end,
+                startRevision: max(revision, -1)
+            )
+            try await etcd.target(.keyspace).watch(request) { update in
+                switch update {
+                case .created: if output == .table { print("TYPE\tREVISION\tKEY\tVALUE") }
+                case .events(let events): events.forEach(show)
+                case .idle: break
+                case .compacted(let oldest):
+                    let reason = "the revision was compacted; the oldest available is \(oldest)"
+                    throw ClientError.refused(code: 11, reason)
                 }
+                try Output.check()
             }
-        }
-
-        private static func reason(_ response: WatchResponse) -> String {
-            response.compactRevision > 0
-                ? "the revision was compacted; the oldest available is \(response.compactRevision)"
-                : "the watch was cancelled: \(response.cancelReason)"
         }
 
         private func show(_ event: Event) {
