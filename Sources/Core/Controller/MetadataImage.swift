@@ -159,6 +159,12 @@ public struct MetadataImage: Sendable, Equatable {
         return lastGroup
     }
 
+    /// Leaves the next group and broker IDs unused, because a lost part of the log may have assigned them.
+    public mutating func skip(groups: UInt64, brokers: Int32) {
+        lastGroup = GroupID(lastGroup.number + groups)
+        lastBroker = BrokerID(lastBroker.number + brokers)
+    }
+
     /// Whether this group was given to something, whether that still is or not.
     public func hasGiven(_ group: GroupID) -> Bool { group > .lastReserved && group <= lastGroup }
 }
