@@ -15,7 +15,7 @@ extension MirrorReport {
         let names = Set(current.map { copies[$0] }.filter { $0.kind == .topic }.map(\.name))
         var ends: [String: [Int32: Int64]] = [:]
         if !names.isEmpty {
-            let found = await readSource(settings.source.kafka) { port, _ in
+            let found = await readSource(settings.source.kafka) { port in
                 try await port.withKafka { client -> [TopicPartition: Int64] in
                     let topics = try await TopicDescription.all(on: client) { names.contains($0) }
                     return try await client.allOffsets(.end, in: Array(topics.values))
@@ -28,7 +28,7 @@ extension MirrorReport {
         for index in current {
             var copy = copies[index]
             if let name = copy.sourceName {
-                let revision = await readSource(settings.source.etcd) { port, _ in
+                let revision = await readSource(settings.source.etcd) { port in
                     try await port.withEtcd(keyspace: name) {
                         try await $0.currentHeader().revision
                     }
@@ -59,7 +59,7 @@ extension MirrorReport {
 
     private mutating func addLateCommits(_ settings: MirrorSettings) async {
         guard let baseline = groupBaseline, let targetPort = settings.target.kafka else { return }
-        let late = await readSource(settings.source.kafka) { port, _ in
+        let late = await readSource(settings.source.kafka) { port in
             try await port.withKafka { source -> [Group] in
                 try await targetPort.withKafka {
                     try await baseline.lateCommits(
@@ -74,10 +74,10 @@ extension MirrorReport {
 
     /// The topics and keyspaces that the selection matches now, by their names on the target.
     private mutating func selected(on source: ClusterAddress) async -> [Copy] {
-        let (filters, rules) = (topicFilters, keyspaceRules)
+        let (filters, rules) = (selection.topics, selection.keyspaces)
         var found: [Copy] = []
         if !filters.isEmpty {
-            let names = await readSource(source.kafka) { port, _ in
+            let names = await readSource(source.kafka) { port in
                 try await port.withKafka { client -> [String] in
                     try await TopicDescription.all(on: client) { name in
                         filters.contains { $0.matches(name) }
@@ -87,10 +87,11 @@ extension MirrorReport {
             found += (names ?? []).map { Copy(kind: .topic, name: $0, state: .pending) }
         }
         if !rules.isEmpty {
-            let all = await readSource(source.etcd) { port, _ in
-                try await port.withEtcd { try await KeyspaceDescription.all(on: $0) }
+            let all = await readSource(source.etcd) { try await $0.keyspaces() }
+            let names = all.map { all in
+                rules.resolved(among: all.keys.sorted()).filter { all[$0.value] != nil }.keys
+                    .sorted()
             }
-            let names = all.map { rules.resolved(among: $0.keys.sorted()).keys.sorted() }
             found += (names ?? []).map { Copy(kind: .keyspace, name: $0, state: .pending) }
         }
         return found

@@ -48,7 +48,7 @@ public final class MirrorMonitor: Sendable {
     /// The dictionaries are by partition; -1 is the subject as a whole.
     private struct Entry {
         var lags: [Int32: Lag] = [:]
-        var problems: [Int32: String] = [:]
+        var problems: [Int32: CopyProblem] = [:]
         var records = 0
         var bytes = 0
 
@@ -77,14 +77,16 @@ public final class MirrorMonitor: Sendable {
     /// Failed requests are logged only if the subject had no problem before.
     func report(_ error: any Error, of subject: Subject, partition: Int32 = -1) {
         guard !Task.isCancelled else { return }
-        let problem = explain(error)
+        let problem = CopyProblem(error)
         let isNews = entries.withLock { entries in
             let known = entries[subject]?.problems ?? [:]
             entries[subject, default: Entry()].problems[partition] = problem
             if known.isEmpty { entries[subject]?.failingSince = .now }
-            return known.isEmpty || error is MirrorError && known[partition] != problem
+            return known.isEmpty || problem.isBlocking && known[partition] != problem
         }
-        if isNews { warn(subject, (partition < 0 ? "" : "partition \(partition): ") + problem) }
+        if isNews {
+            warn(subject, (partition < 0 ? "" : "partition \(partition): ") + explain(error))
+        }
     }
 
     func resolve(_ subject: Subject, partition: Int32 = -1) {
@@ -96,7 +98,7 @@ public final class MirrorMonitor: Sendable {
     }
 
     /// The problem of a partition, or else of its topic.
-    func problem(of subject: Subject, partition: Int32) -> String? {
+    func problem(of subject: Subject, partition: Int32 = -1) -> CopyProblem? {
         entries.withLock { $0[subject]?.problems[partition] ?? $0[subject]?.problems[-1] }
     }
 

@@ -15,6 +15,11 @@ public struct MirrorReport: Sendable {
 
     /// A reason why switching to the target could lose something.
     public struct Difference: Sendable, CustomStringConvertible {
+        enum Kind: CaseIterable {
+            case unreadSource, unknownSelection, incomplete, blocked, uncopied, mismatch, group
+        }
+
+        let kind: Kind
         let subject: MirrorMonitor.Subject
         let reason: String
 
@@ -63,6 +68,9 @@ public struct MirrorReport: Sendable {
 
         /// Whether there is a copy that a promotion would change.
         public var isPromotable = false
+
+        /// Whether the mirror has recorded that it cannot continue; the state may be `incomplete`.
+        var hasRecordedBlock = false
         var isTranslated = false
         var isBeingPromoted = false
 
@@ -72,22 +80,36 @@ public struct MirrorReport: Sendable {
         /// A keyspace's name on the source.
         var sourceName: String?
 
+        /// A keyspace's revision on the target.
+        var targetRevision: Int64 = 0
+
         /// What differs apart from the lag and the state.
         public var mismatches: [String] = []
 
         var subject: MirrorMonitor.Subject { .init(kind == .topic ? .topic : .keyspace, name) }
 
-        fileprivate var differences: [String] {
-            guard state != .promoted, !isBeingPromoted else { return [] }
-            guard state == .mirrored else {
-                return [problem ?? "the copy is \(state.rawValue)"] + mismatches
+        /// Whether it stays as it is until an operator acts.
+        public var isBlocked: Bool { state == .blocked || hasRecordedBlock }
+
+        var differences: [Difference] {
+            var found: [(Difference.Kind, String)] = []
+            let reason = problem ?? "the copy is \(state.rawValue)"
+            switch state {
+            case .promoted: return []
+            case .pending: found = [(.uncopied, reason)]
+            case .incomplete: found = [(.incomplete, reason)]
+            case .blocked where !isBeingPromoted: found = [(.blocked, reason)]
+            case .mirrored, .blocked:
+                if lag == nil || recordedAt != nil {
+                    found = [(.unreadSource, "the source's end is unknown")]
+                }
+                if let lag, lag > 0 {
+                    let unit = kind == .topic ? "offsets" : "revisions"
+                    found.append((.uncopied, "\(unit) not copied: \(lag)"))
+                }
             }
-            guard let lag, recordedAt == nil else {
-                return ["the source's end is unknown"] + mismatches
-            }
-            return
-                (lag == 0 ? [] : ["\(kind == .topic ? "offsets" : "revisions") not copied: \(lag)"])
-                + mismatches
+            found += mismatches.map { (.mismatch, $0) }
+            return found.map { Difference(kind: $0, subject: subject, reason: $1) }
         }
 
         /// Offsets or revisions that are not copied; nil if that is unknown.
@@ -125,10 +147,14 @@ public struct MirrorReport: Sendable {
                 + settings.map { "its setting \($0) differs" }
         }
 
-        /// A group with members on the target has already switched.
-        fileprivate var differences: [String] {
-            isActive
-                ? [] : (partitionsBehind > 0 ? ["its offsets are not copied yet"] : []) + mismatches
+        fileprivate var differences: [Difference] {
+            let behind =
+                isActive
+                ? "its offsets are not copied while it has members on the target"
+                : "its offsets are not copied yet"
+            return ((partitionsBehind > 0 ? [behind] : []) + mismatches).map {
+                Difference(kind: .group, subject: .init(.group, name), reason: $0)
+            }
         }
     }
 
@@ -138,31 +164,23 @@ public struct MirrorReport: Sendable {
     /// Why the source could not be read; nil if it could.
     public var sourceProblem: String?
 
-    /// Whether the source responded, if only with a rejection; a promotion is then not a failover.
-    public private(set) var isSourceUp = false
-
     /// What behaves differently after a switch, without standing in its way.
     public var warnings: [String] = []
 
-    /// What selected the source's topics and keyspaces.
-    var topicFilters: Set<NameFilter> = []
-    var keyspaceRules: [KeyspaceRule] = []
+    var selection: MirrorSelection
+
+    /// Why copies may be missing from the report.
+    public internal(set) var selectionProblems: [String] = []
 
     /// Nil if the source's topics were not read.
     var groupBaseline: GroupBaseline?
 
     /// Everything that differs or could not be compared.
     public var differences: [Difference] {
-        var all: [Difference] = []
-        for copy in copies {
-            all += copy.differences.map { Difference(subject: copy.subject, reason: $0) }
+        let unknown = selectionProblems.map {
+            Difference(kind: .unknownSelection, subject: .init(.task, "selection"), reason: $0)
         }
-        for group in groups {
-            all += group.differences.map {
-                Difference(subject: .init(.group, group.name), reason: $0)
-            }
-        }
-        return all
+        return copies.flatMap(\.differences) + groups.flatMap(\.differences) + unknown
     }
 
     /// Whether the target has everything that the source had when it was read.
@@ -173,19 +191,22 @@ public struct MirrorReport: Sendable {
 
     /// Reads both clusters, of which only the target must be reachable.
     public init(_ settings: MirrorSettings, depth: Depth = .contents) async throws {
-        let selectsAll = settings.topics == nil && settings.keyspaces.isEmpty
-        if let port = settings.target.kafka, selectsAll || settings.topics != nil {
+        selection = MirrorSelection(settings)
+        // A copy of either kind can select the other, so both are read before either is compared.
+        var keyspaces: KeyspaceInspector?
+        if let port = settings.target.etcd, !selection.isExplicit || !settings.keyspaces.isEmpty {
+            keyspaces = try await KeyspaceInspector(settings, target: port, depth: depth)
+        }
+        for checkpoint in keyspaces?.checkpoints ?? [] { selection.add(checkpoint) }
+        if let port = settings.target.kafka, !selection.isExplicit || settings.topics != nil {
             try await port.withKafka {
                 try await TopicInspector(settings: settings, target: $0, depth: depth).inspect(
                     into: &self
                 )
             }
         }
-        if let port = settings.target.etcd, selectsAll || !settings.keyspaces.isEmpty {
-            try await KeyspaceInspector(settings: settings, target: port, depth: depth).inspect(
-                into: &self
-            )
-        }
+        await keyspaces?.inspect(into: &self)
+        await addOmissions(settings, depth: depth)
         for (index, copy) in copies.enumerated() where !copy.isBeingPromoted {
             copies[index].isInDoubt = copy.state == .blocked || copy.state == .incomplete
         }
@@ -194,23 +215,18 @@ public struct MirrorReport: Sendable {
 
 extension MirrorReport {
     /// Runs `body` with the source's port, and returns nil after recording why that failed.
-    ///
-    /// `body` may set its second argument as soon as the source has responded.
     mutating func readSource<Value>(
         _ port: ClusterAddress.Port?,
-        _ body: (ClusterAddress.Port, inout Bool) async throws -> Value
+        _ body: (ClusterAddress.Port) async throws -> Value
     ) async -> Value? {
         guard sourceProblem == nil else { return nil }
         guard let port else {
-            sourceProblem = "no source was given"
+            sourceProblem = "its Kafka or etcd endpoints were not given"
             return nil
         }
         do {
-            let value = try await body(port, &isSourceUp)
-            isSourceUp = true
-            return value
+            return try await body(port)
         } catch {
-            if !error.isOutage { isSourceUp = true }
             sourceProblem = explain(error)
             return nil
         }

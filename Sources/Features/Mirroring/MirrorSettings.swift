@@ -44,6 +44,9 @@ public struct ClusterAddress: Sendable {
         var endpoints: [Endpoint] { currentEndpoints() }
         let access: @Sendable () throws -> ClientAccess
 
+        /// Whether the first endpoint was just found to have a quorum.
+        public var isOrdered = false
+
         /// How a Kafka port's password is proved.
         public var mechanism = BrokerSettings.PasswordMechanism.scramSHA256
 
@@ -75,9 +78,9 @@ public struct ClusterAddress: Sendable {
             keyspace: String? = nil,
             _ body: (EtcdClient) async throws -> Value
         ) async throws -> Value {
-            // At random, so that a member without a quorum is not chosen every time.
+            // Otherwise at random, so that a member without a quorum is not chosen every time.
             try await EtcdClient.withConnection(
-                to: endpoints.shuffled(),
+                to: isOrdered ? endpoints : endpoints.shuffled(),
                 keyspace: keyspace,
                 access(),
                 body
@@ -147,6 +150,8 @@ public struct KeyspaceRule: Sendable, Equatable {
         source = parts[0]
         target = parts.count == 2 ? parts[1] : nil
     }
+
+    var text: String { target.map { "\(source)=\($0)" } ?? source }
 
     var isPattern: Bool { source.contains("*") }
 

@@ -43,7 +43,7 @@ public struct Promotion {
                 try await port.withEtcd(keyspace: copy.name) { client in
                     try await copyLatestLeases(of: copy, to: client, warn)
                     return try await Self.repeating {
-                        try await Self.promote(keyspace: copy, on: client, acceptsIncomplete)
+                        try await Self.promote(keyspace: copy, on: client, acceptsIncomplete, warn)
                     }
                 }
             )
@@ -187,10 +187,12 @@ public struct Promotion {
     private static func promote(
         keyspace copy: MirrorReport.Copy,
         on client: EtcdClient,
-        _ acceptsIncomplete: Bool
+        _ acceptsIncomplete: Bool,
+        _ warn: (String) -> Void
     ) async throws -> MirrorReport.Copy {
         var result = copy
         result.state = .promoted
+        if copy.isBeingPromoted { result.problem = nil }
         func current() async throws -> KeyspaceTarget? {
             guard case .copy(let target) = try await KeyspaceTarget.inspect(client) else {
                 return nil
@@ -204,7 +206,14 @@ public struct Promotion {
         guard let found = try await current() else { return result }
         if !found.keepsRevisions { try await KeyspaceTarget.interruptMirror(client) }
         guard var target = try await current() else { return result }
-        try await target.promote()
+        let floor = copy.revisionFloor ?? 0
+        try await target.promote(above: floor)
+        if target.revision < floor {
+            warn(
+                "the target cannot raise the revision of \(copy.subject), so it may repeat the source's: "
+                    + "restart all its clients, and reset stored fencing tokens"
+            )
+        }
         result.positions = [
             MirrorReport.Position(
                 copied: target.checkpoint.revision,
@@ -219,12 +228,9 @@ public struct Promotion {
             do {
                 return try await body()
             } catch {
-                let isFenced =
-                    error.kafkaCode == .producerFenced || error.kafkaCode == .invalidProducerEpoch
-                guard
-                    isFenced || error is CheckpointConflict
-                        || error.isEtcdRejection("lease not found")
-                else { throw error }
+                guard error.isFenced || error.isEtcdRejection("lease not found") else {
+                    throw error
+                }
             }
         }
         return try await body()

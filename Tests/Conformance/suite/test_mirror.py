@@ -217,7 +217,7 @@ def test_keyspaces_are_copied_from_and_to_etcd(operator, tmp_path, east, west):
         last.put(b"foreign", b"1")
         wait_for_log(onward, "another client has written to the target")
         refused = operator.cli("mirror", "promote", *outward, "--timeout", "30", check=False)
-        assert "nothing was promoted" in refused.stderr
+        assert "--accept blocked-copy" in refused.stderr
         operator.cli("mirror", "promote", *outward, "--timeout", "30", "--force")
         onward.finish()
         for client in (middle, last):

@@ -71,7 +71,7 @@ def test_a_copy_of_etcd_has_its_history_and_leases(single, tmp_path):
         assert "importing" in single.cli("keyspace", "list").stdout
         backup = operator.cli("backup", "create", "--endpoints", single.nodes[0].http)
         assert "keyspace default is left out" in backup.stdout + backup.stderr
-        assert "incomplete" in operator.cli("mirror", "status", *words).stdout
+        assert "incomplete" in operator.cli("mirror", "status", *words, check=False).stdout
         mirror.stop()
         del operator.env["TMPDIR"]
         mirror = operator.start(*words, "--keep-revisions")

@@ -17,7 +17,7 @@ from confluent_kafka.admin import (
 
 from harness.etcd import rpc
 from harness.kafka import create_topic, produce
-from harness.mirror import Operator, wait_for_log
+from harness.mirror import Operator, side, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import commit, committed, keys, records, setting
 from harness.system import Process, wait_until
@@ -25,10 +25,6 @@ from harness.wan import Link
 from ports import free_port
 
 HOUR = 3_600_000
-
-
-def side(role, cluster):
-    return f"--{role}-kafka-endpoints={cluster.bootstrap}", f"--{role}-etcd-endpoints={cluster.endpoints}"
 
 
 @pytest.fixture(scope="module")
@@ -89,7 +85,7 @@ def test_a_planned_promotion_refuses_on_each_difference(operator, east, west, bo
     for text in ("not copied: 2", "open transaction", "'billing'", "after.max.ms is 9000000", "'plan-b'"):
         assert text in differences
     refused = operator.cli("mirror", "promote", *selection, "--yes", check=False)
-    assert (refused.returncode, "nothing was promoted" in refused.stderr) == (1, True)
+    assert (refused.returncode, "refusing to promote" in refused.stderr) == (1, True)
     assert setting(west, topic, "import.source")
     operator.cli("mirror", "promote", *selection, "--yes", "--force")
     assert not setting(west, topic, "import.source")
@@ -114,8 +110,8 @@ def test_a_copy_expires_only_what_is_old_and_gone_from_the_source(operator, east
         wait_until(lambda kept=kept: [record[4] for record in records(west, topic)] == kept, "the deletion")
     mirror.stop()
 
-    # A source that is down does not stand in the way of a failover.
     failover = (f"--source-kafka-endpoints=127.0.0.1:{free_port()}", *side("target", west), "--topics", topic)
+    failover += ("--accept", "unread-source", "--accept", "uncopied-data")
     operator.cli("mirror", "promote", *failover, "--yes")
     assert {name: setting(west, topic, name) for name in limits} == limits
     west.cli("topic", "set", topic, "retention.ms=-1")
@@ -190,7 +186,9 @@ def test_a_translated_copy_catches_up_before_the_first_refresh(operator, east, b
         operator.catch_up(*selection)
 
 
-def test_a_rollback_after_an_interrupted_resync_is_noticed(operator, tmp_path, west):
+def test_a_rollback_after_an_interrupted_resync_is_noticed(operator, tmp_path, make_cluster):
+    west = make_cluster(1, flags=["--max-request-bytes", "64KiB"])
+
     def selection(etcd):
         return f"--source-etcd-endpoints={etcd.address}", *side("target", west), "--keyspaces=default=resync"
 

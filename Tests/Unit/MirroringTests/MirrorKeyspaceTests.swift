@@ -66,6 +66,24 @@ struct MirrorKeyspaceTests {
         }
     }
 
+    @Test func aRevisionFloorAppliesAloneAndOnlyToACopy() throws {
+        let steps: [(update: MirrorUpdate, revision: Int64, isMirror: Bool)] = [
+            (MirrorUpdate(revisionFloor: 50), 1, false), (MirrorUpdate(checkpoint: "a"), 1, true),
+            (MirrorUpdate(expectedCheckpoint: "a", revisionFloor: 50), 1, true),
+            (MirrorUpdate(revisionFloor: .max), 1, true),
+            (MirrorUpdate(revisionFloor: 50), 50, false),
+            (MirrorUpdate(revisionFloor: 90), 50, false),
+        ]
+        var keyspace = Keyspace()
+        for (update, revision, isMirror) in steps {
+            _ = keyspace.apply(.mirrorImport(ImportKeyspaceRequest(mirror: update)), at: .zero)
+            keyspace = try copy(of: keyspace, forThisCluster: true)
+            #expect(keyspace.revision.number == revision)
+            #expect(keyspace.isMirror == isMirror)
+        }
+        #expect(keyspace.compactRevision.number == 50)
+    }
+
     @Test func aMirrorIsReadOnlyUntilItsCheckpointIsDeleted() throws {
         let claim = TxnRequest(success: [RequestOp(request: .requestPut(PutRequest(key: key)))])
         let release = TxnRequest(success: [

@@ -88,6 +88,25 @@ struct SelectionTests {
         #expect(["", "a=", "a*=b", "a=b=c"].compactMap { KeyspaceRule($0) }.isEmpty)
     }
 
+    @Test(arguments: ["-1", "1000"])
+    func compactionIsLiftedOnlyWhereNothingExpires(retention: String) {
+        let values = [
+            "cleanup.policy": "compact", "retention.ms": retention, "retention.bytes": "-1",
+        ]
+        let topic = TopicDescription(
+            name: "t",
+            identity: "",
+            metadata: MetadataResponse.Topic(),
+            settings: values.map {
+                DescribeConfigsResponse.Config(name: $0.key, value: $0.value, configSource: 1)
+            }
+        )
+        let plan = TopicSettingsPlan(source: topic, isTranslating: true)
+        let changed = plan.changes(to: topic, lifting: ["cleanup.policy"]).map(\.name)
+        #expect(changed == [retention == "-1" ? "cleanup.policy" : "retention.ms"])
+        #expect(plan.deferred(on: topic, rejected: []) == values)
+    }
+
     @Test func residencyIsTheIntersection() {
         let allowed = Residency(["eu", "uk"]).intersection(Residency(["eu", "us"]))
         #expect(allowed.contains(Residency(["eu"])))

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletMirroring
+import MartletResources
 import MartletUserInput
 
 /// The options that decide how Kafka's ACLs are translated.
@@ -104,11 +105,12 @@ struct MirrorImportACLs: AsyncParsableCommand {
         let (from, to) = try await (source.reachableKafka(), target.reachableKafka())
         var plan = try await source.explaining { try await ACLImport(from: from, acls.resolved) }
         try await target.explaining { try await plan.compare(with: to) }
-        let missing = plan.rules.filter { $0.state == .missing }
-        if !confirmation.dryRun, !missing.isEmpty, force || !plan.lacksDenial {
-            if confirmation.isInteractive { for rule in missing { Output.note("+ \(rule)") } }
-            try confirmation.ask("Add \(Count.of(missing.count, "ACL")) to the target?")
-            try await target.explaining { try await plan.run(on: to, isForced: force) }
+        var losses = plan.lossPlan
+        losses.accept(force ? losses.namesToAccept : confirmation.acceptedRisks)
+        let isForced = force || losses.risks.contains(where: \.isAccepted)
+        // A refusal prints the rules and exits with 2, like any other skipped rule.
+        if confirmation.dryRun || losses.objections == nil, try confirmation.approve(losses) {
+            try await target.explaining { try await plan.run(on: to, isForced: isForced) }
         }
         let values = plan.rules.map { rule -> OutputValue in
             [
@@ -122,7 +124,7 @@ struct MirrorImportACLs: AsyncParsableCommand {
             table: rows.isEmpty
                 ? [["the source has no ACLs"]] : [["STATE", "ACL", "REASON"]] + rows
         )
-        if plan.lacksDenial, !force {
+        if plan.lacksDenial, !isForced {
             Output.warn(
                 "no allow rule is imported while a deny rule is skipped: correct it, or add --force"
             )

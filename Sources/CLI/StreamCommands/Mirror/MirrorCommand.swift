@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletMirroring
+import MartletResources
 import MartletUserInput
 
 struct MirrorCommand: AsyncParsableCommand {
@@ -13,7 +14,7 @@ struct MirrorCommand: AsyncParsableCommand {
 
               martlet mirror run --source east --target west --topics '*' --keyspaces '*'
               martlet mirror status --source east --target west
-              martlet mirror promote --target west
+              martlet mirror promote --source east --target west
             """,
         subcommands: [
             MirrorRun.self, MirrorStatus.self, MirrorPromote.self, MirrorPreflight.self,
@@ -26,7 +27,10 @@ struct MirrorStatus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show how far the target's copies are behind the source.",
-        discussion: "Without --topics and --keyspaces, it shows every copy on the target."
+        discussion: """
+            Without --topics and --keyspaces, it shows everything that the target's mirrors select.
+            Exits with 2 if a copy is blocked, or with 124 if --wait runs out.
+            """
     )
 
     @Option(
@@ -51,15 +55,19 @@ struct MirrorStatus: AsyncParsableCommand {
         let (settings, source, target) = try await options.resolve(sourceTimeout: 10)
         if wait != nil, !source.has(.etcd) { try source.require(.kafka, for: "for --wait") }
         let deadline = ContinuousClock.now + .seconds(wait ?? 0)
-        let report = try await Self.caughtUpReport(settings, target, by: deadline)
+        var report = try await Self.caughtUpReport(settings, target, by: deadline)
+        if wait != nil { await report.addPrerequisites(settings) }
         report.show(as: output.format)
-        guard let wait, !report.isCaughtUp else { return }
+        guard let wait, !report.isCaughtUp else {
+            if report.copies.contains(where: \.isBlocked) { throw ExitCode.differs }
+            return
+        }
+        let plan = report.plan()
         throw CommandFailure(
             .timedOut,
             failure: "the target has not caught up within \(wait) s",
-            cause: report.summary
-                ?? "the source is still written to or unreachable, or the mirror is stopped or blocked",
-            fix: "stop the source's clients, and check the log of 'martlet mirror run'"
+            cause: plan.objections ?? "it has no copies, or a promotion was interrupted",
+            fix: plan.risks.first?.fix ?? "start the mirror, or repeat the promotion"
         )
     }
 
@@ -87,109 +95,5 @@ struct MirrorStatus: AsyncParsableCommand {
             }
             try await Task.sleep(for: .milliseconds(300))
         }
-    }
-}
-
-struct MirrorPromote: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "promote",
-        abstract: "End the mirroring, and make the target's copies writable.",
-        discussion: """
-            If the source is given and responds, it refuses unless the target has caught up. A failover
-            needs only the target. It fences a mirror that is still running, and cannot be undone.
-            Without --topics and --keyspaces, it promotes every copy on the target.
-            """
-    )
-
-    @Flag(
-        help:
-            "Promote although the target differs from the source, or a keyspace's copy is incomplete."
-    )
-    var force = false
-
-    @OptionGroup var options: MirrorOptions
-    @OptionGroup var confirmation: Confirmation
-    @OptionGroup var output: OutputOptions
-
-    func run() async throws {
-        let (settings, _, target) = try await options.resolve(sourceTimeout: 10)
-        let report = try await MirrorReport.read(settings, target)
-        let chosen = report.copies.filter { $0.isPromotable || $0.state == .promoted }
-        guard !chosen.isEmpty else {
-            throw CommandFailure(
-                failure: "there is nothing to promote",
-                cause: "the target has no mirrored topic or keyspace that is selected",
-                fix: "check the target and the selection with 'martlet mirror status'"
-            )
-        }
-        if !force, let copy = chosen.first(where: { $0.state == .incomplete }) {
-            throw CommandFailure(
-                failure:
-                    "\(copy.kind.rawValue) '\(copy.name)' is not completely copied; nothing was promoted",
-                cause: copy.kind == .topic
-                    ? "a restore has not finished it"
-                    : "its keys are not those of any one revision of the source",
-                fix: "let the mirror or restore finish, select other copies, or add --force"
-            )
-        }
-        let isPlanned = report.isSourceUp && !force
-        if confirmation.dryRun {
-            if isPlanned, let summary = report.summary {
-                Output.warn("the promotion would be refused: \(summary)")
-            }
-            return report.show(as: output.format)
-        }
-        if isPlanned { try requireNoDifference(report) }
-        if confirmation.isInteractive, output.format == .table { report.show(as: .table) }
-        try confirmation.ask("Promote \(chosen.count) topics and keyspaces? This cannot be undone.")
-        // The source may have taken writes while the question was open.
-        if isPlanned, confirmation.isInteractive {
-            try requireNoDifference(await MirrorReport.read(settings, target))
-        }
-        try await promote(chosen, of: report, settings, target)
-    }
-
-    private func promote(
-        _ chosen: [MirrorReport.Copy],
-        of earlier: MirrorReport,
-        _ settings: MirrorSettings,
-        _ target: MirrorSide
-    ) async throws {
-        var (report, compared) = (earlier, earlier)
-        var warnings: [String] = []
-        let others = report.copies.filter { !$0.isPromotable && $0.state != .promoted }
-        do {
-            report.copies =
-                try await Promotion(settings).run(
-                    chosen,
-                    acceptsIncomplete: force,
-                    warn: { warnings.append($0) }
-                ) + others
-        } catch {
-            for warning in warnings { Output.warn(warning) }
-            Output.warn("the promotion is not complete: run the command again")
-            throw try await target.explain(error)
-        }
-        report.warnings += warnings
-        await report.addLateWrites(settings, to: &compared)
-        report.show(as: output.format, promotedFrom: compared)
-        guard !force, earlier.isCaughtUp, let cause = compared.summary ?? compared.sourceProblem
-        else { return }
-        throw CommandFailure(
-            failure: "the target was promoted, but may lack writes that the source took meanwhile",
-            cause: cause,
-            fix: "stop the source's clients, and repeat their last writes on the target"
-        )
-    }
-
-    private func requireNoDifference(_ report: MirrorReport) throws {
-        guard let summary = report.summary else { return }
-        report.show(as: output.format)
-        throw CommandFailure(
-            failure: "the target has not caught up; nothing was promoted",
-            cause: summary,
-            fix:
-                "stop the source's clients and run 'martlet mirror status --wait 120', or accept the loss with --force"
-        )
     }
 }

@@ -78,6 +78,10 @@ struct MirrorOptions: ParsableArguments {
         try await to.findPorts(needed, waits: waits)
         if !keyspaces.isEmpty { try to.require(.etcd, for: "for keyspaces") }
         if !topics.isEmpty || !to.has(.etcd) { try to.require(.kafka, for: "for topics") }
+        if !waits {
+            try await from.preferQuorum()
+            try await to.preferQuorum()
+        }
         var settings = MirrorSettings(source: try from.address(), target: try to.address())
         if !topics.isEmpty {
             settings.topics = NameFilter(Self.split(topics), excluding: Self.split(excludeTopics))

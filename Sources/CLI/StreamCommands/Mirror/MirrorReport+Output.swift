@@ -1,5 +1,6 @@
 import MartletCLISupport
 import MartletMirroring
+import MartletResources
 import MartletUserInput
 
 extension MirrorReport {
@@ -13,14 +14,6 @@ extension MirrorReport {
         } catch {
             throw try await target.explain(error)
         }
-    }
-
-    /// The first differences in one line; nil if there is none.
-    var summary: String? {
-        let all = differences.map(\.description)
-        guard !all.isEmpty else { return nil }
-        return all.prefix(3).joined(separator: "; ")
-            + (all.count > 3 ? "; and \(all.count - 3) more" : "")
     }
 
     /// After a promotion, `earlier` is the report before it, which has the differences that were accepted.
@@ -44,6 +37,7 @@ extension MirrorReport {
         for group in groups {
             for mismatch in group.mismatches { Output.warn("group '\(group.name)': \(mismatch)") }
         }
+        for problem in selectionProblems { Output.warn("selection: \(problem)") }
         for warning in warnings { Output.warn(warning) }
         if let sourceProblem {
             Output.warn(
@@ -101,5 +95,12 @@ extension MirrorReport.Copy {
             ]
         }
         return common.appending([OutputValue.Field(name: "partitions", value: .list(partitions))])
+    }
+}
+
+extension LossPlan {
+    /// The risks that are not accepted, in one line; nil if there is none.
+    var objections: String? {
+        unaccepted.isEmpty ? nil : unaccepted.map(\.description).joined(separator: "; ")
     }
 }

@@ -9,8 +9,12 @@ import MartletUserInput
 struct MirrorSide {
     /// `source` or `target`, as in the flags.
     let role: String
+
+    /// Whether any of its flags is on the command line.
+    let isGiven: Bool
     private var context: Context
     private var searches: [Service: Connection] = [:]
+    private var isOrdered = false
     private let timeoutSeconds: Int
     private let password: String?
     private let mechanism: BrokerSettings.PasswordMechanism
@@ -32,6 +36,7 @@ struct MirrorSide {
         self.mechanism = (mechanism ?? savedMechanism)?.value ?? .scramSHA256
         context = saved ?? Context(name: role)
         let given = flags.compactMapValues { $0 }
+        isGiven = name != nil || !given.isEmpty
         // A context's credentials go only to its own endpoints.
         if saved != nil,
             let field = ([.endpoints] + Service.allCases.map(\.contextField)).first(where: {
@@ -91,6 +96,15 @@ struct MirrorSide {
             if needed.isEmpty, isUp, await connection.servesOnlyAnotherProtocol() { continue }
             context[service.contextField] = given
         }
+    }
+
+    /// Puts a node with a quorum first on each port, for a command that does not keep retrying.
+    mutating func preferQuorum() async throws {
+        for service in [Service.etcd, .kafka] where searches[service] == nil {
+            searches[service] = try connection(service)
+            _ = await searches[service]?.located()
+        }
+        isOrdered = true
     }
 
     /// Waits for the etcd port of a Martlet source, on which a mirror of topics reads the tenant's regions.
@@ -177,7 +191,7 @@ struct MirrorSide {
             guard access.token != nil else { return access }
             return try settings.access()
         }
-        port.mechanism = mechanism
+        (port.mechanism, port.isOrdered) = (mechanism, isOrdered)
         if let search = searches[service] { port.currentEndpoints = { search.addresses } }
         return port
     }

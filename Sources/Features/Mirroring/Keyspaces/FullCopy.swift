@@ -36,7 +36,7 @@ enum FullCopy {
             operations += change.operationCount
         }
         try await writer.writeInParts(changes[...], checkpoint)
-        (checkpoint.phase, checkpoint.sourceDigest) = (.following, nil)
+        (checkpoint.phase, checkpoint.sourceDigest, checkpoint.problem) = (.following, nil, nil)
         checkpoint.revision = revision
         (checkpoint.probe, checkpoint.lastPut) = (source.probe, source.lastPut)
         try await writer.target.write([], checkpoint)

@@ -11,6 +11,9 @@ enum MirrorKeys {
 
     /// While it exists, Martlet accepts only transactions whose first operation writes it.
     static let checkpoint: ByteSlice = "__martlet_mirror/checkpoint"
+
+    /// It exists from the first write of a promotion to the last.
+    static let fence: ByteSlice = "__martlet_mirror/fence"
 }
 
 /// The state of a keyspace's copy, which is written in every transaction that changes the copy.
@@ -62,8 +65,15 @@ struct KeyspaceCheckpoint: StoredJSON, Equatable {
     /// The random identity of a Martlet source, which changes when it is rebuilt or restored.
     var incarnation: String?
 
-    /// The mirror's patterns with `*`, by which a report finds keyspaces that have no copy yet.
+    /// The mirror's keyspace rules and topics, by which a report finds those that have no copy yet.
     var patterns: [String]?
+    var topics: NameFilter?
+
+    /// True if they are too long to store.
+    var lacksSelection: Bool?
+
+    /// Why the mirror cannot continue; the next progress clears it.
+    var problem: String?
 
     /// While a full copy replaces earlier keys, the digest of the source at `sourceRevision`.
     var sourceDigest: String?

@@ -20,6 +20,7 @@ struct KeyspaceCopier: Sendable {
 
     func run() async {
         var backoff = RetryPacer()
+        var isRecorded = false
         while !Task.isCancelled {
             let start = ContinuousClock.now
             do {
@@ -29,16 +30,31 @@ struct KeyspaceCopier: Sendable {
                     monitor.forget(subject)
                     return monitor.note(subject, "promoted, and no longer copied")
                 }
-                monitor.report(error, of: subject)
+                let cause = error.isOversizedRequest ? MirrorError.valueTooLarge : error
+                let problem = CopyProblem(cause)
+                // Only once, because the write interrupts another mirror that may be healthy.
+                if problem != monitor.problem(of: subject) { isRecorded = false }
+                monitor.report(cause, of: subject)
+                if problem.isBlocking, !isRecorded {
+                    isRecorded = await failure { try await record(problem) } == nil
+                }
             }
             if ContinuousClock.now - start > .seconds(10) { backoff.reset() }
             await backoff.wait()
         }
     }
 
+    /// Stores a problem in the checkpoint, for reports that cannot read the source.
+    private func record(_ problem: CopyProblem) async throws {
+        try await ports.target.withEtcd(keyspace: targetName) { client in
+            guard case .copy(var target) = try await usableContent(client) else { return }
+            try await target.record(problem: problem.text)
+        }
+    }
+
     /// The target comes first, so that a promotion is noticed while the source is unreachable.
     private func attempt() async throws {
-        let existing = try await ports.target.withEtcd { try await KeyspaceDescription.all(on: $0) }
+        let existing = try await ports.target.keyspaces()
         if existing[targetName] != nil {
             _ = try await ports.target.withEtcd(keyspace: targetName) {
                 try await usableContent($0)
@@ -69,7 +85,7 @@ struct KeyspaceCopier: Sendable {
         case .unrelated: throw MirrorError.keyspaceNotEmpty
         case .empty: break
         case .copy(let target):
-            guard target.checkpoint.phase != .promoting else { throw MirrorError.promoted }
+            guard !target.isBeingPromoted else { throw MirrorError.promoted }
             try target.checkUntouched()
         }
         return content
@@ -157,10 +173,10 @@ struct KeyspaceCopier: Sendable {
         _ source: KeyspaceDescription
     ) -> KeyspaceCheckpoint {
         var result = checkpoint
-        let patterns = settings.keyspaces.filter(\.isPattern).map(\.source)
-        (result.incarnation, result.patterns) = (
-            source.incarnation, patterns.isEmpty ? nil : patterns
-        )
+        let selection = settings.storedSelection
+        (result.patterns, result.topics) = (selection?.keyspaces, selection?.topics)
+        result.lacksSelection = selection == nil ? true : nil
+        result.incarnation = source.incarnation
         return result
     }
 
@@ -321,9 +337,9 @@ struct KeyspaceCopier: Sendable {
                 )
                 writtenAt = .now
             }
-            if writtenAt.duration(to: .now) >= Limits.confirmationInterval,
-                feed.latest == writer.target.checkpoint.revision
-            {
+            guard feed.latest == writer.target.checkpoint.revision else { continue }
+            try await writer.target.record(problem: nil)
+            if writtenAt.duration(to: .now) >= Limits.confirmationInterval {
                 try await writer.target.confirm()
                 writtenAt = .now
             }
@@ -339,6 +355,7 @@ struct KeyspaceCopier: Sendable {
     ) async throws {
         var checkedAt = ContinuousClock.now
         var leasesDueAt = checkedAt
+        var problem = initial.checkpoint.problem
         var compaction = CompactionFollower(
             source: source,
             target: initial.client,
@@ -352,7 +369,13 @@ struct KeyspaceCopier: Sendable {
             guard revision >= known else { throw MirrorError.keyspaceRewound }
             feed.observe(latest: revision)
             monitor.observe(sourceEnd: revision, of: subject)
-            _ = try await usableContent(initial.client)
+            if case .copy(let current) = try await usableContent(initial.client) {
+                // Another mirror has recorded a problem, which the next attempt clears.
+                guard [nil, problem].contains(current.checkpoint.problem) else {
+                    throw CheckpointConflict()
+                }
+                problem = current.checkpoint.problem
+            }
             await compaction.advance()
             if initial.keepsRevisions, ContinuousClock.now >= leasesDueAt {
                 try await LeaseCopier(source: source).reconcile(initial.client)

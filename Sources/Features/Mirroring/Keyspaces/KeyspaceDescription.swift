@@ -72,6 +72,12 @@ struct KeyspaceDescription: Sendable {
     }
 }
 
+extension ClusterAddress.Port {
+    func keyspaces() async throws -> [String: KeyspaceDescription] {
+        try await withEtcd { try await KeyspaceDescription.all(on: $0) }
+    }
+}
+
 extension Error {
     var isOversizedRequest: Bool {
         ["request is too large", "too many operations", "larger than max"].contains(
@@ -86,6 +92,10 @@ extension Error {
 
 extension MirrorError {
     static let keyspaceMissing = MirrorError.blocked("the source has no such keyspace")
+
+    static let valueTooLarge = MirrorError.blocked(
+        "a key and its value are too large for the target: raise its --max-request-bytes above the source's"
+    )
 
     static let checkpointUnreadable = MirrorError.blocked(
         "the checkpoint was changed, or is from a newer version of Martlet"

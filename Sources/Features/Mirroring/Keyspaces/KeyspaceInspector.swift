@@ -3,46 +3,64 @@ internal import MartletKeyspaceModel
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {
-    let settings: MirrorSettings
-    let target: ClusterAddress.Port
-    let depth: MirrorReport.Depth
+    private typealias Found = (content: KeyspaceTarget.Content, hasAlarm: Bool)
 
-    func inspect(into report: inout MirrorReport) async throws {
+    private let settings: MirrorSettings
+    private let target: ClusterAddress.Port
+    private let depth: MirrorReport.Depth
+    private let existing: [String: Found]
+
+    /// Reads the target.
+    init(
+        _ settings: MirrorSettings,
+        target: ClusterAddress.Port,
+        depth: MirrorReport.Depth
+    ) async throws {
+        (self.settings, self.target, self.depth) = (settings, target, depth)
         let rules = settings.keyspaces
-        let existing = try await target.withEtcd { try await KeyspaceDescription.all(on: $0) }.keys
+        let names = try await target.keyspaces().keys
             .filter { name in rules.isEmpty || rules.contains { $0.selects(target: name) } }
-        let contents = try await existing.concurrentMap(limit: Limits.concurrentCallsMax) {
-            [target] name -> (String, KeyspaceTarget.Content) in
+        let found = try await names.concurrentMap(limit: Limits.concurrentCallsMax) {
+            name -> Found in
             do {
-                return (
-                    name,
-                    try await target.withEtcd(keyspace: name) {
-                        try await KeyspaceTarget.inspect($0)
-                    }
-                )
+                return try await target.withEtcd(keyspace: name) { client -> Found in
+                    let content = try await KeyspaceTarget.inspect(client)
+                    guard case .copy = content else { return (content, false) }
+                    return (content, try await !client.raisedAlarms().isEmpty)
+                }
             } catch {
                 // Among all keyspaces, one that the user may not read is not this mirror's.
                 guard rules.isEmpty,
                     error.isEtcdRejection("permission denied") || error.isEtcdRejection("import")
                 else { throw error }
-                return (name, .unrelated)
+                return (.unrelated, false)
             }
         }
-        let selected = Dictionary(contents.filter { !rules.isEmpty || $0.1.isMirror }) { $1 }
-        guard !rules.isEmpty || !selected.isEmpty else { return }
-        let sources = await report.readSource(settings.source.etcd) { port, _ in
-            try await port.withEtcd { try await KeyspaceDescription.all(on: $0) }
+        existing = Dictionary(uniqueKeysWithValues: zip(names, found))
+    }
+
+    /// Those of the copies that are not promoted, ordered by name.
+    var checkpoints: [KeyspaceCheckpoint] {
+        existing.sorted { $0.key < $1.key }.compactMap {
+            if case .copy(let target) = $0.value.content { target.checkpoint } else { nil }
         }
-        let stored = selected.values.flatMap(\.patterns).compactMap { KeyspaceRule($0) }
-        report.keyspaceRules = rules.isEmpty ? stored : rules
-        let wanted = report.keyspaceRules.resolved(among: sources?.keys.sorted() ?? [])
-        for name in Set(selected.keys).union(wanted.keys).sorted() {
+    }
+
+    func inspect(into report: inout MirrorReport) async {
+        let selection = report.selection
+        let copies = existing.filter { $0.value.content.isMirror }.keys
+        guard !selection.keyspaces.isEmpty || !copies.isEmpty else { return }
+        let sources = await report.readSource(settings.source.etcd) { try await $0.keyspaces() }
+        // A stored name may be that of a keyspace that was dropped on both sides.
+        let wanted = selection.keyspaces.resolved(among: sources?.keys.sorted() ?? [])
+            .filter { selection.isExplicit || sources == nil || sources?[$0.value] != nil }
+        for name in Set(copies).union(wanted.keys).sorted() {
             var copy = MirrorReport.Copy(kind: .keyspace, name: name, state: .pending)
-            switch contents.first(where: { $0.0 == name })?.1 {
+            copy.sourceName = wanted[name]
+            switch existing[name]?.content {
             case .copy(let found): await describe(&copy, found, sources, &report)
-            case .promoted: copy.state = .promoted
+            case .promoted(let last): (copy.state, copy.sourceName) = (.promoted, last?.name)
             case .unrelated:
-                guard wanted[name] != nil else { continue }
                 (copy.state, copy.problem) = (.blocked, MirrorError.keyspaceNotEmpty.description)
             case .empty, nil:
                 guard let source = wanted[name] else { continue }
@@ -65,12 +83,12 @@ struct KeyspaceInspector {
         copy.positions = [
             MirrorReport.Position(copied: checkpoint.revision, sourceEnd: checkpoint.sourceRevision)
         ]
-        copy.recordedAt = checkpoint.time
+        (copy.recordedAt, copy.targetRevision) = (checkpoint.time, found.revision)
         var problem: MirrorError?
         if let sources, sources[checkpoint.name] == nil { problem = .keyspaceMissing }
         if let described = sources?[checkpoint.name] {
             let outcome = await report.readSource(settings.source.etcd) {
-                [name = copy.name] (port, _) async throws -> Result<Int64, MirrorError> in
+                [name = copy.name] (port) async throws -> Result<Int64, MirrorError> in
                 do {
                     return .success(
                         try await port.withEtcd(keyspace: checkpoint.name) {
@@ -89,17 +107,24 @@ struct KeyspaceInspector {
             }
             if case .failure(let error) = outcome { problem = error }
         }
-        if checkpoint.phase == .promoting {
+        if existing[copy.name]?.hasAlarm == true {
+            problem = problem ?? .blocked("the target rejects writes: see 'etcdctl alarm list'")
+        }
+        let isCurrent = copy.recordedAt == nil && copy.lag == 0 && checkpoint.isWhole
+        if found.isBeingPromoted {
             copy.isBeingPromoted = true
+            if let problem { copy.mismatches.append(problem.description) }
             problem = .blocked("a promotion was interrupted: run it again")
         } else if (try? found.checkUntouched()) == nil {
             problem = .keyspaceWritten
+        } else if let recorded = checkpoint.problem, !isCurrent {
+            (problem, copy.hasRecordedBlock) = (problem ?? .blocked(recorded), true)
         }
         copy.problem = problem?.description
         copy.state = !checkpoint.isWhole ? .incomplete : problem == nil ? .mirrored : .blocked
     }
 
-    /// Throws `MirrorError` if the keys differ, cannot be compared, or cannot be written.
+    /// Throws `MirrorError` if the keys differ or cannot be compared.
     private func compareKeys(of name: String, with source: EtcdClient) async throws {
         do {
             try await target.withEtcd(keyspace: name) { client in
@@ -113,9 +138,6 @@ struct KeyspaceInspector {
                     against: current,
                     acceptsUnknown: settings.resyncsKeyspaces
                 )
-                guard try await client.raisedAlarms().isEmpty else {
-                    throw MirrorError.blocked("the target rejects writes: see 'etcdctl alarm list'")
-                }
             }
         } catch let error as ClientError {
             throw MirrorError.blocked("its keys could not be compared: \(error)")
@@ -124,10 +146,6 @@ struct KeyspaceInspector {
 }
 
 extension KeyspaceTarget.Content {
-    fileprivate var patterns: [String] {
-        if case .copy(let target) = self { target.checkpoint.patterns ?? [] } else { [] }
-    }
-
     fileprivate var isMirror: Bool {
         switch self {
         case .copy, .promoted: true

@@ -46,7 +46,7 @@ final class KeyspaceMirror: Sendable {
         guard settings.keyspaces.contains(where: \.isPattern) else { return [] }
         let subject = MirrorMonitor.Subject(.task, "listing keyspaces")
         do {
-            let all = try await ports.source.withEtcd { try await KeyspaceDescription.all(on: $0) }
+            let all = try await ports.source.keyspaces()
             monitor.resolve(subject)
             return all.keys.sorted()
         } catch {

@@ -31,6 +31,9 @@ struct KeyspaceTarget {
     /// The checkpoint as a copy that keeps revisions has stored it.
     private(set) var storedCheckpoint = ByteSlice.empty
 
+    /// Whether a promotion had begun when the copy was read.
+    private(set) var isBeingPromoted = false
+
     var keepsRevisions: Bool { checkpoint.keepsRevisions == true }
 
     static func inspect(_ client: EtcdClient) async throws -> Content {
@@ -52,10 +55,7 @@ struct KeyspaceTarget {
         do {
             state = try await client.updateMirror(MirrorUpdate())
         } catch {
-            // These come from etcd, from older versions, and for a login that could not have written one.
-            guard case .refused(let code, _)? = error as? ClientError,
-                [3, 6, 7, 9, 12].contains(code)
-            else { throw error }
+            guard error.isMirrorUpdateUnavailable else { throw error }
             return nil
         }
         guard !state.mirrorCheckpoint.isEmpty else { return nil }
@@ -74,14 +74,16 @@ struct KeyspaceTarget {
     }
 
     private static func inspectKeys(_ client: EtcdClient) async throws -> Content {
-        let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey].map {
+        let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey, MirrorKeys.fence].map {
             RequestOp(request: .requestRange(RangeRequest(key: $0)))
         }
         let response: TxnResponse = try await client.call(.txn, TxnRequest(success: reads))
         let found = response.responses.map { operation -> KeyValue? in
             if case .responseRange(let range)? = operation.response { range.kvs.first } else { nil }
         }
-        guard found.count == 2, let revision = response.header?.revision, revision.isPosition else {
+        guard found.count == reads.count, let revision = response.header?.revision,
+            revision.isPosition
+        else {
             throw ClientError.invalidResponse("incomplete transaction response")
         }
         if let stored = found[0] {
@@ -93,7 +95,8 @@ struct KeyspaceTarget {
                     client: client,
                     checkpoint: checkpoint,
                     writtenAt: stored.modRevision,
-                    revision: revision
+                    revision: revision,
+                    isBeingPromoted: found[2] != nil || checkpoint.phase == .promoting
                 )
             )
         }
@@ -160,6 +163,14 @@ struct KeyspaceTarget {
         try adopt(await client.updateMirror(update))
     }
 
+    /// Stores or clears the reason why the copy is blocked, unless it is unchanged.
+    mutating func record(problem: String?) async throws {
+        guard problem != checkpoint.problem else { return }
+        var next = checkpoint
+        next.problem = problem
+        try await write([], next)
+    }
+
     /// Tells the target's health check that the copy is idle, and not stalled.
     ///
     /// Rewriting a checkpoint key would grow the history without end, so a lease stands in for that.
@@ -190,7 +201,7 @@ struct KeyspaceTarget {
 
     /// Makes the mirror's next write fail, without a comparison that a busy mirror would always win.
     ///
-    /// To the mirror it is another client's write, so it does not resume.
+    /// To an older mirror it is another client's write, so it does not resume.
     static func interruptMirror(_ client: EtcdClient) async throws {
         let exists = Compare(
             result: .greater,
@@ -203,34 +214,57 @@ struct KeyspaceTarget {
         )
         let _: TxnResponse = try await client.call(
             .txn,
-            TxnRequest(compare: [exists], success: [touch])
+            TxnRequest(compare: [exists], success: [touch, .put(MirrorKeys.fence, .empty)])
         )
     }
 
     /// Fences the mirror, attaches the keys to their leases, and makes the keyspace writable.
-    mutating func promote() async throws {
+    ///
+    /// Its revision is then at least `floor`, if the target can raise it.
+    mutating func promote(above floor: Int64) async throws {
         guard !keepsRevisions else {
+            if let state = try await raiseRevision(to: floor), state.isPromoted {
+                return try adopt(state)
+            }
             return try adopt(await client.updateMirror(MirrorUpdate(promote: true)))
         }
         var last = checkpoint
         last.phase = .promoting
         try await write([], last)
+        _ = try await raiseRevision(to: floor)
         while try await attachLeases() {}
         try await transact(
             [
-                .delete(MirrorKeys.checkpoint),
+                .delete(MirrorKeys.checkpoint), .delete(MirrorKeys.fence),
                 .put(KeyspaceCheckpoint.promotedKey, try last.encoded),
             ],
             if: nil
         )
     }
 
+    /// Returns nil if there is no need, or the target is etcd or too old.
+    private func raiseRevision(to floor: Int64) async throws -> ImportKeyspaceResponse? {
+        guard floor > revision else { return nil }
+        do {
+            return try await client.updateMirror(MirrorUpdate(revisionFloor: floor))
+        } catch {
+            guard error.isMirrorUpdateUnavailable else { throw error }
+            return nil
+        }
+    }
+
     /// Handles the next markers, and returns false if there were none.
     private mutating func attachLeases() async throws -> Bool {
         let limit = Int64(Limits.operationsPerList - 2)
-        let markers = try await client.range(
+        var markers = try await client.range(
             RangeRequest(key: LeaseMarker.start, rangeEnd: LeaseMarker.end, limit: limit)
         ).kvs
+        // The transaction has each key up to three times.
+        while markers.count > 1,
+            3 * markers.reduce(0, { $0 + $1.key.count }) > Limits.txnBytesWanted
+        {
+            markers.removeLast()
+        }
         guard let last = markers.last else { return false }
         var operations = [RequestOp.delete(LeaseMarker.start, before: last.key.successor)]
         var leases: [Int64: Int64] = [:]
@@ -272,6 +306,14 @@ struct KeyspaceTarget {
             throw CheckpointConflict()
         }
         (writtenAt, revision) = (written, written)
+    }
+}
+
+extension Error {
+    /// The answers of etcd, of older versions, and to a login that may not import.
+    fileprivate var isMirrorUpdateUnavailable: Bool {
+        guard case .refused(let code, _)? = self as? ClientError else { return false }
+        return [3, 6, 7, 9, 12].contains(code)
     }
 }
 

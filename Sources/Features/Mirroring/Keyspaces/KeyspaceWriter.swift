@@ -72,7 +72,7 @@ struct KeyspaceWriter {
     {
         guard let last = revisions.last else { return }
         var next = target.checkpoint
-        next.phase = .following
+        (next.phase, next.problem) = (.following, nil)
         next.revision = last.number
         (next.sourceRevision, next.time) = (max(sourceRevision, last.number), wallTime())
         if let put = last.changes.first(where: {
@@ -97,6 +97,7 @@ struct KeyspaceWriter {
             )
         }
         if target.keepsRevisions { throw SnapshotCopy.Needed() }
+        guard changes.count > 1 else { throw MirrorError.valueTooLarge }
         if let ranges = try await rangeDeletions(for: changes) {
             try await target.write(ranges, next)
             return monitor.count(records: changes.count, bytes: 0, of: subject)
@@ -120,11 +121,7 @@ struct KeyspaceWriter {
         let isSmall =
             changes.count == 1 || changes.reduce(0) { $0 + $1.byteCount } <= Limits.txnBytesWanted
         if isSmall, try await writeIfItFits(changes, checkpoint) { return }
-        guard changes.count > 1 else {
-            throw MirrorError.blocked(
-                "a key and its value are too large for the target: raise its --max-request-bytes"
-            )
-        }
+        guard changes.count > 1 else { throw MirrorError.valueTooLarge }
         try await writeInParts(changes.prefix(changes.count / 2), checkpoint)
         try await writeInParts(changes.dropFirst(changes.count / 2), checkpoint)
     }

@@ -37,7 +37,7 @@ struct SnapshotCopy {
                 }
                 try await importer.add(item)
             }
-            checkpoint.phase = .following
+            (checkpoint.phase, checkpoint.problem) = (.following, nil)
             (checkpoint.sourceRevision, checkpoint.time) = (checkpoint.revision, wallTime())
             importer.mirror?.checkpoint = try checkpoint.encoded
         }

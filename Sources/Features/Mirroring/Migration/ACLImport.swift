@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
+public import MartletResources
 
 /// Adds a Kafka cluster's ACLs to the target's tenant, without granting more than the source does.
 public struct ACLImport: Sendable {
@@ -73,6 +74,22 @@ public struct ACLImport: Sendable {
 
     /// Whether a deny rule is skipped, so that the allow rules could grant more than on the source.
     public var lacksDenial: Bool { rules.contains { $0.isDenial && $0.state == .skipped } }
+
+    /// How the import changes access to the target.
+    public var lossPlan: LossPlan {
+        let added = rules.filter { $0.state == .missing }.map { "the target gets the ACL: \($0)" }
+        var plan = LossPlan("import the ACLs", effects: added)
+        let skipped = rules.filter { $0.isDenial && $0.state == .skipped }.map(\.description)
+        if !skipped.isEmpty {
+            plan.add(
+                .loss,
+                "skipped-denials",
+                "the allow rules would apply without: \(skipped.abridged())",
+                fix: "correct the skipped deny rules"
+            )
+        }
+        return plan
+    }
 
     /// Reads the source's rules; a broker without an authorizer has none.
     public init(from source: ClusterAddress.Port, _ options: Options) async throws {

@@ -37,6 +37,12 @@ public struct Preflight: Sendable {
         "alter.config.policy.class.name",
     ]
 
+    private static let noACLs = Finding(
+        severity: .difference,
+        kind: "acl",
+        message: "the source has none, but a secured target denies what no ACL allows"
+    )
+
     private var names: [Finding: [String]] = [:]
 
     /// Each finding with the resources that it applies to, the most severe first.
@@ -60,6 +66,39 @@ public struct Preflight: Sendable {
             try await TopicPreflight.check(filter, from: source, to: target, &report)
         }
         await attempt("broker") { try await $0.checkBrokers(source, target) }
+        await checkAccess(source, target, acls)
+        await attempt("group") { report in
+            for group in try await source.withKafka({ try await $0.allGroups() })
+            where group.groupType.lowercased() == "streams"
+                && settings.groups.matches(group.groupID.text)
+            {
+                let message = "the streams protocol is not supported: use group.protocol=classic"
+                report.add(.blocker, "group", group.groupID.text, message)
+            }
+            let groups = try await source.withKafka { from in
+                try await target.withKafka {
+                    try await GroupOffsetCopier(source: from, target: $0, filter: settings.groups)
+                        .groups()
+                }
+            }
+            for group in groups where group.isActive {
+                let message = "its members on the target must stop for its offsets to be copied"
+                report.add(.difference, "group", group.name, message)
+            }
+        }
+    }
+
+    /// Only the ACLs, users and quotas that the target lacks.
+    init(accessFrom source: ClusterAddress.Port, to target: ClusterAddress.Port) async {
+        await checkAccess(source, target, ACLImport.Options())
+        names[Self.noACLs] = nil
+    }
+
+    private mutating func checkAccess(
+        _ source: ClusterAddress.Port,
+        _ target: ClusterAddress.Port,
+        _ acls: ACLImport.Options
+    ) async {
         await attempt("acl") { try await $0.checkACLs(source, target, acls) }
         await attempt("user") { report in
             for user in try await Self.users(on: source).subtracting(Self.users(on: target)) {
@@ -70,15 +109,6 @@ public struct Preflight: Sendable {
             for quota in try await Self.quotas(on: source).subtracting(Self.quotas(on: target)) {
                 let message = "not copied: set byte rates of users and client IDs on the target"
                 report.add(.difference, "quota", quota, message)
-            }
-        }
-        await attempt("group") { report in
-            for group in try await source.withKafka({ try await $0.allGroups() })
-            where group.groupType.lowercased() == "streams"
-                && settings.groups.matches(group.groupID.text)
-            {
-                let message = "the streams protocol is not supported: use group.protocol=classic"
-                report.add(.blocker, "group", group.groupID.text, message)
             }
         }
     }
@@ -135,10 +165,7 @@ public struct Preflight: Sendable {
     ) async throws {
         var acls = try await ACLImport(from: source, options)
         try await acls.compare(with: target)
-        if acls.rules.isEmpty {
-            let message = "the source has none, but a secured target denies what no ACL allows"
-            add(.difference, "acl", "*", message)
-        }
+        if acls.rules.isEmpty { names[Self.noACLs] = ["*"] }
         for rule in acls.rules where rule.state != .present {
             let message = rule.reason ?? "the target lacks it: run 'martlet mirror import-acls'"
             add(.blocker, "acl", "\(rule)", message)

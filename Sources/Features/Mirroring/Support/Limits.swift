@@ -51,7 +51,7 @@ enum Limits {
     /// The longest key that a checkpoint stores to recognize its source's history.
     static let probeKeyBytesMax = 512
 
-    /// Bytes of a mirror's topic patterns that are stored in the 4,096 bytes of an offset's metadata.
+    /// Bytes of a mirror's patterns that are stored in the 4,096 bytes of an offset's metadata.
     static let storedSelectionBytesMax = 1_500
 
     /// The pause after which a partition's logs are compared again; no source is rolled back faster.
@@ -68,4 +68,10 @@ enum Limits {
 
     /// Characters of a problem that are stored on the target.
     static let storedProblemLengthMax = 500
+
+    /// Revisions that a failover skips: more than a source writes in a day at 10,000 per second.
+    static let revisionGap: Int64 = 1_000_000_000
+
+    /// Items that one sentence of a report names before it counts the rest.
+    static let namedItemsMax = 5
 }

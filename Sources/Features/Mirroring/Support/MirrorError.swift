@@ -32,7 +32,28 @@ func explain(_ error: any Error) -> String {
     }
 }
 
+/// An error of a copy, as it is recorded on the target.
+struct CopyProblem: Equatable {
+    let text: String
+
+    /// False for an outage, a promotion or a competing mirror, which retrying resolves.
+    let isBlocking: Bool
+
+    init(_ error: any Error) {
+        text = String(explain(error).unicodeScalars.prefix(Limits.storedProblemLengthMax))
+        let isInterruption =
+            error.isFenced || error is CancellationError || error as? MirrorError == .promoted
+        isBlocking = !error.isOutage && !isInterruption && error.kafkaCode?.isRetriable != true
+    }
+}
+
 extension Error {
+    /// Whether another mirror or a promotion has taken over the copy.
+    var isFenced: Bool {
+        kafkaCode == .producerFenced || kafkaCode == .invalidProducerEpoch
+            || self is CheckpointConflict
+    }
+
     /// The code with which a broker rejected a request.
     var kafkaCode: KafkaErrorCode? {
         if case .refused(let code, _)? = self as? KafkaClientError { code } else { nil }

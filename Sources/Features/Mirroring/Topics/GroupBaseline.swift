@@ -6,13 +6,9 @@ struct GroupBaseline: Sendable {
     var positions: GroupOffsetCopier.Positions = [:]
     var offsets: [ByteSlice: GroupOffsetCopier.Offsets] = [:]
 
-    /// The groups that already had members on the target.
-    var switched: Set<ByteSlice> = []
-
     /// The groups that have since committed offsets on the source which the target lacks.
     func lateCommits(_ copier: GroupOffsetCopier) async throws -> [MirrorReport.Group] {
-        let groups = try await copier.groups().filter { !switched.contains($0.id) }
-        return try await groups.concurrentMap(limit: Limits.concurrentCallsMax) {
+        try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
             group -> MirrorReport.Group? in
             let found = try await copier.compare(group, positions)
             var (behind, ahead) = (0, 0)
@@ -27,7 +23,7 @@ struct GroupBaseline: Sendable {
                     if position.map != nil || present != offset { behind += 1 }
                 } else if present < wanted.offset {
                     behind += 1
-                } else if position.skips(from: offset, at: present) {
+                } else if !group.isActive, position.skips(from: offset, at: present) {
                     ahead += 1
                 }
             }
@@ -35,7 +31,7 @@ struct GroupBaseline: Sendable {
             return MirrorReport.Group(
                 name: group.name,
                 partitionsBehind: behind,
-                isActive: false,
+                isActive: group.isActive,
                 partitionsAhead: ahead,
                 settings: []
             )

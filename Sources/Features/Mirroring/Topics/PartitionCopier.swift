@@ -69,10 +69,17 @@ struct PartitionCopier: Sendable {
     /// Reports an error, and returns false if trying again is pointless.
     private func recover(from error: any Error) async -> Bool {
         guard !tracker.state.isStopped else { return false }
-        let isFenced =
-            error.kafkaCode == .producerFenced || error.kafkaCode == .invalidProducerEpoch
+        if settings.translatesOffsets, let setting = TopicSettingsPlan.setting(causing: error) {
+            tracker.lift(setting)
+            let problem = MirrorError.blocked(
+                "the target rejects a record (\(explain(error))): unless the mirror can lift \(setting) "
+                    + "at its next refresh, change that setting on the source"
+            )
+            monitor.report(problem, of: tracker.subject, partition: index)
+            return true
+        }
         // The next refresh finds out whether it was a promotion, which must get time to finish.
-        if isFenced || error as? MirrorError == .promoted {
+        if error.isFenced || error as? MirrorError == .promoted {
             tracker.update(nil)
             monitor.report(error, of: tracker.subject, partition: index)
             await pause(.seconds(2))

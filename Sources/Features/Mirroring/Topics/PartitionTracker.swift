@@ -32,6 +32,9 @@ final class PartitionTracker: Sendable {
         var hasLapsed = false
         var mayLackTombstones = false
         var isStopped = false
+
+        /// The settings by which the target has rejected old records, until the copy has caught up.
+        var liftedSettings: Set<String> = []
     }
 
     let partition: TopicPartition
@@ -107,8 +110,13 @@ final class PartitionTracker: Sendable {
     }
 
     func markCaughtUp() {
-        protected.withLock { if $0.position?.copied == $0.source?.end { $0.hasLapsed = false } }
+        protected.withLock {
+            $0.liftedSettings = []
+            if $0.position?.copied == $0.source?.end { $0.hasLapsed = false }
+        }
     }
+
+    func lift(_ setting: String) { protected.withLock { _ = $0.liftedSettings.insert(setting) } }
 
     func markVerified() { protected.withLock { $0.hasDiverged = false } }
 
@@ -125,6 +133,11 @@ final class PartitionTrackers: Sendable {
     private let trackers = Mutex<[TopicPartition: PartitionTracker]>([:])
 
     var all: [PartitionTracker] { trackers.withLock { Array($0.values) } }
+
+    /// The settings that any partition needs lifted, by topic.
+    var liftedSettings: [String: Set<String>] {
+        Dictionary(all.map { ($0.partition.topic, $0.state.liftedSettings) }) { $0.union($1) }
+    }
 
     subscript(partition: TopicPartition) -> PartitionTracker? {
         trackers.withLock { $0[partition] }

@@ -88,7 +88,12 @@ struct TopicComparison {
                 status.problem ?? "the source's log was truncated or rewritten"
             )
         }
-        guard let source, let original else { return }
+        guard let source, let original else {
+            if let problem = statuses.first(where: { $0.isBlocked == true })?.problem {
+                throw MirrorError.blocked(problem)
+            }
+            return
+        }
         if let failure = original.failure { throw MirrorError.blocked(explain(failure)) }
         let settings = TopicSettingsPlan(source: original, isTranslating: copy.isTranslated)
             .compare(with: topic, ledger.notes(of: copy.name))
@@ -121,7 +126,9 @@ struct TopicComparison {
         let copied = position.copied
         if copied > 0, copied < start { throw MirrorError.lost(copied..<start) }
         if copied > end { throw MirrorError.truncated(at: copied) }
-        if copied < end, let problem = ledger.statuses[partition]?.problem {
+        if copied < end, let status = ledger.statuses[partition], status.isBlocked != false,
+            let problem = status.problem
+        {
             throw MirrorError.blocked(problem)
         }
         if copied < end, copied == source.stableEnds[partition] {

@@ -20,23 +20,20 @@ struct TopicInspector {
                 || ledger.role(of: $0.value) != .unrelated
                     && $0.value.importSource?.hasPrefix(TopicDescription.identityPrefix) != false
         }
-        guard settings.topics != nil || !copies.isEmpty else { return }
+        guard !report.selection.topics.isEmpty || !copies.isEmpty else { return }
         let positions = try await self.positions(of: Array(copies.values), ledger)
         let mirrored = copies.values.filter { $0.partitions.contains { positions[$0] != nil } }
-        let filters: Set<NameFilter> =
-            settings.topics.map { [$0] }
-            ?? Set(mirrored.compactMap { ledger.notes(of: $0.name).selection })
-        report.topicFilters = filters
+        for topic in mirrored { report.selection.add(ledger.notes(of: topic.name)) }
+        let selection = report.selection
         var comparison = TopicComparison(
             ledger: ledger,
             positions: positions,
             starts: try await target.allOffsets(.start, in: mirrored)
         )
-        comparison.source = await report.readSource(settings.source.kafka) { port, isUp in
+        comparison.source = await report.readSource(settings.source.kafka) { port in
             try await port.withKafka { client in
-                isUp = true
                 let topics = try await TopicDescription.all(on: client) { name in
-                    copies[name] != nil || filters.contains { $0.matches(name) }
+                    copies[name] != nil || selection.selects(topic: name)
                 }
                 return try await read(topics, on: client, positions)
             }
@@ -90,7 +87,7 @@ struct TopicInspector {
         let groups = try await listed.concurrentMap(limit: Limits.concurrentCallsMax) {
             [target] group -> (MirrorReport.Group, GroupOffsetCopier.Offsets) in
             let found = try await copier.compare(group, positions)
-            let hasSettings = group.isShareGroup && !group.isActive && !found.original.isEmpty
+            let hasSettings = group.isShareGroup && !found.original.isEmpty
             let settings =
                 hasSettings
                 ? try await ShareGroupCopier(group.name, from: client, to: target)
@@ -106,8 +103,7 @@ struct TopicInspector {
         }
         source.baseline = GroupBaseline(
             positions: positions,
-            offsets: Dictionary(zip(listed.map(\.id), groups.map(\.1))) { $1 },
-            switched: Set(listed.filter(\.isActive).map(\.id))
+            offsets: Dictionary(zip(listed.map(\.id), groups.map(\.1))) { $1 }
         )
         source.groups = groups.map(\.0).filter { $0.partitionsBehind > 0 || !$0.mismatches.isEmpty }
         if depth == .contents {

@@ -6,6 +6,9 @@ struct TopicNotes: Codable, Equatable, Sendable {
     /// The mirror's topics, by which a report finds those that have no copy yet; nil if it is too long.
     var selection: NameFilter?
 
+    /// The mirror's keyspace rules, for the same purpose.
+    var keyspaces: [String]?
+
     /// The settings that the promotion applies.
     var deferred: [String: String] = [:]
 
@@ -25,6 +28,9 @@ struct PartitionStatus: StoredJSON, Equatable {
     var time: Int64
     var isTranslated: Bool
     var problem: String?
+
+    /// Whether the problem needs an operator; nil without one, and from older mirrors.
+    var isBlocked: Bool?
     var hasDiverged = false
 
     /// True if the source may have compacted tombstones that were never copied.
@@ -117,6 +123,26 @@ struct TopicLedger: Sendable {
 
     func notes(of topic: String) -> TopicNotes {
         statuses[TopicPartition(topic, 0)]?.notes ?? TopicNotes()
+    }
+
+    /// Records why a copy has no copiers, which would store its status.
+    func record(
+        _ problem: CopyProblem,
+        of topic: TopicDescription,
+        on target: KafkaClient
+    ) async throws {
+        guard case .copy(let origin, let isTranslated) = try role(of: topic),
+            origin.hasPrefix(TopicDescription.identityPrefix)
+        else { return }
+        let first = TopicPartition(topic.name, 0)
+        var status =
+            statuses[first]
+            ?? PartitionStatus(sourceEnd: 0, time: wallTime(), isTranslated: isTranslated)
+        (status.problem, status.isBlocked) = (problem.text, problem.isBlocking)
+        guard status != statuses[first] else { return }
+        let stored = try await target.groupOffsets(PartitionStatus.group, in: first)[first]
+        let offset = GroupOffset(offset: stored?.offset ?? 0, metadata: try status.encoded)
+        try await target.commitOffsets([first: offset], PartitionStatus.group)
     }
 
     func role(of topic: TopicDescription) throws -> Role {

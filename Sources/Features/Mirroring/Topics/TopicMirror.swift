@@ -96,7 +96,7 @@ struct TopicMirror: Sendable {
         await session.tenant.close()
     }
 
-    /// New deferred settings are stored at once: a copy has not caught up until a promotion can find them.
+    /// A new copy's notes and new deferred settings are stored at once, because a promotion needs them.
     private func keepStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async {
         var stored: [String: [String: String]] = [:]
         func waitForChange() async {
@@ -115,11 +115,7 @@ struct TopicMirror: Sendable {
             }
         }
         while !Task.isCancelled {
-            if settings.translatesOffsets {
-                await waitForChange()
-            } else {
-                await pause(settings.refreshInterval)
-            }
+            await waitForChange()
             await reporting("storing the status") { try await storeStatus(trackers, target) }
         }
     }
@@ -158,6 +154,7 @@ struct TopicMirror: Sendable {
         let names = Set(sources.keys).union(filter.literals).union(session.running.keys).union(
             orphans.map(\.name)
         )
+        let lifted = session.trackers.liftedSettings
         var progress = Progress.steady
         for name in names.sorted() {
             let subject = MirrorMonitor.Subject(.topic, name)
@@ -171,7 +168,8 @@ struct TopicMirror: Sendable {
                         tenant: tenant,
                         isRunning: session.running[name] == [
                             source.identity, copies[name]?.identity ?? "",
-                        ]
+                        ],
+                        lifting: lifted[name] ?? []
                     ),
                     let copy = copies[name]
                 else {
@@ -181,12 +179,7 @@ struct TopicMirror: Sendable {
                 copiers += start(source, copy, ledger, &session)
                 monitor.resolve(subject)
             } catch {
-                if error is MirrorError { stop(name, &session) }
-                if error as? MirrorError != .promoted {
-                    monitor.report(error, of: subject)
-                } else if session.promoted.insert(name).inserted {
-                    monitor.note(subject, "promoted, and no longer copied")
-                }
+                await handle(error, of: subject, copies[name], ledger, &session)
             }
         }
         session.promoted.formIntersection(names)
@@ -198,6 +191,27 @@ struct TopicMirror: Sendable {
         session.reconciler.retain(names)
         monitor.retain(names.subtracting(session.promoted), of: .topic)
         return !names.isEmpty && names == session.promoted ? .finished : progress
+    }
+
+    private func handle(
+        _ error: any Error,
+        of subject: MirrorMonitor.Subject,
+        _ copy: TopicDescription?,
+        _ ledger: TopicLedger,
+        _ session: inout Session
+    ) async {
+        if error is MirrorError { stop(subject.name, &session) }
+        guard error as? MirrorError != .promoted else {
+            if session.promoted.insert(subject.name).inserted {
+                monitor.note(subject, "promoted, and no longer copied")
+            }
+            return
+        }
+        monitor.report(error, of: subject)
+        guard let copy, session.running[subject.name] == nil else { return }
+        await reporting("recording a problem") { [target = session.target] in
+            try await ledger.record(CopyProblem(error), of: copy, on: target)
+        }
     }
 
     /// Returns copiers for the partitions that have none.
@@ -264,9 +278,8 @@ struct TopicMirror: Sendable {
                 sourceEnd: source.end,
                 time: state.observedAt,
                 isTranslated: settings.translatesOffsets,
-                problem: problem.map {
-                    String($0.unicodeScalars.prefix(Limits.storedProblemLengthMax))
-                },
+                problem: problem?.text,
+                isBlocked: problem?.isBlocking,
                 hasDiverged: state.hasDiverged,
                 mayLackTombstones: state.mayLackTombstones ? true : nil,
                 notes: tracker.partition.index == 0 ? state.notes : nil,

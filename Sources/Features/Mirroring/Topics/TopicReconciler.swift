@@ -25,7 +25,8 @@ struct TopicReconciler {
         with copy: TopicDescription?,
         _ ledger: TopicLedger,
         tenant: Residency,
-        isRunning: Bool
+        isRunning: Bool,
+        lifting lifted: Set<String>
     ) async throws -> Bool {
         if let failure = source.failure { throw failure }
         if let copy { try await checkOwnership(of: copy, source, ledger, isRunning) }
@@ -48,20 +49,22 @@ struct TopicReconciler {
             throw residency.violation(explain(error))
         }
         try await retention.claim(copy, on: target, monitor)
-        try await copySettings(of: source, to: copy)
+        try await copySettings(of: source, to: copy, lifting: lifted)
         guard copy.partitions.count < source.partitions.count else { return true }
         try await target.growTopic(source.name, to: Int32(source.partitions.count))
         return false
     }
 
     func notes(_ source: TopicDescription, _ copy: TopicDescription) -> TopicNotes {
-        TopicNotes(
-            selection: settings.topics.flatMap {
-                $0.byteCount <= Limits.storedSelectionBytesMax ? $0 : nil
-            },
+        let (selection, names) = (
+            settings.storedSelection, rejected[source.name]?.keys.sorted() ?? []
+        )
+        return TopicNotes(
+            selection: selection?.topics,
+            keyspaces: selection?.keyspaces,
             deferred: TopicSettingsPlan(source: source, isTranslating: settings.translatesOffsets)
-                .deferred(on: copy),
-            rejected: rejected[source.name]?.keys.sorted() ?? []
+                .deferred(on: copy, rejected: names),
+            rejected: names
         )
     }
 
@@ -126,13 +129,17 @@ struct TopicReconciler {
 
     private mutating func copySettings(
         of source: TopicDescription,
-        to copy: TopicDescription
+        to copy: TopicDescription,
+        lifting lifted: Set<String>
     ) async throws {
         let plan = TopicSettingsPlan(source: source, isTranslating: settings.translatesOffsets)
         let known = rejected[source.name] ?? [:]
-        let changes = plan.changes(to: copy, trims: retention.mayTrim(copy.name)).filter {
-            known[$0.name] != .some($0.value)
-        }
+        // Where lifting was rejected, a change on the source must still arrive.
+        let liftable = lifted.filter { known[$0] == nil }
+        let changes = plan.changes(to: copy, trims: retention.mayTrim(copy.name), lifting: liftable)
+            .filter {
+                known[$0.name] != .some($0.value)
+            }
         guard !changes.isEmpty, try await rejection(of: changes, source.name) != nil else { return }
         for change in changes {
             guard let reason = try await rejection(of: [change], source.name) else { continue }

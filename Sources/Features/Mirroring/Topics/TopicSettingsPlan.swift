@@ -11,10 +11,11 @@ struct TopicSettingsPlan {
     ]
     static let unlimited = "\(Int64.max)"
     private static let sizeLimit = "max.message.bytes"
+    private static let policy = "cleanup.policy"
 
     /// Copied even where the source has them from its brokers, because other defaults would lose or reject records.
     private static let essential = Set<String>([
-        "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
+        policy, "retention.ms", "retention.bytes", "delete.retention.ms",
         "min.compaction.lag.ms", "max.compaction.lag.ms", sizeLimit, "message.timestamp.type",
     ]).union(timestampLimits)
 
@@ -34,6 +35,17 @@ struct TopicSettingsPlan {
         timestampLimits[1]: unlimited,
     ]
 
+    /// The values that admit records from before the source lowered its size limit or began to compact.
+    ///
+    /// They apply only while such records are copied, as a copy that is never compacted grows without end.
+    private static let whileLifted = [sizeLimit: "\(RecordLimits.batchBytesMax)", policy: "delete"]
+
+    /// The setting by which a broker may have rejected a record.
+    static func setting(causing error: any Error) -> String? {
+        if error.kafkaCode == .messageTooLarge { return sizeLimit }
+        return error.kafkaCode == .invalidRecord ? policy : nil
+    }
+
     /// The values that the promoted topic should have.
     let wanted: [String: String]
     private let isTranslating: Bool
@@ -51,7 +63,8 @@ struct TopicSettingsPlan {
     /// Unless the mirror `trims` the copy, the target must apply retention.
     func changes(
         to target: TopicDescription,
-        trims: Bool = true
+        trims: Bool = true,
+        lifting lifted: Set<String> = []
     ) -> [(name: String, value: String?)] {
         let current = target.ownSettings.filter { !Self.local.matches($0.key) }
         var values = values(on: target)
@@ -59,14 +72,23 @@ struct TopicSettingsPlan {
         where isTranslating && (values[name] != nil || target.supports(name)) {
             if trims || !name.hasPrefix("retention.") { values[name] = value }
         }
+        let keepsAll = ["retention.ms", "retention.bytes"].allSatisfy {
+            current[$0] == "-1" && values[$0] == "-1"
+        }
+        let isLimited = values[Self.sizeLimit].flatMap { Int($0) } ?? 0 < RecordLimits.batchBytesMax
+        for name in lifted where name == Self.policy ? keepsAll : isLimited {
+            values[name] = Self.whileLifted[name]
+        }
         return Set(current.keys).union(values.keys).sorted().filter { current[$0] != values[$0] }
             .map { ($0, values[$0]) }
     }
 
     /// The values that `target` gets at its promotion.
-    func deferred(on target: TopicDescription) -> [String: String] {
-        wanted.filter {
-            isTranslating && Self.whileTranslating[$0.key] != nil && target.supports($0.key)
+    func deferred(on target: TopicDescription, rejected: [String]) -> [String: String] {
+        values(on: target).filter { name, _ in
+            let mayBeLifted = Self.whileLifted[name] != nil && !rejected.contains(name)
+            return isTranslating && target.supports(name)
+                && (Self.whileTranslating[name] != nil || mayBeLifted)
         }
     }
 

@@ -25,6 +25,11 @@ def region(cluster, name, link=None):
     return Tenants(cluster).degrade()
 
 
+def side(role, cluster):
+    """The flags for a plaintext source or target."""
+    return f"--{role}-kafka-endpoints={cluster.bootstrap}", f"--{role}-etcd-endpoints={cluster.endpoints}"
+
+
 def mirror_command(action, *words, **sides):
     """`martlet mirror` for the accounts `source` and `target`, which have certificates."""
     command = [sides["target"].cluster.binary, "mirror", action, *words, "--timeout", "60"]
@@ -85,7 +90,9 @@ class Operator:
 
     def status(self, *words):
         def attempt():
-            return json.loads(self.cli("mirror", "status", *words, "-o", "json").stdout)
+            done = self.cli("mirror", "status", *words, "-o", "json", check=False)
+            assert done.returncode in (0, 2), done.stderr
+            return json.loads(done.stdout)
 
         return wait_until(attempt, "the mirror's status", ignore=AssertionError)
 

@@ -1,0 +1,92 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletMirroring
+import MartletResources
+
+struct MirrorPromote: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "promote",
+        abstract: "End the mirroring, and make the target's copies writable.",
+        discussion: """
+            With a source, it refuses unless it can verify that the target has caught up. Without any
+            source flag, it is a failover. It fences a mirror that is still running, and cannot be undone.
+            Without --topics and --keyspaces, it promotes every copy on the target.
+            """
+    )
+
+    @Flag(help: "Accept every loss and unknown.")
+    var force = false
+
+    @OptionGroup var options: MirrorOptions
+    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var output: OutputOptions
+
+    func run() async throws {
+        let (settings, source, target) = try await options.resolve(sourceTimeout: 10)
+        var report = try await MirrorReport.read(settings, target)
+        guard report.copies.contains(where: { $0.isPromotable || $0.state == .promoted }) else {
+            throw CommandFailure(
+                failure: "there is nothing to promote",
+                cause: "the target has no mirrored topic or keyspace that is selected",
+                fix: "check the target and the selection with 'martlet mirror status'"
+            )
+        }
+        await report.addPrerequisites(settings)
+        let approved = plan(report, source)
+        let isPreviewed = confirmation.isInteractive && output.format == .table
+        if !confirmation.dryRun, isPreviewed || approved.objections != nil {
+            report.show(as: output.format)
+        }
+        guard try confirmation.approve(approved) else { return report.show(as: output.format) }
+        if source.isGiven, confirmation.isInteractive,
+            let cause = plan(try await MirrorReport.read(settings, target), source).objections
+        {
+            throw CommandFailure(
+                failure: "the source changed while the question was open; nothing was promoted",
+                cause: cause,
+                fix: "stop the source's clients, and run the command again"
+            )
+        }
+        let compared = try await promote(report, settings, target)
+        guard let cause = plan(compared, source).objections else { return }
+        throw CommandFailure(
+            failure: "the target was promoted, but may lack writes that the source took meanwhile",
+            cause: cause,
+            fix: "stop the source's clients, and repeat their last writes on the target"
+        )
+    }
+
+    private func plan(_ report: MirrorReport, _ source: MirrorSide) -> LossPlan {
+        var plan = report.plan(isFailover: !source.isGiven)
+        plan.accept(force ? plan.namesToAccept : confirmation.acceptedRisks)
+        return plan
+    }
+
+    /// Returns the comparison with what the source took during the promotion.
+    private func promote(
+        _ earlier: MirrorReport,
+        _ settings: MirrorSettings,
+        _ target: MirrorSide
+    ) async throws -> MirrorReport {
+        var (report, compared) = (earlier, earlier)
+        var warnings: [String] = []
+        let others = report.copies.filter { !$0.isPromotable && $0.state != .promoted }
+        do {
+            report.copies =
+                try await Promotion(settings).run(
+                    earlier.copies,
+                    acceptsIncomplete: force
+                        || confirmation.acceptedRisks.contains("incomplete-copy"),
+                    warn: { warnings.append($0) }
+                ) + others
+        } catch {
+            for warning in warnings { Output.warn(warning) }
+            Output.warn("the promotion is not complete: run the command again")
+            throw try await target.explain(error)
+        }
+        report.warnings += warnings
+        await report.addLateWrites(settings, to: &compared)
+        report.show(as: output.format, promotedFrom: compared)
+        return compared
+    }
+}

@@ -1,0 +1,83 @@
+public import MartletResources
+
+extension MirrorReport {
+    /// What a promotion would lose: one risk for each kind of difference.
+    ///
+    /// A failover, which names no source, accepts whatever is missing, except a copy that is inconsistent.
+    public func plan(isFailover: Bool = false) -> LossPlan {
+        let chosen = copies.filter(\.isPromotable)
+        var plan = LossPlan(isFailover ? "fail over to the target" : "promote the target")
+        if !chosen.isEmpty {
+            plan.effects.append(
+                "mirroring ends for good for \(chosen.map(\.subject.description).abridged())"
+            )
+        }
+        let compacted = chosen.filter { $0.revisionFloor ?? 0 > $0.targetRevision }
+        if !compacted.isEmpty {
+            plan.effects.append(
+                "revisions continue above the source's, which compacts the history of "
+                    + compacted.map(\.subject.description).abridged()
+            )
+        }
+        var reasons = Dictionary(grouping: differences, by: \.kind).mapValues {
+            $0.map(\.description).abridged(separator: "; ")
+        }
+        if let sourceProblem {
+            reasons[.unreadSource] =
+                isFailover
+                ? "without --source nothing is compared, and its latest writes are lost"
+                : "the source cannot be compared: \(sourceProblem)"
+        }
+        for kind in Difference.Kind.allCases {
+            guard let text = reasons[kind] else { continue }
+            kind.add(text, to: &plan)
+            if isFailover, kind != .incomplete { plan.accept(plan.risks.suffix(1).map(\.name)) }
+        }
+        return plan
+    }
+}
+
+extension MirrorReport.Difference.Kind {
+    fileprivate func add(_ text: String, to plan: inout LossPlan) {
+        let wait = "stop the source's clients, and let the mirror run until it has caught up"
+        switch self {
+        case .unreadSource:
+            let fix = "check the source's endpoints, CA file and login"
+            plan.add(.unknown, "unread-source", text, fix: fix)
+        case .unknownSelection:
+            let fix = "name what to compare with --topics and --keyspaces"
+            plan.add(.unknown, "mirror-selection", text, fix: fix)
+        case .incomplete:
+            plan.add(.loss, "incomplete-copy", text, fix: "let the mirror or restore finish")
+        case .blocked:
+            plan.add(.loss, "blocked-copy", text, fix: "unblock the copy, or select only others")
+        case .uncopied: plan.add(.loss, "uncopied-data", text, fix: wait)
+        case .mismatch: plan.add(.loss, "differing-copy", text, fix: wait)
+        case .group:
+            let fix =
+                "stop the group's members on both clusters while the mirror runs, or use --exclude-groups"
+            plan.add(.loss, "uncopied-groups", text, fix: fix)
+        }
+    }
+}
+
+extension MirrorReport.Copy {
+    /// The highest revision that the source may have given out.
+    ///
+    /// It is nil for a topic, and for a service's keyspace, whose revisions no client sees.
+    var revisionFloor: Int64? {
+        guard kind == .keyspace, !name.hasPrefix("__martlet"), let position = positions.first
+        else { return nil }
+        let known = max(position.copied, position.sourceEnd ?? 0)
+        return differences.isEmpty ? known : known + Limits.revisionGap
+    }
+}
+
+extension [String] {
+    /// The first items, and the number of the others.
+    func abridged(separator: String = ", ") -> String {
+        let more = count - Limits.namedItemsMax
+        return prefix(Limits.namedItemsMax).joined(separator: separator)
+            + (more > 0 ? "\(separator)and \(more) more" : "")
+    }
+}
