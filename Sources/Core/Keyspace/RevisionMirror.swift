@@ -16,6 +16,17 @@ public struct RevisionMirror: Sendable, Equatable {
     }
 }
 
+extension ImportKeyspaceRequest {
+    /// The revision floor, if the request has nothing else.
+    ///
+    /// An older node takes such a request for a read, so it never proposes one that replicas would apply
+    /// differently.
+    public var revisionFloor: Int64? {
+        guard step == nil, let floor = mirror?.revisionFloor, floor != 0 else { return nil }
+        return mirror == MirrorUpdate(revisionFloor: floor) ? floor : nil
+    }
+}
+
 // The copy starts as an import, and then gets each revision as the source has stored it. Until the
 // promotion nothing else may create a revision, so leases neither expire nor can be revoked.
 extension Keyspace {
@@ -41,6 +52,10 @@ extension Keyspace {
     ) throws(KeyspaceError) -> ImportKeyspaceResponse {
         let update = request.mirror ?? MirrorUpdate()
         do throws(ImportError) {
+            if let floor = request.revisionFloor {
+                try raiseRevision(to: floor)
+                return importResponse
+            }
             try checkFence(of: update, hasStep: request.step != nil)
             if request.step == nil { try append(update) }
         } catch {
@@ -58,6 +73,12 @@ extension Keyspace {
         }
         if update.promote { promote() }
         return importResponse
+    }
+
+    private mutating func raiseRevision(to floor: Int64) throws(ImportError) {
+        guard isMirror else { throw .superseded }
+        if floor > revision.number { try bumpRevision(by: floor - revision.number) }
+        if followsRevisions { promote() }
     }
 
     private func checkFence(of update: MirrorUpdate, hasStep: Bool) throws(ImportError) {

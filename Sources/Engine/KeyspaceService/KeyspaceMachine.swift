@@ -85,7 +85,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         // Watchers catch up with imported history at their own pace, as after a snapshot.
         let isReplaced =
             (header.kind == .replaceKeyspace || header.kind == .mirrorImport)
-            && keyspace.revision != revision && command.isImportStep
+            && keyspace.revision != revision && command.mayReplaceHistory
         let isImported = isReplaced || wasImporting && !keyspace.isImporting
         if isImported {
             watches.reset(to: keyspace)
@@ -209,9 +209,10 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 extension Keyspace: MachineSnapshot {}
 
 extension KeyspaceCommand {
-    fileprivate var isImportStep: Bool {
+    fileprivate var mayReplaceHistory: Bool {
         switch self {
-        case .replaceKeyspace(let request), .mirrorImport(let request): request.step != nil
+        case .replaceKeyspace(let request), .mirrorImport(let request):
+            request.step != nil || request.revisionFloor != nil
         default: false
         }
     }

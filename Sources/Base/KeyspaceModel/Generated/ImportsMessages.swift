@@ -42,6 +42,9 @@ public struct MirrorUpdate: Sendable, Equatable {
     public var versions: [ImportedVersion]
     /// Ends the mirror and starts the leases' clocks.
     public var promote: Bool
+    /// Raises a copy's revision to at least this, which compacts its history, and promotes a copy that
+    /// keeps revisions. It must be the only field. Below feature level 14 the request only reads.
+    public var revisionFloor: Int64
 
     public init(
         expectedCheckpoint: ByteSlice = .empty,
@@ -49,7 +52,8 @@ public struct MirrorUpdate: Sendable, Equatable {
         leases: [ImportedLease] = [],
         endedLeases: [ImportedLease] = [],
         versions: [ImportedVersion] = [],
-        promote: Bool = false
+        promote: Bool = false,
+        revisionFloor: Int64 = 0
     ) {
         self.expectedCheckpoint = expectedCheckpoint
         self.checkpoint = checkpoint
@@ -57,6 +61,7 @@ public struct MirrorUpdate: Sendable, Equatable {
         self.endedLeases = endedLeases
         self.versions = versions
         self.promote = promote
+        self.revisionFloor = revisionFloor
     }
 }
 

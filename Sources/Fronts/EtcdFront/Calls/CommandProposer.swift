@@ -47,7 +47,12 @@ struct CommandProposer {
     /// Returns the message behind a command header, or fails the call and returns nil.
     func prepare(_ call: Call, _ kind: CommandKind, _ message: UnsafeRawBufferPointer) -> ByteSlice?
     {
-        guard message.count <= context.settings.limits.requestBytes else {
+        // A mirror adds its checkpoint to the largest value, so only the limit of a message applies to it.
+        guard
+            message.count <= context.settings.limits.requestBytes
+                || (kind == .txn || kind == .mirrorTxn)
+                    && calls.machine(call)?.keyspace.isMirror == true
+        else {
             calls.fail(call, KeyspaceError.requestTooLarge)
             return nil
         }

@@ -23,6 +23,9 @@ final class ImportHandler: CallHandler {
         guard var request: ImportKeyspaceRequest = calls.decode(call, message),
             let keyspace = calls.requireMachine(call)?.keyspace
         else { return }
+        if context.shard.controlPlane.cluster.commonLevel < .integrity {
+            request.mirror?.revisionFloor = 0
+        }
         if request.step == nil, request.mirror == MirrorUpdate() {
             return calls.requestRead(call, of: call.group)
         }
@@ -125,7 +128,7 @@ final class ImportHandler: CallHandler {
 
 extension MirrorUpdate {
     fileprivate var auditedName: String? {
-        if promote { return "promote mirror" }
+        if promote || revisionFloor != 0 { return "promote mirror" }
         return expectedCheckpoint.isEmpty && !checkpoint.isEmpty ? "begin mirror" : nil
     }
 }

@@ -101,6 +101,7 @@ struct MirrorInspection: Sendable {
     private static func state(ofCheckpoint stored: ByteSlice?, _ now: Int64) -> String? {
         guard let stored, let status = try? BoundedDecoder().decode(Status.self, from: stored.array)
         else { return "has an unreadable checkpoint" }
+        if let problem = status.problem { return "is stalled: \(problem)" }
         guard let age = silence(of: status, now) else { return nil }
         return status.phase == "copying"
             ? "has not received all keys yet"

@@ -99,6 +99,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
             case 34: try reader.read(&endedLeases)
             case 42: try reader.read(&versions)
             case 48: try reader.read(&promote)
+            case 56: try reader.read(&revisionFloor)
             default: try reader.skip(tag)
             }
         }
@@ -112,6 +113,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
         length += WireLength.field(1, endedLeases)
         length += WireLength.field(1, versions)
         length += WireLength.field(1, promote)
+        length += WireLength.field(1, revisionFloor)
         return length
     }
 
@@ -122,6 +124,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
         writer.field(34, endedLeases)
         writer.field(42, versions)
         writer.field(48, promote)
+        writer.field(56, revisionFloor)
     }
 }
 
