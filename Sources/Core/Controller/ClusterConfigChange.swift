@@ -38,6 +38,13 @@ public struct ClusterConfigChange: Sendable, Equatable {
         for setting in settings where !hasIdentity || setting.name != InternalSetting.identity {
             result.put(setting, by: \.name)
         }
+        for added in settings where added.name.hasPrefix(IdentifierResets.settingPrefix) {
+            let merged = IdentifierResets(
+                added.value,
+                current.first { $0.name == added.name }?.value
+            )
+            result.put(TopicSetting(name: added.name, value: merged.text), by: \.name)
+        }
         if let namespace = current.first(where: { $0.name == Self.remoteNamespaceSetting }) {
             result.put(namespace, by: \.name)
         }

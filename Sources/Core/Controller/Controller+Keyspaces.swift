@@ -57,6 +57,7 @@ extension Controller {
         guard TenantName.localName(of: name) != KeyspaceName.ofDefault else {
             return .refused(.tenancy(.defaultKeyspaceStays))
         }
+        image.noteDropped(keyspace: name)
         image.drop(keyspace)
         return .keyspaceDropped(keyspace)
     }

@@ -11,10 +11,13 @@ public enum InternalSetting {
     /// The identity of the object store that holds the cluster's tiered data.
     public static let remoteStoreID = "remote.storage.id"
 
+    /// On a topic: the ID of the restore job that filled it.
+    public static let restoredBy = "restored.by"
+
     public static let names = [
         identity, deletionPause, remoteStoreID, ClusterConfigChange.remoteNamespaceSetting,
         // See `StoreGuard` in the backup service.
-        "backup.store.ids",
+        "backup.store.ids", restoredBy,
         // The only ones that a client sets; see `RetentionHandover` in the Kafka front.
         "import.trimmed.by", AcceptedLoss.setting,
     ]
@@ -22,8 +25,14 @@ public enum InternalSetting {
     /// Starts the names of the cluster settings that record which quotas a restore has raised.
     public static let quotaRaisePrefix = "restore.quotas."
 
+    /// Starts the names of the cluster settings that record unfinished restores.
+    public static let restoreJobPrefix = "restore.job."
+
     public static func includes(_ name: String) -> Bool {
-        names.contains(name) || name.hasPrefix(quotaRaisePrefix)
+        names.contains(name)
+            || [quotaRaisePrefix, restoreJobPrefix, IdentifierResets.settingPrefix].contains(
+                where: name.hasPrefix
+            )
     }
 }
 

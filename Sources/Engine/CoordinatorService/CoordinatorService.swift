@@ -226,7 +226,9 @@ public final class CoordinatorService {
         let log = log(id)
         var settings = host.transactionSettings
         let position = coordinatorIDs.firstIndex(of: id) ?? 0
-        settings.producerIDBase = Int64(position) * Limits.producersPerCoordinator
+        settings.producerIDBase =
+            Int64(position) * Limits.producersPerCoordinator
+            + (shard.metadata?.producerIDOrigin ?? 0)
         let groups = GroupCoordinatorRuntime(log, term: term, state: state)
         let budget = CoordinatorBudget(log, groups: groups)
         active[id] = Active(

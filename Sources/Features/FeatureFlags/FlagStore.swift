@@ -92,7 +92,7 @@ struct FlagStore: Sendable {
         _ edit: (FlagView.Current?) throws -> FlagDefinition
     ) async throws -> Outcome {
         for _ in 0..<Limits.changeAttempts {
-            let view = try await view(for: caller)
+            let (view, lineage) = try await viewToChange(for: caller)
             let current = view.sets[name]
             try Self.check(change.expectedVersion, of: name, in: view)
             let definition = try await caller.compute { try edit(current) }
@@ -108,7 +108,7 @@ struct FlagStore: Sendable {
             }
             let version = FlagSetVersion(
                 name: name,
-                number: view.lastNumber(of: name) + 1,
+                number: max(view.lastNumber(of: name), lineage?.floor ?? 0) + 1,
                 timeMilliseconds: Date().milliseconds,
                 user: caller.identity.user,
                 changes: change.note + definition.changes(since: old?.definition),
@@ -124,7 +124,9 @@ struct FlagStore: Sendable {
             if let expired = view.newestExpired(of: name, adding: value.count) {
                 operations.append(Self.deleteHistory(of: name, through: expired))
             }
-            if try await commit(operations, to: name, seen: current, for: caller) { return outcome }
+            if try await commit(operations, to: name, seen: current, in: lineage, for: caller) {
+                return outcome
+            }
         }
         throw Self.contended(name)
     }
@@ -132,7 +134,7 @@ struct FlagStore: Sendable {
     /// Deletes a set and its history.
     func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
         for _ in 0..<Limits.changeAttempts {
-            let view = try await view(for: caller)
+            let (view, lineage) = try await viewToChange(for: caller)
             guard let current = view.sets[name] else { throw Self.missing(name) }
             try Self.check(expectedVersion, of: name, in: view)
             let operations = [
@@ -143,18 +145,32 @@ struct FlagStore: Sendable {
                 ),
                 Self.deleteHistory(of: name, through: view.lastNumber(of: name)),
             ]
-            if try await commit(operations, to: name, seen: current, isDeletion: true, for: caller)
-            {
+            if try await commit(
+                operations,
+                to: name,
+                seen: current,
+                in: lineage,
+                isDeletion: true,
+                for: caller
+            ) {
                 return
             }
         }
         throw Self.contended(name)
     }
 
+    private func viewToChange(for caller: Caller) async throws -> (FlagView, Lineage?) {
+        let snapshot = try await views.current(for: caller)
+        return (
+            snapshot.view, await views.keyspace.lineage(of: snapshot, in: caller.identity.tenant)
+        )
+    }
+
     private func commit(
         _ operations: [RequestOp],
         to name: String,
         seen: FlagView.Current?,
+        in lineage: Lineage?,
         isDeletion: Bool = false,
         for caller: Caller
     ) async throws -> Bool {
@@ -165,7 +181,11 @@ struct FlagStore: Sendable {
             targetUnion: .modRevision(seen?.modRevision ?? 0)
         )
         let transaction = TxnRequest(compare: [isUnchanged], success: operations)
-        return try await views.keyspace.commit(transaction, isDeletion: isDeletion, for: caller)
+        return try await views.keyspace.commit(
+            lineage?.recorded(in: transaction) ?? transaction,
+            isDeletion: isDeletion,
+            for: caller
+        )
     }
 
     private static func deleteHistory(of name: String, through number: Int64) -> RequestOp {

@@ -5,7 +5,7 @@ internal import MartletKeyspaceModel
 internal import MartletSystemKeyspaces
 
 /// One tenant's flag sets, compiled, and an index of their history.
-struct FlagView: KeyspaceView {
+struct FlagView: CountingView {
     /// The current version of a set.
     struct Current: Sendable {
         let name: String
@@ -60,6 +60,11 @@ struct FlagView: KeyspaceView {
     /// By the set's name and the version's number.
     private(set) var history: [String: [Int64: HistoryEntry]] = [:]
 
+    private(set) var lineageEntry: KeyValue?
+
+    var ownRevision: Int64? { lineageEntry?.modRevision }
+    var highestIdentifier: Int64 { sets.keys.map(lastNumber).max() ?? 0 }
+
     mutating func put(_ entry: KeyValue) {
         switch FlagRecord.Key(entry.key) {
         case .current(let name): sets[name] = Current(name: name, entry)
@@ -68,7 +73,7 @@ struct FlagView: KeyspaceView {
                 version: try? FlagRecord.version(in: entry.value),
                 byteCount: entry.value.count
             )
-        case nil: break
+        case nil: if entry.key == Lineage.key { lineageEntry = entry }
         }
     }
 
@@ -78,7 +83,7 @@ struct FlagView: KeyspaceView {
         case .version(let name, let number):
             history[name]?.release(number)
             if history[name]?.isEmpty == true { history.release(name) }
-        case nil: break
+        case nil: if key == Lineage.key { lineageEntry = nil }
         }
     }
 

@@ -66,7 +66,7 @@ public final class SchemaRegistry: APIRoutes {
         _ plan: (RegistrySnapshot) async throws -> Plan<Value>
     ) async throws -> Value {
         // Most registrations find their schema, and need not wait for a turn.
-        var planned = try await withSnapshot(for: caller, plan)
+        var (planned, lineage) = try await prepare(for: caller, plan)
         guard planned.change != nil else { return planned.value }
         let deadline = ContinuousClock.now + RegistryLimits.requestDuration
         return try await turns.withTurn(of: caller.identity.tenant) {
@@ -74,15 +74,34 @@ public final class SchemaRegistry: APIRoutes {
                 guard ContinuousClock.now < deadline else {
                     throw RegistryError(.timeout, "The registry is busy with other changes: retry")
                 }
-                if try await commit(change, for: caller) { break }
-                planned = try await withSnapshot(for: caller, plan)
+                if try await commit(change, in: lineage, for: caller) { break }
+                (planned, lineage) = try await prepare(for: caller, plan)
             }
             return planned.value
         }
     }
 
+    private func prepare<Value>(
+        for caller: Caller,
+        _ plan: (RegistrySnapshot) async throws -> Plan<Value>
+    ) async throws -> (Plan<Value>, Lineage?) {
+        let (current, tenant) = (try await views.current(for: caller), caller.identity.tenant)
+        let lineage = await views.keyspace.lineage(of: current, in: tenant)
+        let snapshot = RegistrySnapshot(
+            view: current.view,
+            tenant: tenant,
+            cache: parsed,
+            lineage: lineage
+        )
+        return (try await caller.compute { try await plan(snapshot) }, lineage)
+    }
+
     /// Returns false, and writes nothing, if the registry has changed since the plan was made.
-    private func commit(_ change: RegistryChange, for caller: Caller) async throws -> Bool {
+    private func commit(
+        _ change: RegistryChange,
+        in lineage: Lineage?,
+        for caller: Caller
+    ) async throws -> Bool {
         if let feature = change.newFeature, (caller.metadata.level ?? .first) < .isolation {
             throw RegistryError(
                 .notPermitted,
@@ -91,7 +110,7 @@ public final class SchemaRegistry: APIRoutes {
         }
         do {
             let isCommitted = try await views.keyspace.commit(
-                change.transaction,
+                lineage?.recorded(in: change.transaction) ?? change.transaction,
                 isDeletion: change.isDeletion,
                 for: caller
             )

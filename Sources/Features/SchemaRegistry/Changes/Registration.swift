@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletSchemas
+internal import MartletSystemKeyspaces
 
 /// A request to add a schema to a subject.
 struct Registration {
@@ -33,7 +34,7 @@ struct Registration {
         if view.mode(of: subject) == .importing {
             new = try imported(candidate, in: view)
         } else {
-            new = try await appended(candidate, in: view)
+            new = try await appended(candidate, above: snapshot.lineage?.floor ?? 0, in: view)
         }
         var record = view[subject]
         record.versions = (record.versions + [new]).sorted { $0.version < $1.version }
@@ -72,6 +73,7 @@ struct Registration {
 
     private func appended(
         _ candidate: Candidate,
+        above floor: Int64,
         in view: RegistryView
     ) async throws(RegistryError) -> SubjectRecord.Version {
         guard id == nil else {
@@ -96,7 +98,7 @@ struct Registration {
         if let shared = view.ids(of: candidate.appended(as: next)).first {
             return SubjectRecord.Version(version: next, id: shared)
         }
-        let highest = max(view.registry.lastID, view.schemas.keys.max() ?? 0)
+        let highest = Int32(clamping: max(view.highestIdentifier, floor))
         return SubjectRecord.Version(
             version: next,
             id: try Self.successor(of: highest, "schema ID")

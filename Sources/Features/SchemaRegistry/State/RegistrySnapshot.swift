@@ -1,12 +1,16 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletSchemas
+internal import MartletSystemKeyspaces
 
 /// A tenant's registry at one revision, whose schemas are parsed when they are needed.
 struct RegistrySnapshot: Sendable {
     let view: RegistryView
     let tenant: TenantID
     let cache: ParsedSchemaCache
+
+    /// Set only for planning a change.
+    var lineage: Lineage?
 
     func parsed(_ id: Int32) throws(RegistryError) -> Schema {
         var visited: [Int32: Schema?] = [:]

@@ -4,7 +4,7 @@ internal import MartletSchemas
 internal import MartletSystemKeyspaces
 
 /// One tenant's registry in memory, with the indexes that requests need.
-struct RegistryView: KeyspaceView {
+struct RegistryView: CountingView {
     struct Entry {
         let schema: StoredSchema
         let fingerprint: ByteSlice
@@ -24,6 +24,7 @@ struct RegistryView: KeyspaceView {
     private(set) var schemas: [Int32: Entry] = [:]
     private(set) var versionCount = 0
     private(set) var schemaBytes = 0
+    private(set) var lineageEntry: KeyValue?
 
     /// An import can give one schema several IDs.
     private var idsByFingerprint: [ByteSlice: Set<Int32>] = [:]
@@ -31,6 +32,9 @@ struct RegistryView: KeyspaceView {
     private var referrersByVersion: [SubjectVersion: Set<Int32>] = [:]
 
     init() {}
+
+    var ownRevision: Int64? { lineageEntry?.modRevision ?? registryRevision }
+    var highestIdentifier: Int64 { Int64(max(registry.lastID, schemas.keys.max() ?? 0)) }
 
     mutating func put(_ entry: KeyValue) {
         remove(entry.key)
@@ -60,7 +64,7 @@ struct RegistryView: KeyspaceView {
             for reference in schema.references {
                 referrersByVersion[reference.target, default: []].insert(id)
             }
-        case nil: break
+        case nil: if entry.key == Lineage.key { lineageEntry = entry }
         }
     }
 
@@ -78,7 +82,7 @@ struct RegistryView: KeyspaceView {
             for reference in entry.schema.references {
                 referrersByVersion.remove(id, from: reference.target)
             }
-        case nil: break
+        case nil: if key == Lineage.key { lineageEntry = nil }
         }
     }
 
