@@ -12,8 +12,6 @@ struct FlagChangeRoutes: Sendable {
 
     private struct Rollback: Codable { let version: Int64 }
 
-    private enum Switch: String, CaseIterable { case `true`, `false` }
-
     private static let query = ["if_version", "comment", "dry_run"]
 
     let store: FlagStore
@@ -50,9 +48,15 @@ struct FlagChangeRoutes: Sendable {
                 return old.definition
             }
         }
-        table.add(.delete, "flag-sets/{name}", query: ["if_version"]) { request, caller in
+        let query = ["if_version"] + Consent.parameters
+        table.add(.delete, "flag-sets/{name}", query: query) { request, caller in
             let name = try caller.flagSet(request.path(), toBeUsedFor: .delete)
             let expected = try request.integer("if_version", in: 0...APILimits.integerMax)
+            if try Consent(request).isDryRun {
+                return try .plan(
+                    await store.planDeletion(of: name, expectedVersion: expected, for: caller)
+                )
+            }
             do {
                 try await store.delete(name, expectedVersion: expected, for: caller)
             } catch {
@@ -110,11 +114,10 @@ struct FlagChangeRoutes: Sendable {
                 "comment is longer than \(Limits.commentBytesMax) bytes"
             )
         }
-        let dryRun: Switch? = try request.choice("dry_run")
         return FlagStore.Change(
             expectedVersion: try request.integer("if_version", in: 0...APILimits.integerMax),
             comment: comment.isEmpty ? nil : comment,
-            isDryRun: dryRun == .true
+            isDryRun: try Consent(request).isDryRun
         )
     }
 

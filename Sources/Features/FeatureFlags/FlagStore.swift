@@ -6,6 +6,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletFlagModel
 internal import MartletKeyspaceModel
+internal import MartletResources
 internal import MartletSystemKeyspaces
 
 /// Reads and changes the flag sets of a caller's tenant; it checks no ACLs.
@@ -132,6 +133,23 @@ struct FlagStore: Sendable {
     }
 
     /// Deletes a set and its history.
+    func planDeletion(
+        of name: String,
+        expectedVersion: Int64?,
+        for caller: Caller
+    ) async throws -> LossPlan {
+        let view = try await view(for: caller)
+        guard view.sets[name] != nil else { throw Self.missing(name) }
+        try Self.check(expectedVersion, of: name, in: view)
+        return LossPlan(
+            "delete flag set \(name)",
+            effects: [
+                "its flags and its history up to version \(view.lastNumber(of: name)) are permanently deleted",
+                "applications fall back to their own defaults",
+            ]
+        )
+    }
+
     func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
         for _ in 0..<Limits.changeAttempts {
             let (view, lineage) = try await viewToChange(for: caller)

@@ -1,3 +1,5 @@
+internal import MartletUserInput
+
 /// One step from a cluster's state towards a manifest's, as it is shown to the user.
 public struct Change: Codable, Sendable, Equatable {
     public enum Action: String, Codable, Sendable {
@@ -33,6 +35,18 @@ public struct Change: Codable, Sendable, Equatable {
     }
 
     public var isDestructive: Bool { action == .delete || !expectedLosses.isEmpty }
+}
+
+extension LossPlan {
+    public init(applying changes: [Change]) {
+        let count = changes.count(where: \.isDestructive)
+        self.init("make \(Count.of(count, "destructive change"))")
+        for change in changes {
+            let subject = "\(change.kind) \(change.tenant)/\(change.name)"
+            if change.action == .delete { effects.append("this deletes \(subject)") }
+            effects += change.expectedLosses.map { "\(subject): \($0)" }
+        }
+    }
 }
 
 /// A change with what is needed to make it.
@@ -80,6 +94,9 @@ public struct ApplyRequest: Codable, Sendable {
 public struct ApplyResponse: Codable, Sendable {
     public let changes: [Change]
     public let planId: String
+
+    /// What the changes discard; older servers send none.
+    public var plan: LossPlan?
 
     public init(changes: [Change], planId: String) {
         self.changes = changes

@@ -42,6 +42,21 @@ public enum DataLoss {
             }
     }
 
+    /// The loss of changing a cluster setting, if that shortens the time in the trash; nil is the default.
+    public static func ofTrash(
+        changing name: String,
+        from old: String?,
+        to new: String?
+    ) -> [String] {
+        let milliseconds = [old, new].map {
+            $0.flatMap { Int64(SettingUnit.plain($0, of: name)) } ?? 0
+        }
+        guard name == "trash.retention.ms", milliseconds[1] < milliseconds[0] else { return [] }
+        return [
+            "topics and keyspaces deleted from now on can be restored for a shorter time, or not at all"
+        ]
+    }
+
     /// Compares the values in effect before and after a change; both have all of `settings`.
     fileprivate static func between(_ old: [String: String], _ new: [String: String]) -> [String] {
         var losses: [String] = []

@@ -11,7 +11,7 @@ public struct LossPlan: Sendable, Equatable, Codable {
 
         public let kind: Kind
 
-        /// The word that accepts it, such as `tiered-records`. Scripts depend on it, so it never changes.
+        /// The word that accepts it, such as `tiered-records`; scripts depend on it, so it never changes.
         public let name: String
 
         /// A sentence that says what is lost, or what could not be checked and why.
@@ -28,10 +28,12 @@ public struct LossPlan: Sendable, Equatable, Codable {
         }
     }
 
+    private static let namesShownMax = 10
+
     /// The operation as a verb phrase, such as "delete topic orders".
     public let action: String
 
-    /// Sentences about what the request itself asks to discard. They need no further consent.
+    /// Sentences about what the request itself asks to discard, which need no further consent.
     public var effects: [String]
 
     public private(set) var risks: [Risk] = []
@@ -40,6 +42,9 @@ public struct LossPlan: Sendable, Equatable, Codable {
         self.action = action
         self.effects = effects
     }
+
+    /// Whether nothing is discarded, so that there is nothing to confirm.
+    public var isEmpty: Bool { effects.isEmpty && risks.isEmpty }
 
     /// The risks that forbid the operation.
     public var unaccepted: [Risk] { risks.filter { !$0.isAccepted } }
@@ -58,7 +63,15 @@ public struct LossPlan: Sendable, Equatable, Codable {
         risks.append(Risk(kind: kind, name: name, description: description, fix: fix))
     }
 
-    /// Accepts the risks with these names. A name without such a risk has no effect.
+    /// Lists distinct names for a sentence, as in "a, b and 5 more".
+    public static func excerpt(of names: [String]) -> String {
+        let sorted = Set(names).sorted()
+        let omitted = sorted.count - namesShownMax
+        return sorted.prefix(namesShownMax).joined(separator: ", ")
+            + (omitted > 0 ? " and \(omitted) more" : "")
+    }
+
+    /// Accepts the risks with these names; a name without such a risk has no effect.
     public mutating func accept(_ names: [String]) {
         for index in risks.indices where names.contains(risks[index].name) {
             risks[index].isAccepted = true

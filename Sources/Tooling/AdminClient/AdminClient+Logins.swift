@@ -1,3 +1,4 @@
+public import MartletResources
 internal import NIOHTTP1
 
 /// The connections of a tenant's users; times are in milliseconds since the Unix epoch.
@@ -61,6 +62,28 @@ extension AdminClient {
         try await call(
             AdminRequest(.POST, "revocations", query: ["tenant": tenant]).with(credential)
         )
+    }
+
+    /// Checks the credential as `revoke` does, and changes nothing.
+    public func planRevocation(
+        of credential: [String: String],
+        tenant: String?
+    ) async throws(AdminError) -> LossPlan {
+        var request = try AdminRequest(
+            .POST,
+            "revocations",
+            query: ["tenant": tenant, "dry_run": "true"]
+        ).with(credential)
+        request.isIdempotent = true
+        do throws(AdminError) {
+            let response: PlanResponse = try await call(request)
+            return response.plan
+        } catch {
+            guard case .rejected(_, let message) = error,
+                let plan = LossPlan(ifUnsupported: message)
+            else { throw error }
+            return plan
+        }
     }
 
     public func revocations(tenant: String?) async throws(AdminError) -> [RevokedCredential] {

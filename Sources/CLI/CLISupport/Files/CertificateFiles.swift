@@ -47,32 +47,46 @@ package struct CertificateFiles {
     /// Existing files are replaced only after all new ones are on disk.
     package func write(replacing: Bool, fix: String) throws(CommandFailure) {
         var created: [String] = []
-        let existing: File?
+        if !replacing { try requireNew(fix: fix) }
         do throws(FileError) {
-            existing = replacing ? nil : try firstExisting()
-            if existing == nil { try write(replacing: replacing, noting: &created) }
+            try write(replacing: replacing, noting: &created)
         } catch {
             for path in created { FileSystem.discard(path) }
-            throw CommandFailure(
-                failure:
-                    "cannot write \(files.first { $0.temporaryPath == error.path }?.path ?? error.path)",
-                cause: error.reason,
-                fix: "check the path and its permissions, or use another --dir"
-            )
+            throw failure(error)
         }
-        guard let existing else { return }
+    }
+
+    /// Fails with `fix` if a file exists.
+    package func requireNew(fix: String) throws(CommandFailure) {
+        guard let path = try existingPaths().first else { return }
         throw CommandFailure(
-            failure: "\(existing.path) already exists",
+            failure: "\(path) already exists",
             cause: "nothing was written, because its key may be in use",
             fix: fix
         )
     }
 
-    private func firstExisting() throws(FileError) -> File? {
-        for file in files where try FileSystem.status(of: file.path, followsLinks: false) != nil {
-            return file
+    /// The files that writing would replace.
+    package func existingPaths() throws(CommandFailure) -> [String] {
+        var paths: [String] = []
+        do throws(FileError) {
+            for file in files where try FileSystem.status(of: file.path, followsLinks: false) != nil
+            {
+                paths.append(file.path)
+            }
+        } catch {
+            throw failure(error)
         }
-        return nil
+        return paths
+    }
+
+    private func failure(_ error: FileError) -> CommandFailure {
+        let path = files.first { $0.temporaryPath == error.path }?.path ?? error.path
+        return CommandFailure(
+            failure: "cannot write \(path)",
+            cause: error.reason,
+            fix: "check the path and its permissions, or use another --dir"
+        )
     }
 
     private func write(replacing: Bool, noting created: inout [String]) throws(FileError) {

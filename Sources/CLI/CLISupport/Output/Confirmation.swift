@@ -1,5 +1,6 @@
 package import ArgumentParser
 package import MartletResources
+import MartletUserInput
 
 #if canImport(Glibc)
 import Glibc
@@ -7,7 +8,7 @@ import Glibc
 
 /// The options of a destructive command.
 ///
-/// Without a terminal, the command proceeds without asking.
+/// Unless standard input is a terminal, the command does not ask. Only `--accept` overrides a risk.
 package struct Confirmation: ParsableArguments {
     package init() {}
 
@@ -26,6 +27,11 @@ package struct Confirmation: ParsableArguments {
     )
     package var acceptedRisks: [String] = []
 
+    /// Splits `--accept a,b`, which is how the admin API takes the names.
+    package mutating func validate() {
+        acceptedRisks = acceptedRisks.flatMap { $0.split(separator: ",").map(String.init) }
+    }
+
     /// Shows a plan, and returns whether to carry it out, which is false in a dry run.
     ///
     /// - Parameters:
@@ -36,29 +42,81 @@ package struct Confirmation: ParsableArguments {
     package func approve(_ plan: LossPlan, typing name: String? = nil) throws -> Bool {
         var plan = plan
         plan.accept(acceptedRisks)
-        for text in plan.effects + plan.risks.filter(\.isAccepted).map(\.description) {
-            Output.warn(text)
-        }
-        if !plan.unaccepted.isEmpty {
-            let cause = plan.unaccepted.map(\.description).joined(separator: "; ")
-            let flags = plan.namesToAccept.map { "--accept \($0)" }.joined(separator: " ")
-            let fixes = Set(plan.unaccepted.map(\.fix)).sorted() + ["or add \(flags)"]
-            let fix = fixes.joined(separator: "; ")
-            guard dryRun else {
-                throw CommandFailure(failure: "refusing to \(plan.action)", cause: cause, fix: fix)
+        noteUnusedNames(in: plan)
+        let warnings = plan.effects + plan.risks.filter(\.isAccepted).map(\.description)
+        let refusal = Self.refusal(of: plan)
+        guard !dryRun else {
+            for text in warnings { Output.warn(text) }
+            if let refusal {
+                Output.warn("this would be refused: \(refusal.cause); \(refusal.fix)")
             }
-            Output.warn("this would be refused: \(cause); \(fix)")
+            DryRunPlan.record(plan)
+            return false
         }
-        if dryRun { return false }
-        if let name { try askForName("", name) } else { try ask("Really \(plan.action)?") }
+        if let refusal { throw CommandFailure(refusal) }
+        if isInteractive, !plan.isEmpty || name != nil {
+            try Self.confirm(plan.action, warnings, typing: name)
+            // Otherwise standard error is a log, which has not seen the plan.
+            if Terminal.showsStandardError { return true }
+        }
+        for text in warnings { Output.warn(text) }
         return true
     }
 
-    /// Whether `ask` prompts.
+    /// Approves an action that cannot be limited to what its plan showed.
     ///
-    /// With standard error redirected, nobody would see the question.
-    package var isInteractive: Bool {
-        !yes && isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1
+    /// After a prompt, it builds the plan again, and throws if that has changed.
+    package func approve(
+        typing name: String? = nil,
+        rechecking makePlan: () async throws -> LossPlan
+    ) async throws -> Bool {
+        let plan = try await makePlan()
+        guard try approve(plan, typing: name) else { return false }
+        guard isInteractive, try await makePlan() != plan else { return true }
+        throw CommandFailure(
+            failure: "refusing to \(plan.action)",
+            cause: "what it would discard has changed since the plan was shown",
+            fix: "nothing was changed; run the command again to see the new plan"
+        )
+    }
+
+    /// Whether `approve` prompts.
+    package var isInteractive: Bool { !yes && Terminal.isPresent }
+
+    /// A script may name a risk that arises only sometimes, so an unused name is not an error.
+    private func noteUnusedNames(in plan: LossPlan) {
+        for name in acceptedRisks where !plan.risks.contains(where: { $0.name == name }) {
+            let similar = Suggestion.nearest(to: name, among: plan.namesToAccept)
+            Output.note(
+                "the plan has no risk '\(name)'" + (similar.map { "; did you mean '\($0)'?" } ?? "")
+            )
+        }
+    }
+
+    private static func refusal(of plan: LossPlan) -> CLIError? {
+        guard !plan.unaccepted.isEmpty else { return nil }
+        let flags = plan.namesToAccept.map { "--accept \($0)" }.joined(separator: " ")
+        // The risk's own fix comes last, because it may end with a command to paste.
+        return CLIError(
+            failure: "refusing to \(plan.action)",
+            cause: plan.refusalCause,
+            fix: "to proceed anyway, add \(flags); otherwise \(plan.refusalFix)"
+        )
+    }
+
+    private static func confirm(
+        _ action: String,
+        _ warnings: [String],
+        typing name: String?
+    ) throws(ExitCode) {
+        let question =
+            action.prefix(1).uppercased() + action.dropFirst() + "? "
+            + (name.map { "Type '\($0)' to confirm: " } ?? "[y/N] ")
+        let answer = Terminal.ask(warnings.map { "warning: \(Hints.completed($0))" } + [question])
+        guard name.map({ answer == $0 }) ?? ["y", "yes"].contains(answer?.lowercased()) else {
+            Output.writeError("cancelled; nothing was changed\n")
+            throw .failure
+        }
     }
 
     /// Asks a yes-or-no question, and throws unless the answer is yes.

@@ -60,8 +60,8 @@ package struct OutputValue: Equatable {
         Progress.erase()
         switch format {
         case .table: table()
-        case .json: print(json)
-        case .yaml: print(yaml)
+        case .json: print(DryRunPlan.added(to: self).json)
+        case .yaml: print(DryRunPlan.added(to: self).yaml)
         }
     }
 }

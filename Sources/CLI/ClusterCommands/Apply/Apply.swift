@@ -51,20 +51,15 @@ struct Apply: AsyncParsableCommand {
         try await http.withClient { client in
             if confirmation.dryRun || confirmation.isInteractive {
                 request.dryRun = true
-                let plan = try await client.apply(request)
-                guard !confirmation.dryRun else {
-                    return ChangeReport(plan.changes, isApplied: false).show(output)
+                let preview = try await client.apply(request)
+                let plan = preview.plan ?? LossPlan(applying: preview.changes)
+                let report = ChangeReport(preview.changes, isApplied: false)
+                if !confirmation.dryRun, !plan.isEmpty {
+                    for line in report.lines { Output.note(line) }
                 }
-                if case let count = plan.changes.count(where: \.isDestructive), count > 0 {
-                    for line in ChangeReport(plan.changes, isApplied: false).lines {
-                        Output.note(line)
-                    }
-                    try confirmation.ask(
-                        "Make \(Count.of(count, "destructive change"))? Deleted data cannot be recovered."
-                    )
-                }
+                guard try confirmation.approve(plan) else { return report.show(output) }
                 // Nothing that the user has not seen may be deleted.
-                (request.dryRun, request.planId) = (false, plan.planId)
+                (request.dryRun, request.planId) = (false, preview.planId)
             }
             let result = try await client.apply(request)
             ChangeReport(result.changes, isApplied: true).show(output)

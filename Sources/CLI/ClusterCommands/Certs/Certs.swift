@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 import MartletPKI
 
@@ -100,6 +101,7 @@ struct Certs: ParsableCommand {
         @Flag(help: "Replace existing certificates and keys, to renew them.")
         var force = false
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
 
         func run() throws {
@@ -128,7 +130,18 @@ struct Certs: ParsableCommand {
                     Row("client", user, issued, at: files.add(issued, as: "clients/\(user)"))
                 )
             }
-            try files.write(replacing: force, fix: "to renew the certificate, add --force")
+            let fix = "to renew the certificate, add --force"
+            if !force { try files.requireNew(fix: fix) }
+            let replaced = try files.existingPaths()
+            let plan = LossPlan(
+                "replace \(Count.of(replaced.count, "file"))",
+                effects: replaced.isEmpty ? [] : ["this replaces \(LossPlan.excerpt(of: replaced))"]
+            )
+            if try confirmation.approve(plan) {
+                try files.write(replacing: !replaced.isEmpty, fix: fix)
+            } else {
+                Output.note("dry run: nothing was written")
+            }
             Row.show(rows, with: output)
         }
 

@@ -125,8 +125,16 @@ struct ClusterConfig: AsyncParsableCommand {
                 let before = try await client.clusterSettings()
                 let previous = try changes.map { try before.setting(named: $0.name).value }
                 try await client.changeClusterSettings(changes, isDryRun: true)
-                try confirmation.accept(DataLoss.possible(changingDefaults: changes.map(\.name)))
-                if !dryRun { try await client.changeClusterSettings(changes) }
+                let names = changes.map(\.name)
+                let losses =
+                    DataLoss.possible(changingDefaults: names)
+                    + zip(changes, previous).flatMap {
+                        DataLoss.ofTrash(changing: $0.name, from: $1, to: $0.value)
+                    }
+                let plan = LossPlan("change \(LossPlan.excerpt(of: names))", effects: losses)
+                if try confirmation.approve(plan) {
+                    try await client.changeClusterSettings(changes)
+                }
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in
                     [
                         "name": .text(change.name), "value": text(change.value),
@@ -144,7 +152,7 @@ struct ClusterConfig: AsyncParsableCommand {
                     }
                 }
                 guard !dryRun else { return }
-                warnOfOverridden(changes.map(\.name), in: try await client.clusterSettings())
+                warnOfOverridden(names, in: try await client.clusterSettings())
             }
         }
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletKeyspaceModel
+import MartletResources
 
 struct ClusterDeletion: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -70,13 +71,18 @@ struct ClusterDeletion: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                guard !confirmation.dryRun else {
+                let isApproved = try await confirmation.approve {
+                    LossPlan(
+                        resumingDeletion: try await client.deletionStatus(),
+                        topic: scope.topic
+                    )
+                }
+                guard isApproved else {
                     var status = try await client.deletionStatus()
                     if let topic = scope.topic { status.topics.removeAll { $0.name != topic } }
                     status.show(output)
                     return Output.note("dry run: nothing was resumed")
                 }
-                try confirmation.ask("Delete everything that has expired in \(scope.text)?")
                 try await client.setDeletion(isPaused: false, topic: scope.topic)
                 output.show(
                     ["paused": .flag(false)],

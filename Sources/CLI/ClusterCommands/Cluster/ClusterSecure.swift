@@ -3,6 +3,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 import MartletUserInput
 
 struct ClusterSecure: AsyncParsableCommand {
@@ -16,9 +17,6 @@ struct ClusterSecure: AsyncParsableCommand {
               martlet cluster secure --admin root --user root
             """
     )
-
-    /// How many names a warning lists.
-    private static let namesShownMax = 10
 
     @Option(
         help: ArgumentHelp(
@@ -57,15 +55,7 @@ struct ClusterSecure: AsyncParsableCommand {
                 )
             }
             var state = try await apply(isDryRun: true)
-            if !disable { warn(of: state.usersWithoutAcls) }
-            if !confirmation.dryRun {
-                try confirmation.ask(
-                    disable
-                        ? "Stop requiring authentication, and allow whatever no ACL covers?"
-                        : "Require authentication, and reject all anonymous clients?"
-                )
-                state = try await apply(isDryRun: false)
-            }
+            if try confirmation.approve(plan(state)) { state = try await apply(isDryRun: false) }
             let verb = confirmation.dryRun ? "would be" : "is"
             output.show(
                 state.value.appending([
@@ -97,13 +87,23 @@ struct ClusterSecure: AsyncParsableCommand {
         Output.note("the console is at https://\(address)/\(condition)")
     }
 
-    private func warn(of users: [String]) {
-        guard !users.isEmpty else { return }
-        let names = Excerpt.text(Array(users.prefix(Self.namesShownMax)), of: Int64(users.count))
-        Output.warn(
-            "these users have no ACLs, so all their requests are denied once authentication is "
-                + "required: \(names); see 'martlet acl --help'"
+    private func plan(_ state: DescribeSecurityResponse) -> LossPlan {
+        guard !disable else {
+            return LossPlan(
+                "stop requiring authentication",
+                effects: ["whatever no ACL covers is then allowed"]
+            )
+        }
+        var plan = LossPlan(
+            "require authentication",
+            effects: ["all anonymous clients are then rejected"]
         )
+        guard !state.usersWithoutAcls.isEmpty else { return plan }
+        plan.effects.append(
+            "these users have no ACLs, so all their requests are denied once authentication is "
+                + "required: \(LossPlan.excerpt(of: state.usersWithoutAcls)); see 'martlet acl --help'"
+        )
+        return plan
     }
 
     private func showStatus(_ client: EtcdClient, _ target: EtcdTarget) async throws {

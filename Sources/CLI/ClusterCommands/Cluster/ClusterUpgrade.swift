@@ -3,6 +3,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 struct ClusterUpgrade: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -51,12 +52,11 @@ struct ClusterUpgrade: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient(.cluster) { client, target in
                 let before = try await client.upgradeStatus()
-                if !confirmation.dryRun, before.level < before.newestLevel {
-                    try confirmation.ask(
-                        "Raise the feature level to \(before.newestLevel)? No node can be rolled back afterwards."
-                    )
+                let isApproved = try await confirmation.approve {
+                    let status = try await client.upgradeStatus()
+                    return LossPlan(raisingFeatureLevel: status.level, to: status.newestLevel)
                 }
-                let level = try await client.finalizeUpgrade(isDryRun: confirmation.dryRun)
+                let level = try await client.finalizeUpgrade(isDryRun: !isApproved)
                 let rises = level > before.level
                 if rises, !confirmation.dryRun { try await follow(to: level, target) }
                 let value: OutputValue = [

@@ -1,5 +1,6 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 import NIOSSL
 
@@ -246,8 +247,11 @@ struct Contexts: ParsableCommand {
         func run() throws {
             let store = ContextStore()
             _ = try store.load().context(named: name)
-            if !confirmation.dryRun {
-                try confirmation.ask("Delete context \(name)?")
+            let plan = LossPlan(
+                "delete context \(name)",
+                effects: ["its settings and any secrets imported for it are deleted"]
+            )
+            if try confirmation.approve(plan) {
                 try store.update { list in
                     list.contexts.removeAll { $0.name == name }
                     if list.current == name { list.current = nil }

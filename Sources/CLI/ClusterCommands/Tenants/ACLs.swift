@@ -2,6 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletKeyspaceModel
+import MartletResources
 import MartletUserInput
 
 struct ACLs: AsyncParsableCommand {
@@ -102,8 +103,8 @@ struct ACLs: AsyncParsableCommand {
                             + target.connection.settings.flags
                     )
                 }
-                if !confirmation.dryRun {
-                    try confirm(removed)
+                let plan = LossPlan(removing: removed.acls.map(ACLRule.init), tenant: all.tenant)
+                if try confirmation.approve(plan) {
                     removed = try await client.removeACLs(removed.acls, tenant: all.tenant)
                 }
                 let verb = confirmation.dryRun ? "would remove" : "removed"
@@ -113,13 +114,6 @@ struct ACLs: AsyncParsableCommand {
                         "\(verb) \(Count.of(removed.acls.count, "ACL")) from tenant \(all.tenant)"
                 )
             }
-        }
-
-        private func confirm(_ matches: ACLsResponse) throws(ExitCode) {
-            guard confirmation.isInteractive else { return }
-            let lines = Table.lines([TenantACL.header] + matches.acls.map(\.cells))
-            Output.writeError(lines.map { $0 + "\n" }.joined())
-            try confirmation.ask("Remove these ACLs from tenant \(matches.tenant)?")
         }
     }
 }

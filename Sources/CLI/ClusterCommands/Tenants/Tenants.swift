@@ -2,6 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletKeyspaceModel
+import MartletResources
 import MartletUserInput
 
 struct Tenants: AsyncParsableCommand {
@@ -154,6 +155,7 @@ struct Tenants: AsyncParsableCommand {
         @Flag(help: "Allow all regions.")
         var allRegions = false
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
@@ -173,9 +175,22 @@ struct Tenants: AsyncParsableCommand {
             let admins = try NameList.users(lists.admin, option: "--admin")
             let regions = try NameList.parse(lists.regions, option: "--regions")
             try await etcd.withClient { client, _ in
+                let newAdmins = admins.isEmpty && !noAdmins ? nil : admins
+                let isApproved = try await confirmation.approve {
+                    LossPlan(
+                        updating: try await client.describeTenant(name.text),
+                        admins: newAdmins
+                    )
+                }
+                guard isApproved else {
+                    return output.show(
+                        ["name": .text(name.text)],
+                        message: "would update tenant \(name.text)"
+                    )
+                }
                 let tenant = try await client.updateTenant(
                     name.text,
-                    admins: admins.isEmpty && !noAdmins ? nil : admins,
+                    admins: newAdmins,
                     regions: regions.isEmpty && !allRegions ? nil : regions
                 )
                 output.show(
@@ -204,8 +219,7 @@ struct Tenants: AsyncParsableCommand {
             try await etcd.withClient { client, _ in
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "suspend")
-                if !confirmation.dryRun {
-                    try confirmation.ask("Suspend tenant \(tenant.name) and reject its clients?")
+                if try confirmation.approve(LossPlan(updating: tenant, suspends: true)) {
                     tenant = try await client.setSuspended(true, tenant: name.text)
                 }
                 let verb = confirmation.dryRun ? "would suspend" : "suspended"
@@ -247,10 +261,10 @@ struct Tenants: AsyncParsableCommand {
             try await etcd.withClient { client, _ in
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "delete")
-                if !confirmation.dryRun {
-                    try confirmation.askForName("tenant", tenant.name)
-                    tenant = try await client.deleteTenant(name.text)
+                let isApproved = try await confirmation.approve(typing: tenant.name) {
+                    LossPlan(deleting: try await client.describeTenant(name.text))
                 }
+                if isApproved { tenant = try await client.deleteTenant(name.text) }
                 let verb = confirmation.dryRun ? "would delete" : "deleted"
                 output.show(
                     tenant.value.appending([
@@ -274,11 +288,6 @@ extension TenantSummary {
     fileprivate var cells: [String] {
         [name, state, NameList.text(admins), NameList.text(regions, ifEmpty: "all")]
             + [keyspaceCount, topicCount, partitionCount, userCount, aclCount].map { "\($0)" }
-    }
-
-    fileprivate var contents: String {
-        "\(Count.of(Int(keyspaceCount), "keyspace")), \(Count.of(Int(topicCount), "topic")) and "
-            + Count.of(Int(userCount), "user")
     }
 
     fileprivate var value: OutputValue {

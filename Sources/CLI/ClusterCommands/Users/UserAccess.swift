@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 
 // The subcommands of `martlet user` that use the admin API.
@@ -55,6 +56,7 @@ extension Users {
         @Argument(
             help: "An ID from 'martlet user connections', or the file of a token or certificate."
         ) var value: String
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
@@ -67,7 +69,12 @@ extension Users {
                 case .certificate: try firstCertificate()
                 }
             try await http.withClient { client in
-                let id = try await client.revoke([kind.rawValue: text], tenant: tenant.name).id
+                let credential = [kind.rawValue: text]
+                let plan = try await client.planRevocation(of: credential, tenant: tenant.name)
+                guard try confirmation.approve(plan) else {
+                    return output.show(["revoked": .flag(false)], message: "would \(plan.action)")
+                }
+                let id = try await client.revoke(credential, tenant: tenant.name).id
                 output.show(["id": .text(id), "revoked": .flag(true)], message: "revoked \(id)")
             }
         }
@@ -128,6 +135,7 @@ extension Users {
         @Argument(help: "The group's name.") var name: String
         @Argument(help: "All its members.") var members: [String] = []
         @Flag(help: "Remove all members, which deletes the group.") var empty = false
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
@@ -137,12 +145,20 @@ extension Users {
                 throw ValidationError("Give either members or --empty.")
             }
             let members = try NameList.users(members, option: "<members>")
-            try await http.withClient {
-                try await $0.setUserGroup(name, members: members, tenant: tenant.name)
+            try await http.withClient { client in
+                let isApproved = try await confirmation.approve {
+                    let old = try await client.userGroups(tenant: tenant.name).first {
+                        $0.name == name
+                    }
+                    return LossPlan(settingGroup: name, from: old?.members ?? [], to: members)
+                }
+                guard isApproved else { return }
+                try await client.setUserGroup(name, members: members, tenant: tenant.name)
             }
             output.show(
                 ["name": .text(name), "members": .texts(members)],
-                message: "group \(name) has \(Count.of(members.count, "member"))"
+                message: "group \(name) \(confirmation.dryRun ? "would have" : "has") "
+                    + Count.of(members.count, "member")
             )
         }
     }

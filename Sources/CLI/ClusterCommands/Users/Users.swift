@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 import ArgumentParser
 import MartletBytes
@@ -97,10 +98,8 @@ struct Users: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                if confirmation.dryRun {
-                    try await requireUser(client)
-                } else {
-                    try confirmation.ask("Delete user \(name) and close its connections?")
+                if confirmation.dryRun { try await requireUser(client) }
+                if try confirmation.approve(LossPlan(deletingUser: name)) {
                     try await client.deleteUser(name)
                 }
                 output.show(

@@ -216,12 +216,11 @@ struct CacheCommand: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
-            if !confirmation.dryRun {
-                try confirmation.ask(
-                    "Drop all cached keys, and the stored keys of clearable prefixes?"
-                )
-                let request = ServiceRequest("cache.flush", .delete, ["cache", "keys"])
-                _ = try await http.withServices { try await $0.send(request) }
+            let request = ServiceRequest("cache.flush", .delete, ["cache", "keys"])
+            try await http.withServices { client in
+                if try await confirmation.approve(request, with: client) {
+                    try await client.send(request)
+                }
             }
             output.show(
                 ["dry_run": .flag(confirmation.dryRun)],

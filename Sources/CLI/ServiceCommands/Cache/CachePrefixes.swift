@@ -99,6 +99,7 @@ struct CachePrefixes: AsyncParsableCommand {
         )
         var clearable = false
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
@@ -115,17 +116,12 @@ struct CachePrefixes: AsyncParsableCommand {
 
         func run() async throws {
             let method: ServiceRequest.Method = mode == .volatile ? .delete : .put
-            let request = ServiceRequest(
+            var request = ServiceRequest(
                 "cache.prefix",
                 method,
                 ["cache", "prefix"],
                 query: ["prefix": prefix]
             )
-            guard mode != .volatile else {
-                _ = try await http.withServices { try await $0.send(request) }
-                let result: OutputValue = ["prefix": .text(prefix), "mode": .text(mode.rawValue)]
-                return output.show(result, message: "prefix \(prefix) is volatile")
-            }
             let wanted = Rule(
                 mode: mode.rawValue,
                 keyspace: keyspace ?? "default",
@@ -133,7 +129,18 @@ struct CachePrefixes: AsyncParsableCommand {
                 compact: compact ? true : nil,
                 clearable: clearable ? true : nil
             )
-            let rule: Rule = try await http.withServices { try await $0.call(request.with(wanted)) }
+            if mode != .volatile { request = try request.with(wanted) }
+            let stored: Rule? = try await http.withServices { client in
+                guard try await confirmation.approve(request, with: client) else { return nil }
+                guard mode == .volatile else { return try await client.call(request) as Rule }
+                try await client.send(request)
+                return nil
+            }
+            guard let rule = stored else {
+                let result: OutputValue = ["prefix": .text(prefix), "mode": .text(mode.rawValue)]
+                let verb = confirmation.dryRun ? "would be" : "is"
+                return output.show(result, message: "prefix \(prefix) \(verb) \(mode.rawValue)")
+            }
             output.show(
                 rule.output,
                 message: "prefix \(prefix) is \(rule.mode) to keyspace \(rule.keyspace)"

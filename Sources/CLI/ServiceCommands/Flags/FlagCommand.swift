@@ -136,11 +136,9 @@ struct FlagCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await http.withServices { client in
-                if confirmation.dryRun {
-                    _ = try await client.flags.history(of: name)
-                } else {
-                    try confirmation.askForName("flag set", name)
-                    try await client.flags.delete(name, ifVersion: ifVersion)
+                let request = try client.flags.deletion(of: name, ifVersion: ifVersion)
+                if try await confirmation.approve(request, with: client, typing: name) {
+                    try await client.send(request)
                 }
             }
             output.show(

@@ -79,9 +79,14 @@ struct ServicePolicyCommand: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
-            if !confirmation.dryRun {
-                try confirmation.ask("Delete the policy of service \(service)?")
-                try await http.withServices { try await $0.discovery.deletePolicy(of: service) }
+            let request = ServiceRequest(
+                "discovery.policy",
+                .delete,
+                ["services", service, "policy"]
+            )
+            try await http.withServices { client in
+                guard try await confirmation.approve(request, with: client) else { return }
+                try await client.discovery.deletePolicy(of: service)
             }
             output.show(
                 ["service": .text(service), "deleted": .flag(!confirmation.dryRun)],

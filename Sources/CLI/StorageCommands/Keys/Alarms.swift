@@ -4,6 +4,7 @@ import MartletClientCore
 import MartletController
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 struct Alarms: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -79,8 +80,12 @@ struct Alarms: AsyncParsableCommand {
                 let name = target.keyspace ?? KeyspaceName.ofDefault
                 let alarms = try await clearable(in: name, client)
                 let subject = "\(alarms.names.joined(separator: " and ")) of keyspace \(name)"
-                let clears = !alarms.isEmpty && !confirmation.dryRun
-                if clears { try confirmation.ask("Clear \(subject)?") }
+                let plan = LossPlan(
+                    "clear \(subject)",
+                    effects: alarms.isEmpty
+                        ? [] : ["the keyspace accepts writes again; this repairs nothing"]
+                )
+                let clears = try confirmation.approve(plan) && !alarms.isEmpty
                 // Each member raises an alarm of its own.
                 for raised in alarms where clears {
                     let request = AlarmRequest(

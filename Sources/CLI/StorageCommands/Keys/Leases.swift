@@ -4,6 +4,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 import MartletUserInput
 
 struct Leases: AsyncParsableCommand {
@@ -115,11 +116,10 @@ struct Leases: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, target in
                 let lease = try await selection.lease(client, target)
-                let subject =
-                    "lease \(lease.id) with its "
-                    + (lease.keys.map { Count.of($0.count, "key") } ?? "keys")
-                if !confirmation.dryRun {
-                    try confirmation.ask("Delete \(subject)?")
+                let isApproved = try await confirmation.approve {
+                    try await selection.lease(client, target).revocation
+                }
+                if isApproved {
                     let _: LeaseRevokeResponse = try await client.call(
                         .leaseRevoke,
                         LeaseRevokeRequest(id: selection.id)
@@ -129,7 +129,7 @@ struct Leases: AsyncParsableCommand {
                     lease.value.appending([
                         .init(name: "revoked", value: .flag(!confirmation.dryRun))
                     ]),
-                    message: "\(confirmation.dryRun ? "would revoke" : "revoked") \(subject)"
+                    message: "\(confirmation.dryRun ? "would revoke" : "revoked") \(lease.subject)"
                 )
             }
         }
@@ -145,6 +145,21 @@ private struct LeaseRow {
 
     /// Nil if the caller may not read all of them.
     let keys: [ByteSlice]?
+
+    var subject: String {
+        "lease \(id) with its " + (keys.map { Count.of($0.count, "key") } ?? "keys")
+    }
+
+    var revocation: LossPlan {
+        var plan = LossPlan(
+            "revoke \(subject)",
+            effects: ["its holder loses the lease and its locks"]
+        )
+        if let names = keys?.map({ TerminalText.escape(bytes: $0.array) }), !names.isEmpty {
+            plan.effects.append("this deletes \(LossPlan.excerpt(of: names))")
+        }
+        return plan
+    }
 
     var cells: [String] {
         [id, "\(grantedSeconds)s", "\(remainingSeconds)s", keys?.count.description ?? "-"]

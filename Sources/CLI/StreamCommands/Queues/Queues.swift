@@ -2,6 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletKafkaWire
+import MartletResources
 import MartletUserInput
 
 struct Queues: AsyncParsableCommand {
@@ -160,22 +161,22 @@ struct Queues: AsyncParsableCommand {
             try await Queues.withAdmin(kafka) { admin, client in
                 let group = try await admin.find(name)
                 try Queues.requireEmpty(name, group)
-                let wanted = try await to.offsets(in: topic, partitions: partition, of: client)
-                    .sorted { $0.key < $1.key }
-                if !confirmation.dryRun {
-                    let partitions = Count.of(wanted.count, "partition")
-                    try confirmation.ask("Reset queue \(name) in \(partitions) of \(topic)?")
-                    let offsets = wanted.map {
-                        CommittedOffset(topic: topic, partition: $0.key, offset: $0.value)
-                    }
-                    try await admin.reset(name, to: offsets)
+                let reset = try await OffsetReset(
+                    of: "queue \(name)",
+                    in: topic,
+                    partitions: partition,
+                    from: group?.startOffsets(in: topic) ?? [:],
+                    to: to,
+                    client
+                )
+                if try confirmation.approve(reset.plan) {
+                    try await admin.reset(name, to: reset.offsets(client))
                 }
-                let before = group?.startOffsets(in: topic) ?? [:]
                 ResetReport(
                     owner: ("queue", name),
                     topic: topic,
                     isDryRun: confirmation.dryRun,
-                    rows: wanted.map { ($0.key, before[$0.key], $0.value) }
+                    rows: reset.moves
                 ).show(as: output.format)
             }
         }
@@ -198,13 +199,15 @@ struct Queues: AsyncParsableCommand {
 
         func run() async throws {
             try await Queues.withAdmin(kafka) { admin, _ in
-                try Queues.requireEmpty(name, try await admin.describe(name))
+                let isApproved = try await confirmation.approve(typing: topic == nil ? name : nil) {
+                    let queue = try await admin.describe(name)
+                    try Queues.requireEmpty(name, queue)
+                    return LossPlan(deletingQueue: name, queue, topic: topic)
+                }
                 let subject = (topic.map { "the progress in \($0) of " } ?? "") + "queue \(name)"
-                if let topic, !confirmation.dryRun {
-                    try confirmation.ask("Delete \(subject)?")
+                if let topic, isApproved {
                     try await admin.deleteProgress(of: name, in: topic)
-                } else if !confirmation.dryRun {
-                    try confirmation.askForName("queue", name)
+                } else if isApproved {
                     try await admin.delete(name)
                 }
                 output.show(

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
+import MartletResources
 import MartletUserInput
 
 struct SchemaCommand: AsyncParsableCommand {
@@ -225,12 +226,9 @@ struct SchemaCommand: AsyncParsableCommand {
         }
 
         func run() async throws {
-            let name = subject + (at.map { " version \($0)" } ?? "")
             let numbers: [Int32] = try await http.withServices { client in
-                guard !confirmation.dryRun else { return try await affected(client.schemas) }
-                if permanent {
-                    try confirmation.ask("Records of \(name) can then never be decoded. Delete it?")
-                }
+                let isApproved = try await confirmation.approve { try await plan(client.schemas) }
+                guard isApproved else { return try await affected(client.schemas) }
                 return try await client.schemas.delete(subject, version: at, permanently: permanent)
             }
             let verb = confirmation.dryRun ? "would delete" : "deleted"
@@ -242,6 +240,20 @@ struct SchemaCommand: AsyncParsableCommand {
                 message: "\(verb) \(Count.of(numbers.count, "version")) of \(subject)"
                     + (permanent ? " permanently" : "")
             )
+        }
+
+        /// A soft deletion discards nothing.
+        private func plan(_ schemas: SchemaRegistryClient) async throws -> LossPlan {
+            var plan = LossPlan(
+                "delete " + (at.map { "version \($0) of " } ?? "") + "subject \(subject)"
+            )
+            guard permanent else { return plan }
+            let count = at == nil ? try await affected(schemas).count : 1
+            plan.effects = [
+                "this permanently deletes \(Count.of(count, "version")), whose records can then be "
+                    + "decoded only if another subject has the same schema"
+            ]
+            return plan
         }
 
         private func affected(_ schemas: SchemaRegistryClient) async throws -> [Int32] {

@@ -112,6 +112,9 @@ struct Consume: AsyncParsableCommand {
         until stop: StopRequest
     ) async throws {
         let starts = try await from.offsets(in: topic, partitions: partition, of: client)
+        if case .offset(let offset) = from, starts.values.allSatisfy({ $0 < offset }) {
+            Output.warn("offset \(offset) is past the end; write a time as 15m or in RFC 3339")
+        }
         let wanted = partition.isEmpty ? nil : partition
         let end = uncommitted ? OffsetQuery.end : .committedEnd
         let ends = follow ? [:] : try await client.offsets(of: end, in: topic, partitions: wanted)

@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 import ArgumentParser
 import MartletBytes
@@ -77,9 +78,13 @@ struct ConsumerGroups: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                guard !confirmation.dryRun else {
+                var offsets: [CommittedOffset] = []
+                let isApproved = try await confirmation.approve(typing: name) {
                     try await ConsumerGroups.requireEmpty(name, client, mustExist: true)
-                    let offsets = try await client.committedOffsets(of: name)
+                    offsets = try await client.committedOffsets(of: name)
+                    return LossPlan(deletingGroup: name, offsets: offsets)
+                }
+                guard isApproved else {
                     let value: OutputValue = [
                         "name": .text(name), "deleted": .flag(false),
                         "partitions": .number(Int64(offsets.count)),
@@ -89,7 +94,6 @@ struct ConsumerGroups: AsyncParsableCommand {
                         Output.message("would delete group \(name): offsets of \(partitions)")
                     }
                 }
-                try confirmation.askForName("group", name)
                 try await client.deleteGroup(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
                 value.show(as: output.format) { Output.message("deleted group \(name)") }
@@ -128,27 +132,24 @@ struct ConsumerGroups: AsyncParsableCommand {
         func run() async throws {
             try await kafka.withClient { client in
                 try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
-                let present = try await client.committedOffsets(of: name)
-                    .filter { $0.topic == topic }
-                let wanted = try await to.offsets(
+                let reset = try await OffsetReset(
+                    of: "group \(name)",
                     in: topic,
                     partitions: partition,
-                    of: client
-                ).sorted { $0.key < $1.key }
-                if !dryRun {
-                    let partitions = Count.of(wanted.count, "partition")
-                    try confirmation.ask("Reset group \(name) in \(partitions) of \(topic)?")
-                    let offsets = wanted.map {
-                        CommittedOffset(topic: topic, partition: $0.key, offset: $0.value)
-                    }
-                    try await client.commit(offsets, of: name)
+                    from: client.committedOffsets(of: name, in: topic),
+                    to: to,
+                    client
+                )
+                if try confirmation.approve(reset.plan) {
+                    try await client.commit(reset.offsets(client), of: name)
                 }
-                let rows = wanted.map { partition, offset in
-                    let before = present.first { $0.partition == partition }?.offset
-                    return (partition, before, offset)
-                }
-                ResetReport(owner: ("group", name), topic: topic, isDryRun: dryRun, rows: rows)
-                    .show(as: output.format)
+                ResetReport(
+                    owner: ("group", name),
+                    topic: topic,
+                    isDryRun: dryRun,
+                    rows: reset.moves
+                )
+                .show(as: output.format)
             }
         }
     }

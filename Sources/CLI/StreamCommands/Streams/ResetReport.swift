@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletResources
 
 /// The offsets of a consumer group or a queue before and after a reset.
 struct ResetReport {
@@ -6,7 +7,7 @@ struct ResetReport {
     let owner: (kind: String, name: String)
     let topic: String
     let isDryRun: Bool
-    let rows: [(partition: Int32, before: Int64?, offset: Int64)]
+    let rows: [OffsetReset.Move]
 
     func show(as format: OutputFormat) {
         let partitions: [OutputValue] = rows.map { row in

@@ -3,6 +3,7 @@ import FoundationEssentials
 import MartletCLISupport
 import MartletClientCore
 import MartletKafkaWire
+import MartletResources
 import MartletUserInput
 
 extension Topics {
@@ -53,8 +54,8 @@ extension Topics {
                 let cuts = try await plan(client)
                 let count = cuts.map(\.records).saturatingSum
                 let records = "\(Count.of(Int(count), "record")) of topic \(name)"
-                if !confirmation.dryRun, count > 0 {
-                    try confirmation.ask("Permanently delete \(records)?")
+                let losses = count > 0 ? ["this permanently deletes \(records)"] : []
+                if try confirmation.approve(LossPlan("trim topic \(name)", effects: losses)) {
                     try await apply(cuts.filter { $0.records > 0 }, to: topic.topicID, client)
                 }
                 let value: OutputValue = [

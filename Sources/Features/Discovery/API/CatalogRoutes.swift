@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletController
+internal import MartletResources
 internal import MartletServiceModel
 internal import MartletSessions
 internal import MartletSystemKeyspaces
@@ -37,7 +38,7 @@ struct CatalogRoutes: APIRoutes {
                 )
             }
             table.add(.put, Self.policy, query: ["if_revision"], setPolicy)
-            table.add(.delete, Self.policy, deletePolicy)
+            table.add(.delete, Self.policy, query: Consent.parameters, deletePolicy)
             table.add(.get, "prometheus/targets", query: ["service"], for: .applications, targets)
         }
     }
@@ -134,6 +135,17 @@ struct CatalogRoutes: APIRoutes {
 
     private func deletePolicy(_ request: APIRequest, _ caller: Caller) async throws -> Response {
         let store = try store(.alter, request, caller)
+        if try Consent(request).isDryRun {
+            let service = try await catalogs.current(for: caller).view.services[store.service]
+            guard let revision = service?.policyRevision, revision != 0 else {
+                throw APIError(.notFound, "service \(store.service) has no policy")
+            }
+            let effect =
+                "revision \(revision) gives way to the defaults: no DNS, routes or mutual TLS"
+            return try .plan(
+                LossPlan("delete the policy of service \(store.service)", effects: [effect])
+            )
+        }
         try await store.deletePolicy()
         caller.audit("DeleteServicePolicy", "service \(store.service)", .succeeded)
         return .done

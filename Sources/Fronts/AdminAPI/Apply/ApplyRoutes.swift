@@ -31,13 +31,14 @@ enum ApplyRoutes {
             }
             let changes = plans.flatMap(\.changes).map(\.change)
             let digest = HashAlgorithm.sha256.digest(of: ByteSlice(Array(try JSON.encode(changes))))
-            let response = ApplyResponse(changes: changes, planId: Cursor.text(of: digest[0..<12]))
+            var response = ApplyResponse(changes: changes, planId: Cursor.text(of: digest[0..<12]))
             guard body.planId == nil || body.planId == response.planId else {
                 throw APIError(
                     .conflict,
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
+            response.plan = LossPlan(applying: changes)
             if body.dryRun != true { try await apply(plans, count: changes.count) }
             return try .json(response)
         }

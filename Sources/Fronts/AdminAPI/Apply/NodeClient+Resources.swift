@@ -52,15 +52,7 @@ extension NodeClient {
 
     /// Replaces the lists that are not nil.
     func updateTenant(_ name: String, admins: [String]?, regions: [String]?) async throws {
-        try await perform(
-            UpdateTenantRequest(
-                name: name,
-                admins: admins ?? [],
-                regions: regions ?? [],
-                setAdmins: admins != nil,
-                setRegions: regions != nil
-            )
-        )
+        try await perform(UpdateTenantRequest(name, admins: admins, regions: regions))
     }
 
     func update(_ keyspace: KeyspaceResource, named name: String) async throws {
@@ -87,5 +79,18 @@ extension Caller {
             SetUserRequest(name: name, password: ByteSlice(password), isNew: isNew)
         }
         try await client.perform(request)
+    }
+}
+
+extension UpdateTenantRequest {
+    /// Nil keeps a list.
+    init(_ name: String, admins: [String]?, regions: [String]?) {
+        self.init(
+            name: name,
+            admins: admins ?? [],
+            regions: regions ?? [],
+            setAdmins: admins != nil,
+            setRegions: regions != nil
+        )
     }
 }

@@ -43,19 +43,27 @@ enum AccessRoutes {
             let (acls, page) = paging.select(all.map(ACLRule.init), by: \.description)
             return try .json(page.with(acls))
         }
-        table.add(.patch, "acls", query: ["tenant"]) { request, caller in
+        table.add(.patch, "acls", query: ["tenant"] + Consent.parameters) { request, caller in
             let (update, tenant) = try await (request.body(ACLUpdate.self), request.tenant)
             let (added, removed) = (update.add ?? [], update.remove ?? [])
             // The cluster validates new ACLs, and a stored one can be removed whatever its user is.
             for acl in added + removed { try acl.validateResource() }
+            let addition = AddACLsRequest(tenant: tenant, acls: added.map(\.message))
+            let removal = RemoveACLsRequest(tenant: tenant, acls: removed.map(\.message))
+            if try Consent(request).isDryRun {
+                if !added.isEmpty { try await caller.client.perform(DryRun(addition)) }
+                try await caller.client.perform(DryRun(removal))
+                let stored = try await caller.client.perform(ListACLsRequest(tenant: tenant))
+                let named = Set(removed.map(\.normalized))
+                let found = stored.acls.map(ACLRule.init).filter(named.contains)
+                return try .plan(LossPlan(removing: found, tenant: stored.tenant))
+            }
             var counts = ["added": 0, "removed": 0]
             if !added.isEmpty {
-                let operation = AddACLsRequest(tenant: tenant, acls: added.map(\.message))
-                counts["added"] = try await caller.client.perform(operation).acls.count
+                counts["added"] = try await caller.client.perform(addition).acls.count
             }
             if !removed.isEmpty {
-                let operation = RemoveACLsRequest(tenant: tenant, acls: removed.map(\.message))
-                counts["removed"] = try await caller.client.perform(operation).acls.count
+                counts["removed"] = try await caller.client.perform(removal).acls.count
             }
             return try .json(counts)
         }
@@ -84,8 +92,21 @@ enum AccessRoutes {
             )
             return .done
         }
-        table.add(.delete, "users/{name}") { request, caller in
-            try await caller.client.perform(DeleteUserRequest(name: request.path()))
+        table.add(.delete, "users/{name}", query: Consent.parameters) { request, caller in
+            let deletion = DeleteUserRequest(name: try request.path())
+            if try Consent(request).isDryRun {
+                try await caller.client.perform(DryRun(deletion))
+                let names = try await caller.client.perform(ListUsersRequest()).map(\.name)
+                guard
+                    names.contains(where: {
+                        [$0, "\(caller.tenantName)/\($0)"].contains(deletion.name)
+                    })
+                else {
+                    throw APIError(.notFound, "there is no user '\(deletion.name)'")
+                }
+                return try .plan(LossPlan(deletingUser: deletion.name))
+            }
+            try await caller.client.perform(deletion)
             return .done
         }
     }

@@ -8,6 +8,7 @@ internal import MartletDoctor
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletResources
 internal import MartletSessions
 
 /// The state of the members and groups, and the moves between them.
@@ -28,10 +29,15 @@ enum ClusterRoutes {
             try .json(DeletionView(await caller.client.perform(DescribeDeletionRequest()).response))
         }
         for (action, isPaused) in [("pause", true), ("resume", false)] {
-            table.add(.post, "cluster/deletion/\(action)") { request, caller in
+            let query = isPaused ? [] : Consent.parameters
+            table.add(.post, "cluster/deletion/\(action)", query: query) { request, caller in
                 let topic = try await request.body(DeletionScope.self).topic
                 guard topic != "" else {
                     throw APIError(.invalidRequest, "the topic's name is empty")
+                }
+                if try Consent(request).isDryRun {
+                    let status = try await caller.client.perform(DescribeDeletionRequest()).response
+                    return try .plan(LossPlan(resumingDeletion: status, topic: topic))
                 }
                 try await caller.client.withEtcd {
                     try await $0.setDeletion(isPaused: isPaused, topic: topic)

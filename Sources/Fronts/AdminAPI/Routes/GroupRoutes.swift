@@ -3,6 +3,7 @@ internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletController
 internal import MartletKafkaWire
 internal import MartletNodeClient
 internal import MartletResources
@@ -20,8 +21,9 @@ enum GroupRoutes {
         let to: Target
         let value: Int64?
         let dryRun: Bool?
+        let accept: [String]?
 
-        func position() throws(APIError) -> RecordPosition {
+        private func position() throws(APIError) -> RecordPosition {
             guard partitions != [] else {
                 throw APIError(.invalidRequest, "partitions must not be empty")
             }
@@ -40,13 +42,45 @@ enum GroupRoutes {
                 )
             }
         }
+
+        /// Plans the reset of `owner`, and passes the offsets to `commit` if the plan is approved.
+        func perform(
+            for owner: String,
+            from current: [Int32: Int64],
+            _ client: KafkaClient,
+            commit: ([CommittedOffset]) async throws -> Void
+        ) async throws -> Moved {
+            let reset = try await OffsetReset(
+                of: owner,
+                in: topic,
+                partitions: partitions ?? [],
+                from: current,
+                to: position(),
+                client
+            )
+            var plan = reset.plan
+            if try Consent(dryRun: dryRun, accept: accept).approve(&plan) {
+                try await commit(reset.offsets(client))
+            }
+            let rows = reset.moves.map {
+                Moved.Row(partition: $0.partition, before: $0.before, offset: $0.offset)
+            }
+            return Moved(partitions: rows, plan: plan)
+        }
     }
 
     struct Moved: Encodable {
-        let partition: Int32
-        let before: Int64?
-        let offset: Int64
+        struct Row: Encodable {
+            let partition: Int32
+            let before: Int64?
+            let offset: Int64
+        }
+
+        let partitions: [Row]
+        let plan: LossPlan
     }
+
+    private typealias Details = (DescribedGroup, [GroupProgress])
 
     static func add(to table: inout RouteTable) {
         table.add(.get, "groups", query: PageRequest.parameters + ["topic"]) { request, caller in
@@ -64,8 +98,10 @@ enum GroupRoutes {
                 return try .json(GroupView(name, group, await client.addEnds(to: [rows])[0]))
             }
         }
-        table.add(.delete, "groups/{name}") { request, caller in
-            try await caller.client.withKafka { try await $0.deleteGroup(request.exactName()) }
+        table.add(.delete, "groups/{name}", query: Consent.parameters) { request, caller in
+            let name = try request.exactName()
+            if try Consent(request).isDryRun { return try .plan(await deletion(of: name, caller)) }
+            try await caller.client.withKafka { try await $0.deleteGroup(name) }
             return .done
         }
         table.add(.post, "groups/{name}/offsets") { request, caller in
@@ -76,33 +112,63 @@ enum GroupRoutes {
             if body.dryRun != true {
                 caller.audit("ResetOffsets", "group \(name), topic \(body.topic)", .succeeded)
             }
-            return try .json(["partitions": moved])
+            return try .json(moved)
+        }
+    }
+
+    /// Members keep their own positions, and would overwrite or recreate the offsets.
+    static func requireEmpty(_ name: String, _ members: [DescribedGroup.Member]) throws(APIError) {
+        guard !members.isEmpty else { return }
+        throw APIError(.conflict, "group '\(name)' has members: stop its consumers first")
+    }
+
+    private static func deletion(of name: String, _ caller: Caller) async throws -> LossPlan {
+        try caller.require(.delete, .group(ByteSlice(name)), as: "group \(name)")
+        return try await caller.client.withKafka { client in
+            guard let group = try await client.group(name) else {
+                throw APIError(.notFound, "there is no group '\(name)'")
+            }
+            try requireEmpty(name, group.members)
+            return LossPlan(
+                deletingGroup: name,
+                offsets: try await client.committedOffsets(of: name)
+            )
         }
     }
 
     private static func describe(
         _ name: String,
         _ client: KafkaClient
-    ) async throws -> (DescribedGroup, [GroupProgress])? {
+    ) async throws -> Details? {
         guard let group = try await client.group(name) else { return nil }
         return (group, GroupProgress.rows(of: group, try await client.committedOffsets(of: name)))
     }
 
-    /// Describes groups concurrently, and omits those whose coordinator does not answer.
+    /// Describes groups concurrently; `unknown` has those whose coordinator does not answer.
     private static func describe(
         _ names: [String],
         _ client: KafkaClient
-    ) async -> [ByteSlice: (DescribedGroup, [GroupProgress])] {
-        var found: [ByteSlice: (DescribedGroup, [GroupProgress])] = [:]
+    ) async -> (found: [ByteSlice: Details], unknown: Set<ByteSlice>) {
+        var found: [ByteSlice: Details] = [:]
+        var unknown: Set<ByteSlice> = []
         for first in stride(from: 0, to: names.count, by: APILimits.pageSizeMax) {
-            await withTaskGroup(of: (String, (DescribedGroup, [GroupProgress])?).self) { tasks in
+            await withTaskGroup(of: (String, Details?, isKnown: Bool).self) { tasks in
                 for name in names[first...].prefix(APILimits.pageSizeMax) {
-                    tasks.addTask { (name, try? await describe(name, client)) }
+                    tasks.addTask {
+                        do {
+                            return (name, try await describe(name, client), true)
+                        } catch {
+                            return (name, nil, APIError(error).code == .forbidden)
+                        }
+                    }
                 }
-                for await (name, group) in tasks { found[ByteSlice(name)] = group }
+                for await (name, group, isKnown) in tasks {
+                    found[ByteSlice(name)] = group
+                    if !isKnown { unknown.insert(ByteSlice(name)) }
+                }
             }
         }
-        return found
+        return (found, unknown)
     }
 
     private static func list(
@@ -112,13 +178,15 @@ enum GroupRoutes {
     ) async throws -> Page<GroupRow> {
         var all = try await client.groups()
         if let topic {
-            let described = await describe(all.map(\.groupID.text), client)
+            let (described, unknown) = await describe(all.map(\.groupID.text), client)
+            // A group that cannot be described may read the topic.
             all = all.filter {
-                described[$0.groupID]?.1.contains { $0.topic == topic } == true
+                unknown.contains($0.groupID)
+                    || described[$0.groupID]?.1.contains { $0.topic == topic } == true
             }
         }
         let (groups, page) = paging.select(all) { $0.groupID.text }
-        let described = await describe(groups.map(\.groupID.text), client)
+        let described = await describe(groups.map(\.groupID.text), client).found
         let progress = try await client.addEnds(
             to: groups.map { described[$0.groupID]?.1 ?? [] }
         )
@@ -143,27 +211,12 @@ enum GroupRoutes {
         _ name: String,
         _ reset: Reset,
         _ client: KafkaClient
-    ) async throws -> [Moved] {
-        let position = try reset.position()
-        // Members keep their own positions, and would overwrite the offsets.
-        if reset.dryRun != true, try await client.group(name)?.members.isEmpty == false {
-            throw APIError(.conflict, "group '\(name)' has members: stop its consumers first")
+    ) async throws -> Moved {
+        if reset.dryRun != true { try requireEmpty(name, await client.group(name)?.members ?? []) }
+        let current = try await client.committedOffsets(of: name, in: reset.topic)
+        return try await reset.perform(for: "group \(name)", from: current, client) {
+            try await client.commit($0, of: name)
         }
-        let present = try await client.committedOffsets(of: name).filter { $0.topic == reset.topic }
-        let before = Dictionary(present.map { ($0.partition, $0.offset) }) { first, _ in first }
-        let wanted = try await position.offsets(
-            in: reset.topic,
-            partitions: reset.partitions ?? [],
-            of: client
-        )
-        .sorted { $0.key < $1.key }
-        if reset.dryRun != true {
-            let offsets = wanted.map {
-                CommittedOffset(topic: reset.topic, partition: $0.key, offset: $0.value)
-            }
-            try await client.commit(offsets, of: name)
-        }
-        return wanted.map { Moved(partition: $0.key, before: before[$0.key], offset: $0.value) }
     }
 }
 

@@ -9,6 +9,7 @@ internal import MartletController
 internal import MartletHTTPFront
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletResources
 internal import MartletSessions
 internal import MartletSessionsNIO
 internal import NIOSSL
@@ -53,6 +54,7 @@ struct LoginRoutes: Sendable {
 
     func add(to table: inout RouteTable) {
         let paged = PageRequest.parameters + ["tenant"]
+        let planned = Consent.parameters + ["tenant"]
         table.add(.get, "connections", query: ["tenant", "user", "keyspace"]) {
             try .json(await connections($0, $1, closes: false))
         }
@@ -68,10 +70,14 @@ struct LoginRoutes: Sendable {
             )
             return try .json(page.with(rows))
         }
-        table.add(.post, "revocations", query: ["tenant"]) { request, caller in
+        table.add(.post, "revocations", query: planned) { request, caller in
             let tenant = try await describe("RevokeCredential", request, caller).tenant
             let body = try await request.body(NewRevocation.self, bytesMax: Self.credentialBytesMax)
             let id = try await credential(body, in: tenant, caller.refreshed().metadata)
+            if try Consent(request).isDryRun {
+                let effect = "tenant \(tenant.name) permanently rejects this credential"
+                return try .plan(LossPlan("revoke \(id)", effects: [effect]))
+            }
             let revocation = Revocation(id, at: Date().milliseconds)
             try await caller.client.perform(RevokeCredential(revocation, tenant: tenant.name))
             return try .json(RevocationRow(revocation))
@@ -85,11 +91,16 @@ struct LoginRoutes: Sendable {
                 )
             )
         }
-        table.add(.put, "user-groups/{name}", query: ["tenant"]) { request, caller in
-            let members = try await request.body(Members.self).members
-            try await caller.client.perform(
-                SetUserGroup(request.path(), members: members, tenant: tenant(of: request))
-            )
+        table.add(.put, "user-groups/{name}", query: planned) { request, caller in
+            let (name, members) = try await (request.path(), request.body(Members.self).members)
+            let change = SetUserGroup(name, members: members, tenant: try tenant(of: request))
+            if try Consent(request).isDryRun {
+                try await caller.client.perform(DryRun(change))
+                let groups = try await describe(change.action, request, caller).tenant.access.groups
+                let old = groups.first { $0.name.text == name }?.members.map(\.text) ?? []
+                return try .plan(LossPlan(settingGroup: name, from: old, to: members))
+            }
+            try await caller.client.perform(change)
             return .done
         }
     }

@@ -1,8 +1,11 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletBytes
 internal import MartletClientCore
+internal import MartletController
 internal import MartletNodeClient
+internal import MartletResources
 
 /// Share groups, their lag, start offsets and settings.
 enum QueueRoutes {
@@ -38,16 +41,23 @@ enum QueueRoutes {
                 try .json(QueueView(name, await ShareGroupAdmin($0).describe(name)))
             }
         }
-        table.add(.delete, "queues/{name}") { request, caller in
-            try await caller.client.withKafka {
-                try await ShareGroupAdmin($0).delete(request.exactName())
+        table.add(.delete, "queues/{name}", query: Consent.parameters) { request, caller in
+            let name = try request.exactName()
+            if try Consent(request).isDryRun {
+                try caller.require(.delete, .group(ByteSlice(name)), as: "group \(name)")
+                let queue = try await caller.client.withKafka {
+                    try await ShareGroupAdmin($0).describe(name)
+                }
+                try GroupRoutes.requireEmpty(name, queue.members)
+                return try .plan(LossPlan(deletingQueue: name, queue))
             }
+            try await caller.client.withKafka { try await ShareGroupAdmin($0).delete(name) }
             return .done
         }
         table.add(.post, "queues/{name}/offsets") { request, caller in
             let (name, body) = try await (request.exactName(), request.body(GroupRoutes.Reset.self))
             let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
-            return try .json(["partitions": moved])
+            return try .json(moved)
         }
         addSettings(to: &table)
     }
@@ -101,24 +111,12 @@ enum QueueRoutes {
         _ name: String,
         _ reset: GroupRoutes.Reset,
         _ client: KafkaClient
-    ) async throws -> [GroupRoutes.Moved] {
-        let position = try reset.position()
+    ) async throws -> GroupRoutes.Moved {
         let admin = ShareGroupAdmin(client)
-        let group = try await admin.find(name)
-        let wanted = try await position.offsets(
-            in: reset.topic,
-            partitions: reset.partitions ?? [],
-            of: client
-        )
-        .sorted { $0.key < $1.key }
-        if reset.dryRun != true {
-            let offsets = wanted.map {
-                CommittedOffset(topic: reset.topic, partition: $0.key, offset: $0.value)
-            }
-            try await admin.reset(name, to: offsets)
+        let current = try await admin.find(name)?.startOffsets(in: reset.topic) ?? [:]
+        return try await reset.perform(for: "queue \(name)", from: current, client) {
+            try await admin.reset(name, to: $0)
         }
-        let before = group?.startOffsets(in: reset.topic) ?? [:]
-        return wanted.map { .init(partition: $0.key, before: before[$0.key], offset: $0.value) }
     }
 }
 

@@ -44,14 +44,36 @@ enum TenantRoutes {
                 )
             )
         }
-        table.add(.patch, "tenants/{name}") { request, caller in
+        addChanges(to: &table)
+    }
+
+    private static func addChanges(to table: inout RouteTable) {
+        table.add(.patch, "tenants/{name}", query: Consent.parameters) { request, caller in
             let (name, body) = try await (request.path(), request.body(TenantUpdate.self))
+            if try Consent(request).isDryRun {
+                let change = UpdateTenantRequest(name, admins: body.admins, regions: body.regions)
+                let suspends = body.suspended == true
+                let tenant = try await check(change, of: name, endsAccess: suspends, caller.client)
+                return try .plan(
+                    LossPlan(updating: tenant, admins: body.admins, suspends: suspends)
+                )
+            }
             return try .json(
                 TenantDetails(await update(name, body, caller.client))
             )
         }
-        table.add(.delete, "tenants/{name}") { request, caller in
-            try await caller.client.perform(DeleteTenantRequest(name: request.path()))
+        table.add(.delete, "tenants/{name}", query: Consent.parameters) { request, caller in
+            let deletion = DeleteTenantRequest(name: try request.path())
+            if try Consent(request).isDryRun {
+                let tenant = try await check(
+                    deletion,
+                    of: deletion.name,
+                    endsAccess: true,
+                    caller.client
+                )
+                return try .plan(LossPlan(deleting: tenant))
+            }
+            try await caller.client.perform(deletion)
             return .done
         }
         table.add(.patch, "tenants/{name}/quotas", query: ["user"]) { request, caller in
@@ -67,6 +89,19 @@ enum TenantRoutes {
             )
             return try .json(TenantDetails(tenant))
         }
+    }
+
+    /// Fails as the operation would, and returns the unchanged tenant.
+    private static func check(
+        _ operation: some AdminOperation,
+        of name: String,
+        endsAccess: Bool,
+        _ client: NodeClient
+    ) async throws -> TenantSummary {
+        try await client.perform(DryRun(operation))
+        let tenant = try await client.perform(DescribeTenantRequest(name: name))
+        guard endsAccess, tenant.id == 0 else { return tenant }
+        throw APIError(.conflict, "the default tenant cannot be suspended or deleted")
     }
 
     private static func update(

@@ -76,13 +76,15 @@ public struct CacheRoutes: APIRoutes {
             )
             return try .json(["deleted": replies[0].integer ?? 0])
         }
-        table.add(.delete, "cache/keys") { _, caller in
+        let prefixes = PrefixRoutes(node: node, connection: connection)
+        table.add(.delete, "cache/keys", query: Consent.parameters) { request, caller in
+            if try Consent(request).isDryRun {
+                return try .plan(await prefixes.planFlush(for: caller))
+            }
             _ = try await connection.run([["flushall"]], as: caller)
             return .done
         }
-        table.metered(as: .feature) {
-            PrefixRoutes(node: node, connection: connection).add(to: &$0)
-        }
+        table.metered(as: .feature) { prefixes.add(to: &$0) }
     }
 
     private static func key(in request: APIRequest) throws(APIError) -> ByteSlice {

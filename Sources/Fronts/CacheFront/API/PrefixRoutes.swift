@@ -9,6 +9,7 @@ internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletResources
 internal import MartletSessions
 internal import MartletSystemKeyspaces
 
@@ -36,7 +37,8 @@ struct PrefixRoutes: Sendable {
             }
             return try .json(Page(items: rules, total: rules.count))
         }
-        table.add(.put, "cache/prefix", query: ["prefix"]) { request, caller in
+        let query = ["prefix"] + Consent.parameters
+        table.add(.put, "cache/prefix", query: query) { request, caller in
             let (prefix, change) = (request["prefix"] ?? "", try await request.body(Change.self))
             let delay = change.mode == .writeBack ? Self.defaultDelayMilliseconds : nil
             let rule = PrefixRule(
@@ -48,14 +50,58 @@ struct PrefixRoutes: Sendable {
                 clearable: change.clearable == true ? true : nil
             )
             try await authorize(rule, for: caller)
+            if try Consent(request).isDryRun {
+                return try .plan(await plan(rule, at: prefix, for: caller))
+            }
             try await store(rule, at: prefix, for: caller)
             return try .json(rule)
         }
-        table.add(.delete, "cache/prefix", query: ["prefix"]) { request, caller in
+        table.add(.delete, "cache/prefix", query: query) { request, caller in
             try caller.require(.alter, .cluster, as: "the cache's prefixes")
-            try await store(nil, at: request["prefix"] ?? "", for: caller)
+            let prefix = request["prefix"] ?? ""
+            if try Consent(request).isDryRun {
+                return try .plan(await plan(nil, at: prefix, for: caller))
+            }
+            try await store(nil, at: prefix, for: caller)
             return .done
         }
+    }
+
+    /// The plan of `FLUSHALL`, which depends on the prefixes.
+    func planFlush(for caller: Caller) async throws -> LossPlan {
+        try caller.require(.alter, .cacheKey(ACLBinding.wildcard), as: "cache")
+        let stored = try await views.current(for: caller).view.rules.filter(\.clears).map {
+            "the keys under '\($0.prefix)' are deleted from keyspace \($0.keyspace)"
+        }
+        return LossPlan(
+            "flush the cache",
+            effects: ["all cached keys of tenant \(caller.tenantName) are dropped"] + stored
+        )
+    }
+
+    /// Volatile keys can be evicted at any time, so dropping them needs no consent.
+    private func plan(
+        _ rule: PrefixRule?,
+        at prefix: String,
+        for caller: Caller
+    ) async throws -> LossPlan {
+        let rules = try await views.current(for: caller).view.rules
+        try Self.check(rule, at: prefix, against: rules)
+        let old = rules.first { $0.prefix.utf8.elementsEqual(prefix.utf8) }
+        var plan = LossPlan("make prefix '\(prefix)' \(rule?.mode.rawValue ?? "volatile")")
+        if let old, old.keyspace != rule?.keyspace {
+            plan.effects.append(
+                "the cache stops serving the keys under '\(prefix)' from keyspace \(old.keyspace), which keeps them"
+            )
+        }
+        if let rule, rule.compacts,
+            !rules.contains(where: { $0.compacts && $0.keyspace == rule.keyspace })
+        {
+            plan.effects.append(
+                "the cache discards the history of all of keyspace \(rule.keyspace)"
+            )
+        }
+        return plan
     }
 
     private var views: ViewCache<PrefixView> {

@@ -40,9 +40,14 @@ public struct Consent: Sendable {
         _ action: () async throws -> Response
     ) async throws -> Response {
         var plan = plan
-        guard try approve(&plan) else { return try .json(["plan": plan]) }
+        guard try approve(&plan) else { return try .plan(plan) }
         return try await action()
     }
+}
+
+extension Response {
+    /// The response to a dry run.
+    public static func plan(_ plan: LossPlan) throws -> Response { try .json(PlanResponse(plan)) }
 }
 
 extension APIError {

@@ -37,8 +37,8 @@ package struct ServiceRequest: Sendable {
     /// How long the node may hold a long poll, which is sent as `wait_ms`.
     package var wait: Duration?
 
+    package var query: [String: String]
     private let path: String
-    private let query: [String: String]
 
     /// Creates a request for the segments of `path` under `root`; a nil query parameter is left out.
     package init(

@@ -104,9 +104,10 @@ export function acceptedRisks(parent) {
  * @param {(consent: {dry_run?: true, accept?: string[]}, preview?: any) => Promise<any>}
  *   options.request Sends the request with these parameters. A dry run's response has a `plan`,
  *   and is passed to the real request as `preview`.
+ * @param {boolean} [options.rechecks] Whether to ask again if the plan has changed meanwhile.
  * @param {(result: any) => string | Promise<string>} options.done Returns a confirmation.
  */
-export function planDialog({ title, action = title, name, request, done }) {
+export function planDialog({ title, action = title, name, request, rechecks, done }) {
   const content = h("div.stack", { "aria-live": "polite" });
   const confirm = submitButton(action, true);
   const input = name !== undefined && textInput({ oninput: updateButton });
@@ -127,13 +128,21 @@ export function planDialog({ title, action = title, name, request, done }) {
     updateButton();
   }
 
+  function showChanged(plan) {
+    fill(content, notice("bad", "The plan has changed, so nothing was done."), planView(plan));
+  }
+
   async function submit() {
+    if (rechecks) {
+      const shown = JSON.stringify(preview.plan);
+      preview = await request({ dry_run: true });
+      if (JSON.stringify(preview.plan) !== shown) return showChanged(preview.plan);
+    }
     try {
       return await done(await request({ accept: acceptedRisks(content) }, preview));
     } catch (error) {
       if (!error.plan) throw error;
-      fill(content,
-        notice("bad", "Nothing was changed, because there is a new risk."), planView(error.plan));
+      showChanged(error.plan);
     }
   }
 

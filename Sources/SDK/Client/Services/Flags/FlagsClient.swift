@@ -182,10 +182,12 @@ public struct FlagsClient: Sendable {
     ///   - ifVersion: The version that it must have, or nil for any.
     /// - Throws: ``MartletError``.
     public func delete(_ name: String, ifVersion: Int64? = nil) async throws {
+        try await client.send(deletion(of: name, ifVersion: ifVersion))
+    }
+
+    package func deletion(of name: String, ifVersion: Int64?) throws -> ServiceRequest {
         let query = ["if_version": ifVersion.map { "\($0)" }]
-        try await client.send(
-            ServiceRequest("flags.delete", .delete, Self.path(name), query: query)
-        )
+        return ServiceRequest("flags.delete", .delete, try Self.path(name), query: query)
     }
 
     static func path(_ name: String) throws -> [String] {

@@ -2,7 +2,7 @@ import { api } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
 import { plural } from "../../core/format.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
-import { confirmDialog, formDialog } from "../../ui/dialog.js";
+import { formDialog, planDialog } from "../../ui/dialog.js";
 import {
   checkboxField, field, fieldRow, InputError, select, showField, textInput,
 } from "../../ui/fields.js";
@@ -49,7 +49,7 @@ export function aclsPage(context) {
         name && [prefix && muted("starts with "), h("code.name", name)]),
       column("Host", ({ host = "*" }) => (host === "*" ? muted("Any") : host)),
       controlsColumn((acl) =>
-        iconButton("trash", `Remove: ${describe(acl)}`, () => removeACL(acl, update))),
+        iconButton("trash", `Remove: ${describe(acl)}`, () => removeACL(acl, tenant(), list))),
     ],
     empty: () => emptyState("No ACLs",
       "Once authentication is required, only admins can do anything without one.", "shield"),
@@ -64,12 +64,15 @@ function describe({ deny, user, operation, resource_type: type, resource_name: n
   return `${deny ? "deny" : "allow"} ${user} ${operation} on ${resource}`;
 }
 
-function removeACL(acl, update) {
-  confirmDialog({
+function removeACL(acl, tenant, list) {
+  planDialog({
     title: "Remove ACL",
-    text: [h("code.name", describe(acl)), " is removed at once, also for open connections."],
     action: "Remove",
-    submit: () => update({ remove: [acl] }).then(() => "Removed the ACL"),
+    request: (consent) => api.patch("/acls", { remove: [acl] }, { tenant, ...consent }),
+    done() {
+      list.refresh();
+      return "Removed the ACL";
+    },
   });
 }
 

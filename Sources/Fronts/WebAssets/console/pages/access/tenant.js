@@ -1,11 +1,11 @@
 import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
-import { count, plural } from "../../core/format.js";
+import { count } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
-import { confirmDialog, deleteDialog, formDialog } from "../../ui/dialog.js";
+import { formDialog, planDialog } from "../../ui/dialog.js";
 import { field, listValue, textInput } from "../../ui/fields.js";
 import { chips, link, muted, pageHeader, section, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
@@ -90,19 +90,24 @@ function actions(tenant, onChanged) {
   const route = path`/tenants/${name}`;
   const update = (changes) => api.patch(route, changes).then(onChanged);
   const resume = () => update({ suspended: false }).then(() => toast(`Resumed ${name}`));
-  const suspend = () => confirmDialog({
+  const suspend = () => planDialog({
     title: `Suspend ${name}`,
-    text: "All its clients are rejected until you resume it. It keeps its data, except that " +
-      "retention continues and keys attached to leases expire.",
     action: "Suspend",
-    submit: () => update({ suspended: true }).then(() => `Suspended ${name}`),
+    request: (consent) => api.patch(route, { suspended: true }, consent),
+    done(result) {
+      onChanged(result);
+      return `Suspended ${name}`;
+    },
   });
-  const remove = () => deleteDialog({
-    kind: "tenant",
+  const remove = () => planDialog({
+    title: "Delete tenant",
     name,
-    consequence: `This also deletes its ${plural(tenant.topics, "topic")}, ` +
-      `${plural(tenant.keyspaces, "keyspace")} and ${plural(tenant.users, "user")}.`,
-    remove: () => api.delete(route).then(() => navigate(href("/tenants"))),
+    request: (consent) => api.delete(route, consent),
+    rechecks: true,
+    done() {
+      navigate(href("/tenants"));
+      return `Deleted tenant ${name}`;
+    },
   });
   return h("div.actions",
     button("Edit tenant", () => editTenant(tenant, update), { icon: "edit" }),

@@ -2,7 +2,7 @@ import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
-import { confirmDialog, formDialog } from "../../ui/dialog.js";
+import { formDialog, planDialog } from "../../ui/dialog.js";
 import { field, fieldRow, InputError, textInput } from "../../ui/fields.js";
 import { chips, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
@@ -79,12 +79,11 @@ function changePassword(name) {
 }
 
 function deleteUser(name, onDeleted) {
-  confirmDialog({
+  planDialog({
     title: `Delete user ${name}`,
-    text: "Its password stops working. Its ACLs stay, and apply to any new user of this name.",
     action: "Delete user",
-    async submit() {
-      await api.delete(path`/users/${name}`);
+    request: (consent) => api.delete(path`/users/${name}`, consent),
+    done() {
       onDeleted();
       return `Deleted user ${name}`;
     },

@@ -4,7 +4,7 @@ import { count, duration, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { href } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
-import { confirmDialog, formDialog } from "../../ui/dialog.js";
+import { formDialog, planDialog } from "../../ui/dialog.js";
 import { field, integerInput, integerValue, select, showField, textInput }
   from "../../ui/fields.js";
 import { link, pageHeader, section, stats } from "../../ui/layout.js";
@@ -107,12 +107,14 @@ function back(onChange) {
 }
 
 function unback(prefix, onChange) {
-  confirmDialog({
+  planDialog({
     title: "Make the prefix volatile",
-    text: ["The cache drops the keys under ", h("code", prefix), ". The keyspace keeps them."],
     action: "Make volatile",
-    submit: () =>
-      api.delete("/cache/prefix", { prefix }).then(onChange).then(() => `${prefix} is volatile`),
+    request: (consent) => api.delete("/cache/prefix", { prefix, ...consent }),
+    done() {
+      onChange();
+      return `${prefix} is volatile`;
+    },
   });
 }
 
@@ -130,12 +132,12 @@ function keySection(signal, onChange) {
     columns: [column("Key", keyLink, "wide clipped")],
     empty: () => emptyState("No keys", "Nothing that you may see is cached.", "key"),
   });
-  const flush = () => confirmDialog({
+  const flush = () => planDialog({
     title: "Flush the cache",
-    text: "All of the tenant's cached keys are dropped, and the stored keys of clearable prefixes.",
     action: "Flush",
-    async submit() {
-      await api.delete("/cache/keys");
+    request: (consent) => api.delete("/cache/keys", consent),
+    rechecks: true,
+    done() {
       list.refresh();
       onChange();
       return "Flushed the cache";

@@ -6,7 +6,7 @@ import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton } from "../../ui/buttons.js";
-import { confirmDialog, deleteDialog, submitButton } from "../../ui/dialog.js";
+import { confirmDialog, planDialog, submitButton } from "../../ui/dialog.js";
 import { field, InputError, textArea } from "../../ui/fields.js";
 import { form } from "../../ui/form.js";
 import { badge, chips, pageHeader, stats, timestamp } from "../../ui/layout.js";
@@ -25,11 +25,15 @@ export function flagSetPage({ params: { name }, signal }) {
   const listLink = href("/flag-sets");
   const load = (signal) => api.get(route, {}, signal);
   const set = new Resource({ signal, load, every: REFRESH_MS });
-  const remove = () => deleteDialog({
-    kind: "flag set",
+  const remove = () => planDialog({
+    title: "Delete flag set",
     name,
-    consequence: "Its history is deleted too, and applications fall back to their own defaults.",
-    remove: () => api.delete(route).then(() => navigate(listLink)),
+    request: (consent) => api.delete(route, consent),
+    rechecks: true,
+    done() {
+      navigate(listLink);
+      return `Deleted flag set ${name}`;
+    },
   });
   const actions = ({ version }) => h("div.actions",
     button("Edit", () => editFlagSetDialog(name, version, set.refresh),

@@ -5,7 +5,7 @@ import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton } from "../../ui/buttons.js";
-import { confirmDialog } from "../../ui/dialog.js";
+import { planDialog } from "../../ui/dialog.js";
 import { meter, pageHeader, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
 import { bind, boundary, emptyState } from "../../ui/states.js";
@@ -22,13 +22,12 @@ export function groupPage({ params: { name }, signal }) {
   const route = path`/groups/${name}`;
   const load = async (signal) => withTotals(await api.get(route, {}, signal));
   const group = new Resource({ signal, load, every: REFRESH_MS });
-  const remove = () => confirmDialog({
+  const remove = () => planDialog({
     title: `Delete group ${name}`,
-    text: "Its committed offsets are deleted, so a consumer that joins it later starts where its " +
-      "auto.offset.reset says. The group must have no members.",
     action: "Delete group",
-    async submit() {
-      await api.delete(route);
+    request: (consent) => api.delete(route, consent),
+    rechecks: true,
+    done() {
       navigate(href("/groups"));
       return `Deleted group ${name}`;
     },

@@ -2,7 +2,7 @@ import { api } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
 import { count, plural } from "../../core/format.js";
 import { path } from "../../core/url.js";
-import { formDialog, submitButton } from "../../ui/dialog.js";
+import { acceptedRisks, formDialog, planView, submitButton } from "../../ui/dialog.js";
 import {
   field, fieldRow, InputError, integerInput, integerValue, listValue, select, showField, textInput,
   timeInput, timeValue,
@@ -43,7 +43,7 @@ export function resetOffsetsDialog(group, onReset, route = path`/groups/${group.
     previewed = JSON.stringify(request);
     action.textContent = request ? "Reset offsets" : "Preview";
     action.classList.toggle("danger", Boolean(request));
-    fill(preview, result && previewTable(result.partitions));
+    fill(preview, result && [previewTable(result.partitions), planView(result.plan)]);
   }
 
   const readRequest = () => ({
@@ -59,7 +59,7 @@ export function resetOffsetsDialog(group, onReset, route = path`/groups/${group.
     if (JSON.stringify(request) !== previewed) {
       return showPreview(request, await api.post(route, { ...request, dry_run: true }));
     }
-    const result = await api.post(route, request);
+    const result = await api.post(route, { ...request, accept: acceptedRisks(preview) });
     onReset();
     return `Reset ${plural(result.partitions.length, "partition")} of ${request.topic}`;
   }

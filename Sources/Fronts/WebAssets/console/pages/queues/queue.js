@@ -5,7 +5,7 @@ import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton } from "../../ui/buttons.js";
-import { confirmDialog } from "../../ui/dialog.js";
+import { planDialog } from "../../ui/dialog.js";
 import { pageHeader, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
 import { bind, boundary, emptyState } from "../../ui/states.js";
@@ -23,12 +23,12 @@ export function queuePage({ params: { name }, signal }) {
   const route = path`/queues/${name}`;
   const load = (signal) => api.get(route, {}, signal);
   const queue = new Resource({ signal, load, every: REFRESH_MS });
-  const remove = () => confirmDialog({
+  const remove = () => planDialog({
     title: `Delete queue ${name}`,
-    text: "Its progress is deleted, and its topics keep their records. It must have no members.",
     action: "Delete queue",
-    async submit() {
-      await api.delete(route);
+    request: (consent) => api.delete(route, consent),
+    rechecks: true,
+    done() {
       navigate(href("/queues"));
       return `Deleted queue ${name}`;
     },

@@ -1,0 +1,28 @@
+import MartletFiles
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+/// The terminal on standard input, where a question is seen wherever the output is redirected to.
+enum Terminal {
+    static var isPresent: Bool { isatty(STDIN_FILENO) == 1 }
+
+    static var showsStandardError: Bool { isatty(STDERR_FILENO) == 1 }
+
+    /// Shows the lines, of which the last is the question, and reads the answer.
+    static func ask(_ lines: [String]) -> String? {
+        let text = lines.map { TerminalText.escape($0) }.joined(separator: "\n")
+        Output.flush()
+        if showsStandardError || !write(Array(text.utf8)) { Output.writeError(text) }
+        return readLine()
+    }
+
+    private static func write(_ bytes: [UInt8]) -> Bool {
+        if Output.write(bytes, to: STDIN_FILENO) { return true }
+        // After `< /dev/tty`, standard input is open only for reading.
+        guard let device = try? OpenFile("/dev/tty", .readWrite) else { return false }
+        defer { device.close() }
+        return Output.write(bytes, to: device.descriptor)
+    }
+}

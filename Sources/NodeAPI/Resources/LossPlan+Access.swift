@@ -1,0 +1,71 @@
+internal import MartletController
+public import MartletKeyspaceModel
+internal import MartletUserInput
+
+// The plans of operations that discard tenants, logins or permissions.
+extension LossPlan {
+    /// The ID tells the tenant from a later one of the same name.
+    public init(deleting tenant: TenantSummary) {
+        self.init(
+            "delete tenant \(tenant.name)",
+            effects: [
+                "tenant \(tenant.name) (ID \(tenant.id)) is permanently deleted with \(tenant.contents)",
+                "its offsets, schemas, flags, services, ACLs and trash are deleted too",
+            ]
+        )
+    }
+
+    /// Nil `admins` keeps the current ones.
+    public init(updating tenant: TenantSummary, admins: [String]? = nil, suspends: Bool = false) {
+        self.init("\(suspends ? "suspend" : "update") tenant \(tenant.name)")
+        if let admins, let dropped = Self.users(tenant.admins, missingFrom: admins) {
+            effects.append("these users stop being admins: \(dropped)")
+        }
+        if suspends {
+            effects.append(
+                "all its clients are rejected until it is resumed; "
+                    + "retention continues, and keys attached to leases expire"
+            )
+        }
+    }
+
+    public init(deletingUser name: String) {
+        self.init(
+            "delete user \(name)",
+            effects: [
+                "the user's password stops working, and its connections are closed",
+                "its ACLs stay, and apply to any new user of this name",
+            ]
+        )
+    }
+
+    public init(settingGroup name: String, from old: [String], to new: [String]) {
+        let dropped = Self.users(old, missingFrom: new)
+        self.init(
+            "replace the members of group \(name)",
+            effects: dropped.map { ["the group's ACLs stop applying to \($0)"] } ?? []
+        )
+    }
+
+    public init(removing acls: [ACLRule], tenant: String) {
+        self.init(
+            "remove \(Count.of(acls.count, "ACL")) from tenant \(tenant)",
+            effects: acls.map { "this removes the ACL: \($0)" }
+        )
+    }
+
+    /// Users may be given with their tenant's prefix.
+    private static func users(_ old: [String], missingFrom new: [String]) -> String? {
+        let kept = Set(new + new.map { TenantName.localName(of: $0) })
+        let missing = old.filter { !kept.contains($0) }
+        return missing.isEmpty ? nil : excerpt(of: missing)
+    }
+}
+
+extension TenantSummary {
+    /// Such as "1 keyspace, 2 topics and 3 users".
+    public var contents: String {
+        "\(Count.of(Int(keyspaceCount), "keyspace")), \(Count.of(Int(topicCount), "topic")) and "
+            + Count.of(Int(userCount), "user")
+    }
+}

@@ -1,0 +1,46 @@
+public import MartletClientCore
+public import MartletKeyspaceModel
+internal import MartletUserInput
+
+// The plans of operations that discard the progress of consumers, or expired records.
+extension LossPlan {
+    public init(deletingGroup name: String, offsets: [CommittedOffset]) {
+        self.init(
+            "delete group \(name)",
+            effects: [
+                "the group loses its offsets in \(Self.partitions(of: offsets.map(\.topic)))",
+                "a consumer that joins it later starts where its auto.offset.reset says",
+            ]
+        )
+    }
+
+    /// With a `topic`, only the progress in that topic is deleted.
+    public init(deletingQueue name: String, _ queue: DescribedShareGroup, topic: String? = nil) {
+        let topics = queue.partitions.map(\.topic).filter { topic == nil || $0 == topic }
+        self.init(
+            "delete " + (topic.map { "the progress in \($0) of " } ?? "") + "queue \(name)",
+            effects: [
+                "the queue loses its progress in \(Self.partitions(of: topics)); the records stay"
+            ]
+        )
+    }
+
+    /// Ends one topic's pause, or all pauses.
+    public init(resumingDeletion status: DescribeDeletionResponse, topic: String?) {
+        let paused = status.topics.map(\.name).filter { topic == nil || $0 == topic }
+        self.init(
+            "resume automatic deletion in " + (topic.map { "topic \($0)" } ?? "the whole cluster")
+        )
+        if topic == nil, !status.reason.isEmpty {
+            effects.append("the records, tiered objects and backups that have expired are deleted")
+        }
+        if !paused.isEmpty {
+            effects.append("retention and compaction delete records of \(Self.excerpt(of: paused))")
+        }
+    }
+
+    /// `topics` has one entry for each partition.
+    private static func partitions(of topics: [String]) -> String {
+        Count.of(topics.count, "partition") + (topics.isEmpty ? "" : " of \(excerpt(of: topics))")
+    }
+}
