@@ -186,12 +186,14 @@ paths:
       operationId: resumeDeletion
       summary: Ends one topic's pause or all pauses; whatever has expired is then deleted.
       tags: [cluster]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content:
           application/json:
             schema: {type: object, additionalProperties: false, properties: {topic: {type: string}}}
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
 
@@ -413,7 +415,7 @@ paths:
       summary: Lists consumer groups by name, with their total lag.
       tags: [groups]
       parameters:
-        - {name: topic, in: query, description: Only groups that read this topic or have offsets in it., schema: {type: string}}
+        - {name: topic, in: query, description: "Only groups that read this topic or have offsets in it, and those whose coordinator does not answer, which have no `topics`.", schema: {type: string}}
         - {$ref: "#/components/parameters/search"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
@@ -437,14 +439,16 @@ paths:
       operationId: deleteGroup
       summary: Deletes a group that has no members, with its offsets.
       tags: [groups]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /groups/{name}/offsets:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
       operationId: resetOffsets
-      summary: Resets the offsets of a group that has no members; positions are clamped to each partition's range.
+      summary: Resets the offsets of a group that has no members; skipping records with a position past the end needs `accept`.
       tags: [groups]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
       responses:
@@ -477,7 +481,9 @@ paths:
       operationId: deleteQueue
       summary: Deletes a share group that has no members, with its progress.
       tags: [queues]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /queues/{name}/offsets:
@@ -605,8 +611,9 @@ paths:
       operationId: deleteFlagSet
       summary: Deletes a flag set and its history.
       tags: [flags]
-      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/definition:
@@ -855,7 +862,9 @@ paths:
       operationId: flushCache
       summary: Drops the tenant's cached keys, and the stored keys of clearable prefixes.
       tags: [cache]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /cache/key:
@@ -925,6 +934,7 @@ paths:
       operationId: backCachePrefix
       summary: Backs a prefix with a keyspace, and returns once all nodes do so. It needs a tenant admin.
       tags: [cache]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content:
@@ -942,13 +952,15 @@ paths:
       responses:
         "200":
           description: The prefix.
-          content: {application/json: {schema: {$ref: "#/components/schemas/CachePrefix"}}}
+          content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/CachePrefix"}, {$ref: "#/components/schemas/DryRun"}]}}}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: unbackCachePrefix
       summary: Makes a backed prefix volatile; its keyspace keeps the keys.
       tags: [cache]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /tenants:
@@ -997,6 +1009,7 @@ paths:
       operationId: updateTenant
       summary: Replaces a tenant's admins or regions, or suspends or resumes it.
       tags: [tenants]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content:
@@ -1009,13 +1022,17 @@ paths:
                 regions: {type: array, items: {type: string}}
                 suspended: {type: boolean}
       responses:
-        "200": {$ref: "#/components/responses/Tenant"}
+        "200":
+          description: The tenant.
+          content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/Tenant"}, {$ref: "#/components/schemas/DryRun"}]}}}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTenant
       summary: Deletes a tenant with its keyspaces, topics and users.
       tags: [tenants]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /tenants/{name}/quotas:
@@ -1089,7 +1106,9 @@ paths:
       operationId: deleteUser
       summary: Deletes a user.
       tags: [access]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /connections:
@@ -1130,13 +1149,14 @@ paths:
       operationId: revokeCredential
       summary: Revokes a credential, given by its ID, as a token or session cookie, or as a PEM certificate.
       tags: [access]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, minProperties: 1, maxProperties: 1, properties: {id: {type: string}, token: {type: string}, certificate: {type: string}}}}}
       responses:
         "200":
           description: The result.
-          content: {application/json: {schema: {$ref: "#/components/schemas/Revocation"}}}
+          content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/Revocation"}, {$ref: "#/components/schemas/DryRun"}]}}}
         default: {$ref: "#/components/responses/Error"}
   /user-groups:
     parameters: [{$ref: "#/components/parameters/tenant"}]
@@ -1156,10 +1176,12 @@ paths:
       operationId: setUserGroup
       summary: Replaces a group's members; an empty list deletes the group.
       tags: [access]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, required: [members], properties: {members: {type: array, items: {type: string}}}}}}
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /acls:
@@ -1180,6 +1202,7 @@ paths:
       operationId: updateACLs
       summary: Adds ACLs, and then removes exactly the given ones.
       tags: [access]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       requestBody:
         required: true
         content:
@@ -1193,7 +1216,7 @@ paths:
       responses:
         "200":
           description: How many ACLs were new, and how many of those to remove existed.
-          content: {application/json: {schema: {type: object, required: [added, removed], properties: {added: {type: integer}, removed: {type: integer}}}}}
+          content: {application/json: {schema: {anyOf: [{type: object, required: [added, removed], properties: {added: {type: integer}, removed: {type: integer}}}, {$ref: "#/components/schemas/DryRun"}]}}}
         default: {$ref: "#/components/responses/Error"}
   /audit:
     get:
@@ -1368,7 +1391,9 @@ paths:
       operationId: deleteServicePolicy
       summary: Returns a service to the default policy.
       tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /prometheus/targets:
@@ -1581,7 +1606,7 @@ paths:
               schema:
                 type: object
                 required: [changes, plan_id]
-                properties: {plan_id: {type: string}, changes: {type: array, items: {$ref: "#/components/schemas/Change"}}}
+                properties: {plan_id: {type: string}, plan: {$ref: "#/components/schemas/LossPlan"}, changes: {type: array, items: {$ref: "#/components/schemas/Change"}}}
         default: {$ref: "#/components/responses/Error"}
 
   /export:
@@ -1766,7 +1791,7 @@ components:
               plan: {$ref: "#/components/schemas/LossPlan"}
     Plan:
       description: The plan of a dry run.
-      content: {application/json: {schema: {type: object, required: [plan], properties: {plan: {$ref: "#/components/schemas/LossPlan"}}}}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/DryRun"}}}
     FlagVersions:
       description: Versions of flag sets.
       content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/FlagSetVersion"}}}}}}
@@ -1801,6 +1826,7 @@ components:
               version: {type: string}
 
   schemas:
+    DryRun: {type: object, required: [plan], properties: {plan: {$ref: "#/components/schemas/LossPlan"}}}
     LossPlan:
       type: object
       description: What an irreversible request discards. The request fails with 409 and this plan unless `accept` names every risk.
@@ -2229,10 +2255,12 @@ components:
         to: {type: string, enum: [start, end, offset, time]}
         value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
         dry_run: {type: boolean}
+        accept: {type: array, description: "The names of the plan's risks to proceed despite.", items: {type: string}}
     MovedOffsets:
       type: object
       required: [partitions]
       properties:
+        plan: {$ref: "#/components/schemas/LossPlan"}
         partitions:
           type: array
           items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
