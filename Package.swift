@@ -149,14 +149,15 @@ let table = """
     CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
     CacheStore          Bytes CacheScripts Controller Model RESPWire |
     Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
-                        KeyspaceModel Model NodeClient ServiceModel Sessions Sockets SystemKeyspaces
-                        Telemetry DequeModule HTTPTypes Hummingbird NIOCore NIOPosix |
+                        KeyspaceModel Model NodeClient Resources ServiceModel Sessions Sockets
+                        SystemKeyspaces Telemetry DequeModule HTTPTypes Hummingbird NIOCore NIOPosix
+                        |
     EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
-                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
+                        Resources Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
     Mirroring           Backup Bytes Client ClientCore Compression Controller Environment
                         EtcdSnapshot EtcdWire JSON KafkaWire KeyspaceModel KeyspaceWire Model
-                        Records Resilience Streams SystemEnvironment | Groups
+                        Records Resilience Resources Streams SystemEnvironment | Groups
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
@@ -171,7 +172,7 @@ let table = """
                         Hummingbird NIOCore NIOSSL |
     CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore ControlPlane
                         Controller Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient
-                        NodeRuntime RESPWire Sessions SystemKeyspaces Telemetry HTTPTypes
+                        NodeRuntime RESPWire Resources Sessions SystemKeyspaces Telemetry HTTPTypes
                         Hummingbird
     EtcdFront           Access Administration Bcrypt Bytes Compression Controller Credentials
                         Digests Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model
@@ -233,12 +234,13 @@ let table = """
     ServerCommands      CCrash CLISupport ClientCore Files Groups Node NodeSettings
                         SystemEnvironment Telemetry Workloads ArgumentParser NIOCore
     ServiceCommands     Bytes CLISupport Client ClientCore Files FlagModel JSON NodeSettings
-                        ServiceModel UserInput XDSProtocol YAML ArgumentParser NIOCore NIOPosix
+                        Resources ServiceModel UserInput XDSProtocol YAML ArgumentParser NIOCore
+                        NIOPosix
     StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
                         Controller Digests Encryption Environment EtcdSnapshot EtcdWire Files Groups
                         Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
-                        ObjectStorage RaftCore Segments Streams SystemEnvironment Tiering UserInput
-                        ArgumentParser
+                        ObjectStorage RaftCore Resources Segments Streams SystemEnvironment Tiering
+                        UserInput ArgumentParser
     StreamCommands      Bytes CLISupport Client ClientCore Controller EtcdFront EtcdWire JSON
                         KafkaWire KeyspaceModel Mirroring Model NodeSettings Query Resources
                         SchemaDecoding Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird
