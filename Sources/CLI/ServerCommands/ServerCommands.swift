@@ -4,6 +4,7 @@ package import ArgumentParser
 package enum ServerCommands {
     package static let start: any ParsableCommand.Type = Start.self
     package static let config: any ParsableCommand.Type = Config.self
+    package static let recover: any ParsableCommand.Type = Recover.self
     package static let demo: any ParsableCommand.Type = Demo.self
 
     /// Rewrites a command line as `SettingsArguments.forward` does.

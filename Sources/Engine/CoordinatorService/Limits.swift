@@ -1,3 +1,5 @@
+internal import MartletCoordinators
+
 /// The timeouts and capacities of the coordinator service.
 enum Limits {
     /// How long a request waits for its ID's previous transaction before it gets CONCURRENT_TRANSACTIONS.
@@ -19,5 +21,5 @@ enum Limits {
     static let shareGroupIDBytesMax = 2_048
 
     /// The size of each coordinator's range of producer IDs.
-    static let producersPerCoordinator: Int64 = 1 << 40
+    static let producersPerCoordinator = CoordinatorState.producerIDCount
 }

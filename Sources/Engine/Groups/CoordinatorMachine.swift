@@ -29,12 +29,7 @@ final class CoordinatorMachine: ReplicatedStateMachine {
     func apply(_ command: CommittedCommand, in replica: Replica) {
         // A command that does not decode is skipped, on every replica alike.
         do throws(DecodeError) {
-            let (body, time) = (command.body, command.header.time)
-            if command.header.kind == .coordinateShareGroup {
-                state.apply(sharing: try ShareGroupCommand(decoding: body), at: time)
-            } else {
-                state.apply(try CoordinatorCommand(decoding: body), at: time)
-            }
+            try state.apply(command.header, command.body)
         } catch {
             if let waiter = command.waiter { output.complete(waiter, .refused(.malformedCommand)) }
             return
@@ -52,3 +47,14 @@ final class CoordinatorMachine: ReplicatedStateMachine {
 }
 
 extension CoordinatorState: MachineSnapshot {}
+
+extension CoordinatorState {
+    /// Applies a log entry.
+    mutating func apply(_ header: CommandHeader, _ body: ByteSlice) throws(DecodeError) {
+        if header.kind == .coordinateShareGroup {
+            apply(sharing: try ShareGroupCommand(decoding: body), at: header.time)
+        } else {
+            apply(try CoordinatorCommand(decoding: body), at: header.time)
+        }
+    }
+}

@@ -86,6 +86,23 @@ public final class DataDirectory: Sendable {
         }
     }
 
+    /// Locks another node's used directory, and leaves its `node.json` as it is.
+    public static func openCopy(
+        _ path: String,
+        keys: DirectoryKeys?
+    ) throws(DataDirectoryError) -> DataDirectory {
+        let file = "\(path)/node.json"
+        guard let text = try read(file, in: path) else { throw .identityMissing(file) }
+        let identity = try parse(text, of: file, in: path)
+        try DirectoryKeys.check(keys, against: identity.dataKey, in: path)
+        let lock = try take("\(path)/lock", in: path)
+        for shard in try shards(in: path) { try checkAccess(to: "\(path)/\(shard)", in: path) }
+        return DataDirectory(identity, path: path, lock: lock)
+    }
+
+    /// The name of the node that last used the directory.
+    public var nodeName: String { identity.withLock { $0.name } }
+
     /// Writes down where the other members are, for a start that cannot read it in the log.
     ///
     /// Waits for the disk.
@@ -129,15 +146,21 @@ public final class DataDirectory: Sendable {
     /// Nil unless `--force-new-cluster` was interrupted, or is still set after it has finished.
     public var forcedStage: ForcedStage? { identity.withLock { $0.forcedStage } }
 
+    /// The other survivors that the recovery of `forcedStage` takes copies from.
+    public var mergedNodes: [NodeID] { identity.withLock { $0.merged } }
+
     /// Where `leaveCluster` puts its report.
     public var forcedReportPath: String { "\(path)/force-new-cluster.txt" }
 
     /// Saves the report, then makes the node the only member of a cluster with a new ID; waits for the disk.
     ///
     /// Call it before the journals are rewritten, so that a rewritten log never meets the old members.
-    public func leaveCluster(for cluster: ClusterID, report: String) throws(DataDirectoryError) {
-        try Self.write(report, to: forcedReportPath, in: path)
-        FileSystem.discard("\(forcedReportPath).next")
+    public func leaveCluster(
+        for cluster: ClusterID,
+        merging others: [NodeID] = [],
+        report: String
+    ) throws(DataDirectoryError) {
+        try saveForcedReport(report)
         try change {
             $0.formerClusters = ($0.formerClusters + [$0.cluster]).suffix(Limits.formerClustersMax)
             $0.cluster = cluster
@@ -145,8 +168,23 @@ public final class DataDirectory: Sendable {
             $0.peers = ""
             $0.others = nil
             $0.refusal = nil
-            $0.forcedStage = .started
+            $0.forcedStage = others.isEmpty ? .started : .merging
+            $0.merged = others
         }
+    }
+
+    /// Records that an interrupted recovery continues with other directories than it began with.
+    public func continueLeavingCluster(
+        merging others: [NodeID],
+        report: String
+    ) throws(DataDirectoryError) {
+        try saveForcedReport(report)
+        try change { ($0.forcedStage, $0.merged) = (.merging, others) }
+    }
+
+    private func saveForcedReport(_ report: String) throws(DataDirectoryError) {
+        try Self.write(report, to: forcedReportPath, in: path)
+        FileSystem.discard("\(forcedReportPath).next")
     }
 
     /// Records that the journals are rewritten, and waits for the disk.
@@ -303,14 +341,7 @@ public final class DataDirectory: Sendable {
         identity.peers = peers
         identity.kafkaAuth = kafkaAuth
         if let text = try read(file, in: path) {
-            guard let found = NodeIdentity(text) else { throw .malformed(file) }
-            guard found.format <= NodeIdentity.formatNewest else {
-                throw .newerFormat(
-                    path,
-                    found: found.format,
-                    supported: NodeIdentity.formatNewest
-                )
-            }
+            let found = try parse(text, of: file, in: path)
             guard found.cluster == cluster(found.origin) else { throw .otherCluster(path) }
             guard found.node == node else { throw .otherNode(path, name: found.name) }
             if let reason = found.refusal, !forcesNewCluster || found.forcedStage == .finished {
@@ -337,6 +368,18 @@ public final class DataDirectory: Sendable {
         }
         try write(identity.text, to: file, in: path)
         return identity
+    }
+
+    private static func parse(
+        _ text: String,
+        of file: String,
+        in path: String
+    ) throws(DataDirectoryError) -> NodeIdentity {
+        guard let found = NodeIdentity(text) else { throw .malformed(file) }
+        guard found.format <= NodeIdentity.formatNewest else {
+            throw .newerFormat(path, found: found.format, supported: NodeIdentity.formatNewest)
+        }
+        return found
     }
 
     private static func check(

@@ -49,6 +49,9 @@ struct NodeIdentity: Equatable {
     var formerClusters: [ClusterID] = []
     var forcedStage: ForcedStage?
 
+    /// The other survivors whose directories that recovery uses.
+    var merged: [NodeID] = []
+
     /// The ID of the newest data key that the node may have written with; nil if it is not encrypted.
     var dataKey: String?
 
@@ -92,6 +95,8 @@ struct NodeIdentity: Equatable {
             refused: refusal,
             fenced: formerClusters.isEmpty ? nil : formerClusters.map(\.hex).joined(separator: ","),
             forced: forcedStage,
+            merged: forcedStage == nil || merged.isEmpty
+                ? nil : merged.map(\.hex).joined(separator: ","),
             dataKey: dataKey
         )
         let encoder = JSONEncoder()
@@ -126,6 +131,10 @@ struct NodeIdentity: Equatable {
         kafkaAuth = file.kafkaAuth
         refusal = file.refused
         forcedStage = file.forced
+        for text in file.merged?.split(separator: ",") ?? [] {
+            guard let number = UInt64(text, radix: 16) else { return nil }
+            merged.append(NodeID(number))
+        }
         for text in file.fenced?.split(separator: ",") ?? [] {
             guard let number = UInt64(text, radix: 16) else { return nil }
             formerClusters.append(ClusterID(number))
@@ -164,5 +173,6 @@ private struct IdentityFile: Codable {
     var refused: String?
     var fenced: String?
     var forced: ForcedStage?
+    var merged: String?
     var dataKey: String?
 }

@@ -97,6 +97,7 @@ struct Martlet: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             ServerCommands.start, ServerCommands.config, ServerCommands.demo,
+            ServerCommands.recover,
             ClusterCommands.contexts, StorageCommands.kv, StorageCommands.keyspaces,
             StorageCommands.leases, StorageCommands.alarms,
             StreamCommands.topics, StreamCommands.produce, StreamCommands.consume,

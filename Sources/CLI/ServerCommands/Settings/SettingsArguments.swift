@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletNodeSettings
 import FoundationEssentials
 
-/// The settings flags of `start` and `config show`.
+/// The settings flags of `start`, `recover` and `config show`.
 ///
 /// They follow Go's syntax for etcd's sake, which ArgumentParser cannot read. So `forward` hides them
 /// behind `--`, and `Settings` parses them.
@@ -15,25 +15,32 @@ struct SettingsArguments: ParsableArguments {
         try Settings(flags: words, environment: ProcessInfo.processInfo.environment)
     }
 
+    /// The commands that take settings, each with its own options and flags.
+    private static let commands: [(name: [String], options: [Substring], flags: [String])] = [
+        (["start"], [], []),
+        (["config", "show"], ["-o", "--output"], []),
+        (["recover"], ["-o", "--output", "--from", "--accept"], ["-y", "--yes", "--dry-run"]),
+    ]
+
     /// Returns the command line with the settings flags, if it has any, moved behind `--`.
     static func forward(_ words: [String]) -> [String] {
-        let isStart = words.first == "start"
-        guard isStart || words.starts(with: ["config", "show"]),
+        guard let (name, options, flags) = commands.first(where: { words.starts(with: $0.name) }),
             !words.contains(
                 where: ["-h", "-help", "--help", "--help-hidden", "--version"].contains
             ),
             !words.contains("--experimental-dump-help")
         else { return words }
-        var command = Array(words.prefix(isStart ? 1 : 2))
+        var command = name
         var rest = words.dropFirst(command.count)
         var settings: [String] = []
         while let word = rest.popFirst() {
-            guard !isStart, ["-o", "--output"].contains(word.prefix { $0 != "=" }) else {
+            let isOption = options.contains(word.prefix { $0 != "=" })
+            guard isOption || flags.contains(word) else {
                 settings.append(word)
                 continue
             }
             command.append(word)
-            if !word.contains("="), let format = rest.popFirst() { command.append(format) }
+            if isOption, !word.contains("="), let value = rest.popFirst() { command.append(value) }
         }
         return command + ["--"] + settings
     }

@@ -32,6 +32,9 @@ struct RecoveryPlan: Sendable {
             || !configuration.formerClusters.isEmpty
     }
 
+    /// Whether the directory is another survivor's, from which a forced recovery takes data.
+    var isCopy: Bool { directory.path != configuration.dataDirectory }
+
     /// Records do not stay in a journal on a separate volume, which is not sized for them.
     func extentPolicy(of shard: ShardID) throws(FileError) -> ExtentPolicy {
         func device(of folder: String) throws(FileError) -> UInt64? {
@@ -57,7 +60,7 @@ struct RecoveryPlan: Sendable {
         isDamaged: Bool
     ) throws(CLIError) {
         // Peers notice what the only journal of a node has lost.
-        guard map.count > 1 || !hasPeers else { return }
+        guard map.count > 1 || !hasPeers || isCopy else { return }
         let watermark = watermarks.watermark(of: shard)
         try checkOwner(of: groups, in: shard.journalFolder, is: shard)
         // Coordinators may be on the home shard whatever their IDs, so only the control group identifies it.
@@ -88,10 +91,12 @@ struct RecoveryPlan: Sendable {
         CLIError(
             failure: "\(directory.path)/\(folder) does not match the rest of the data directory",
             cause: cause,
-            fix: hasPeers
-                ? "put the current folder back, or replace the node; see docs/operations/shards.md"
-                : "put the current folder back, or start with an empty data directory and restore "
-                    + "a backup; see docs/operations/backup.md",
+            fix: isCopy
+                ? "stop its node, and copy the whole data directory again"
+                : hasPeers
+                    ? "put the current folder back, or replace the node; see docs/operations/shards.md"
+                    : "put the current folder back, or start with an empty data directory and restore "
+                        + "a backup; see docs/operations/backup.md",
             kind: .final
         )
     }

@@ -130,10 +130,13 @@ struct StorageThreads: Sendable {
         }
     }
 
-    /// Carries out a shard's part of a forced recovery; durable on return.
-    func apply(_ rewrite: ShardRewrite) async throws {
-        try await snapshots.open { try $0?.apply(rewrite) }
-        try await journal.open { try $0?.apply(rewrite) }
+    /// Runs one job before the shard starts.
+    func run(_ job: SnapshotJob) async -> StorageCompletion? {
+        try? await snapshots.open { $0?.run(job) }
+    }
+
+    func run(_ job: JournalJob) async -> StorageCompletion? {
+        try? await journal.open { $0?.run(job) }
     }
 
     /// Waits for what was submitted.

@@ -1,8 +1,8 @@
 internal import MartletBytes
-public import MartletControlPlane
+internal import MartletControlPlane
 public import MartletController
 internal import MartletCoordinators
-internal import MartletJournal
+internal import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
 
@@ -11,6 +11,10 @@ public enum ForcedRecoveryError: Error, Sendable, Equatable, CustomStringConvert
     case noMetadata
     case notMember
     case newerVersion
+
+    /// The named survivor belongs to a cluster that only shares this one's ID.
+    case otherHistory(String)
+    case notCopied([String])
     case unreadable(RecoveryError)
     case writeFailed(String)
 
@@ -19,13 +23,18 @@ public enum ForcedRecoveryError: Error, Sendable, Equatable, CustomStringConvert
         case .noMetadata: "it holds no cluster metadata: the node never took part in a cluster"
         case .notMember: "the node was removed from its cluster, or had not finished joining it"
         case .newerVersion: "its metadata was written by a newer version of Martlet"
+        case .otherHistory(let name):
+            "the data of \(name) is from another cluster with the same node names"
+        case .notCopied(let reasons):
+            "cannot copy \(reasons.count) of the partitions: "
+                + reasons.prefix(3).joined(separator: "; ")
         case .unreadable(let error): "\(error)"
         case .writeFailed(let reason): reason
         }
     }
 }
 
-/// The journal entries that make one node's replicas a cluster of their own (ADR 28).
+/// The plan that makes one node a cluster with the survivors' best copy of each group (ADR 28, ADR 93).
 ///
 /// Every log is kept to its end, because an acknowledged write may be committed without this node knowing.
 /// Groups that are finished are left alone, so planning again after a crash yields the remaining work.
@@ -38,86 +47,88 @@ public struct ForcedRecovery: Sendable {
         case lostPartitions
     }
 
-    /// A coordinator's producer IDs continue at this many times the number of removed members.
-    ///
-    /// Partitions would discard the batches of a producer with a reused ID as duplicates. Every recovery
-    /// removes members, and the product stays below a coordinator's 2⁴⁰ IDs.
-    static let producerIDsPerRemoval: Int64 = 1 << 26
-
-    /// Indexed by shard.
-    public private(set) var rewrites: [ShardRewrite]
     public private(set) var report = RecoveryReport()
 
+    /// The metadata at the end of the best control log, before any member is removed.
+    public let image: MetadataImage
+
     /// The control group's other voters, and how many of them form a quorum with this node.
-    public let otherVoters: [MemberRecord]
+    public let otherVoters: [NodeID]
     public let otherVotersForQuorum: Int
 
-    private let node: NodeID
+    /// The groups whose data on this node is deleted first, indexed by shard.
+    private(set) var erased: [[GroupID]]
+    private(set) var takeovers: [Takeover] = []
+    private(set) var control: Takeover?
+
     private let scope: Scope
 
-    /// The metadata at the end of the control group's log, before any member is removed.
-    private let image: MetadataImage
+    /// The recovering node comes first.
+    private let survivors: [Survivor]
+    private let firstProducer: Int64
 
-    /// `seeded` are the home shard's groups that need no metadata, and `held` has each shard's other groups.
+    /// The term of groups without a log. It is the control group's, which grows with every recovery.
+    private let firstTerm: Term
+
+    private var node: NodeID { survivors[0].node }
+
     public init(
         _ scope: Scope,
-        on node: NodeID,
-        seeded: [RecoveredReplica],
-        held: [HeldReplicas],
-        map: ShardMap
+        on own: Survivor,
+        from others: [Survivor] = []
     ) throws(ForcedRecoveryError) {
-        guard let control = seeded.first(where: { $0.id == .control }) else { throw .noMetadata }
-        var controller = try Self.replay(control)
-        let image = controller.image
+        (self.scope, survivors) = (scope, [own] + others)
+        let metadata = try Self.choose(seeded: .control, among: survivors)
+        image = try metadata.best.replica.replayedMetadata()
         guard image.isFounded else { throw .noMetadata }
-        guard image.member(node) != nil else { throw .notMember }
-        self.node = node
-        self.scope = scope
-        self.image = image
-        rewrites = held.map { _ in ShardRewrite() }
-        let latest = control.latestConfiguration.voters.map { NodeID($0.number) }
+        if !others.isEmpty { try Self.checkHistory(of: survivors, is: image) }
+        guard image.member(own.node) != nil else { throw .notMember }
+        let latest = metadata.best.replica.latestConfiguration.voters.map { NodeID($0.number) }
         let voters = latest.isEmpty ? image.votingMembers : latest
-        otherVoters = image.members.filter { $0.id != node && voters.contains($0.id) }
-        otherVotersForQuorum = voters.count / 2 + (voters.contains(node) ? 0 : 1)
+        otherVoters = voters.filter { $0 != own.node }
+        otherVotersForQuorum = voters.count / 2 + (voters.contains(own.node) ? 0 : 1)
+        erased = own.held.map { _ in [] }
+        var recovered = Self.removingMembers(besides: own.node, from: image)
+        if !metadata.isSettled { recovered = Self.skippingIdentifiers(in: recovered) }
+        firstProducer = Int64(recovered.removed.count) * IdentifierGap.producersPerRemoval
+        firstTerm = Term(metadata.term.number + (metadata.isSettled ? 0 : IdentifierGap.terms))
         guard scope != .lostPartitions || image.members.count == 1 else { return }
-        let records = Self.removeMembers(besides: node, from: &controller)
-        report.removedMembers = image.members.map(\.id).filter { $0 != node }
-        let firstProducer = Int64(controller.image.removed.count) * Self.producerIDsPerRemoval
-        if scope != .lostPartitions {
-            for replica in seeded { recover(seeded: replica, records: records) }
-            discardGroups(after: image.lastGroup, in: held)
-        }
-        for wanted in WantedGroup.all(image) where wanted.id > .lastReserved {
-            let isOnHome = wanted.kind == .coordinator && !map.spreadsCoordinators
-            let shard = isOnHome ? 0 : map.shard(of: wanted.id).number
-            try recover(wanted, from: held[shard], of: shard, firstProducer: firstProducer)
-        }
+        report.removedMembers = image.members.map(\.id).filter { $0 != own.node }
+        if scope != .lostPartitions { try recoverCluster(metadata, as: recovered) }
+        for wanted in WantedGroup.all(image) where wanted.id > .lastReserved { try recover(wanted) }
     }
 
-    /// The metadata at the end of the control group's log.
-    private static func replay(
-        _ control: RecoveredReplica
-    ) throws(ForcedRecoveryError) -> Controller {
-        guard case .control(let image) = control.source else { throw .noMetadata }
-        var controller = Controller(image: image)
-        let catalog = CommandCatalog()
-        for (kind, body) in control.commands {
-            guard catalog[kind] != nil else { throw .newerVersion }
-            if let record = try? ClusterRecord(kind, decoding: body) {
-                _ = controller.apply(record)
+    private static func choose(
+        seeded group: GroupID,
+        among survivors: [Survivor]
+    ) throws(ForcedRecoveryError) -> CopyChoice {
+        CopyChoice(
+            try survivors.map { (each) throws(ForcedRecoveryError) in try each.copy(ofSeeded: group)
             }
-        }
-        return controller
+        )
     }
 
-    /// Applies and returns the records that leave `node` as the only member, with all replicas.
+    /// A rebuilt cluster has its predecessor's ID, and logs of the two must not be compared (ADR 61).
+    private static func checkHistory(
+        of survivors: [Survivor],
+        is image: MetadataImage
+    ) throws(ForcedRecoveryError) {
+        for survivor in survivors {
+            let identity = try survivor.copy(ofSeeded: .control).replica.replayedMetadata().identity
+            let directory = image.node(survivor.node)?.life.incarnation ?? .unknown
+            guard directory == .unknown || directory == survivor.incarnation,
+                identity == nil || image.identity == nil || identity == image.identity
+            else { throw .otherHistory(survivor.name) }
+        }
+    }
+
+    /// Leaves `node` as the only member, with all replicas.
     ///
-    /// The node may have missed topics and longer retentions, so they also pause automatic deletion.
-    private static func removeMembers(
+    /// The node may have missed topics and longer retentions, so this also pauses automatic deletion.
+    private static func removingMembers(
         besides node: NodeID,
-        from controller: inout Controller
-    ) -> [ClusterRecord] {
-        let image = controller.image
+        from image: MetadataImage
+    ) -> MetadataImage {
         var records: [ClusterRecord] = []
         if image.member(node)?.isLearner == true { records.append(.memberPromoted(node)) }
         if image.isLeaving(node) { records.append(.memberRemoval(node, .cancel)) }
@@ -132,123 +143,150 @@ public struct ForcedRecovery: Sendable {
         } else if image.deletionPause == nil {
             records.append(.deletionPaused("forced recovery", topic: nil))
         }
+        var controller = Controller(image: image)
         for record in records { _ = controller.apply(record) }
-        return records
+        return controller.image
+    }
+
+    /// Also founds the coordinators, which the lost nodes may have done, so that they skip producer IDs.
+    private static func skippingIdentifiers(in image: MetadataImage) -> MetadataImage {
+        var image = image
+        image.skip(groups: IdentifierGap.groups, brokers: IdentifierGap.brokers)
+        var controller = Controller(image: image)
+        if image.level ?? .first >= .streams { _ = controller.apply(.coordinatorsFounded) }
+        return controller.image
     }
 
     /// The control group and the default keyspace come online with whatever they have.
-    private mutating func recover(seeded replica: RecoveredReplica, records: [ClusterRecord]) {
-        let isControl = replica.id == .control
-        let isComplete = !replica.isDamaged && replica.lastIndex > .zero
-        let name = isControl ? "cluster metadata" : "keyspace \(KeyspaceName.ofDefault)"
-        note(name, isComplete ? .recovered : .incomplete, replica)
-        let commands = isControl ? records.map(\.command) : []
-        guard !commands.isEmpty || !replica.isAlone(on: node) || !replica.storesConfiguration else {
-            return
+    private mutating func recoverCluster(
+        _ metadata: CopyChoice,
+        as recovered: MetadataImage
+    ) throws(ForcedRecoveryError) {
+        note("cluster metadata", outcome(of: metadata.best), metadata)
+        if recovered != image || !metadata.own.replica.storesConfiguration {
+            control = Takeover(metadata, with: .control(recovered), in: nextTerm(of: metadata))
         }
-        rewrites[ShardID.home.number].takeOver(replica, by: node, commands: commands)
+        let keys = try Self.choose(seeded: .defaultKeyspace, among: survivors)
+        note("keyspace \(KeyspaceName.ofDefault)", outcome(of: keys.best), keys)
+        if !keys.isSettled || !keys.own.replica.storesConfiguration { takeOver(keys) }
+        let founded = WantedGroup.all(recovered).filter { $0.id > image.lastGroup }
+        for wanted in founded { takeOver(CopyChoice([try survivors[0].copy(of: wanted)])) }
+        discardUnknownGroups(besides: founded.map(\.id))
     }
 
-    /// Damaged metadata may have forgotten groups, whose data the next groups with their IDs would inherit.
-    private mutating func discardGroups(after lastGroup: GroupID, in held: [HeldReplicas]) {
-        for (shard, replicas) in held.enumerated() {
-            for group in replicas.groups where group > lastGroup {
-                rewrites[shard].drop(group)
-                report.groups.append(.init(name: "group \(group)", outcome: .discarded))
+    /// Nothing says which topic or keyspace a group is that the metadata has missed or forgotten.
+    private mutating func discardUnknownGroups(besides founded: [GroupID]) {
+        let stored = Set(survivors.flatMap(\.held).flatMap(\.groups)).subtracting(founded)
+        for group in stored.sorted() where group > image.lastGroup {
+            report.groups.append(.init(name: "group \(group)", outcome: .discarded))
+            for (shard, held) in survivors[0].held.enumerated() where held.has(group) {
+                erased[shard].append(group)
             }
         }
     }
 
-    private mutating func recover(
-        _ wanted: WantedGroup,
-        from held: HeldReplicas,
-        of shard: Int,
-        firstProducer: Int64
-    ) throws(ForcedRecoveryError) {
-        let replica = try stored(wanted, in: held)
+    private mutating func recover(_ wanted: WantedGroup) throws(ForcedRecoveryError) {
+        let choice = CopyChoice(
+            try survivors.map { (each) throws(ForcedRecoveryError) in try each.copy(of: wanted) }
+        )
+        let best = choice.best
         // An intact founder's empty log is a prefix like any other: the group is new.
-        let isLost =
-            replica.lastIndex == .zero && (replica.isDamaged || !wanted.founders.contains(node))
-        guard scope != .lostPartitions || isLost && wanted.kind == .partition else { return }
-        if replica.isAlone(on: node) { return note(wanted.name, .recovered, replica) }
-        if isLost {
-            guard recreates(wanted) else { return note(wanted.name, .lost, replica) }
-            if held.has(wanted.id) { rewrites[shard].erase(wanted.id) }
-            note(wanted.name, .recreated, replica)
-        } else {
-            let isComplete =
-                !replica.isDamaged && replica.lastIndex > .zero && wanted.isHeld(by: node)
-                && !wanted.isArriving(at: node)
-            note(wanted.name, isComplete ? .recovered : .incomplete, replica)
+        let isNew = choice.copies.contains {
+            $0.replica.lastIndex == .zero && !$0.replica.isDamaged
+                && wanted.founders.contains($0.node)
         }
-        let commands = Self.skipProducerIDs(before: firstProducer, in: replica)
-        rewrites[shard].takeOver(replica, by: node, commands: commands)
+        let isLost = best.replica.lastIndex == .zero && !isNew
+        guard scope != .lostPartitions || isLost && wanted.kind == .partition else { return }
+        if choice.isSettled { return note(wanted.name, .recovered, choice) }
+        if isLost {
+            guard recreates(wanted) else { return note(wanted.name, .lost, choice) }
+            note(wanted.name, .recreated, choice)
+        } else {
+            let isCurrent = wanted.isHeld(by: best.node) && !wanted.isArriving(at: best.node)
+            note(wanted.name, isCurrent ? outcome(of: best) : .incomplete, choice)
+        }
+        takeOver(choice)
+    }
+
+    private func outcome(of copy: GroupCopy) -> RecoveryReport.Outcome {
+        copy.replica.isDamaged || copy.replica.hasDamagedRecords || copy.replica.lastIndex == .zero
+            ? .incomplete : .recovered
     }
 
     /// An empty keyspace would have no users and accept anyone, so it is never recreated.
     ///
     /// Nor is a partition whose topic is pinned to other regions.
     private func recreates(_ wanted: WantedGroup) -> Bool {
-        guard let topic = image.partition(of: wanted.id)?.topic else {
-            return wanted.kind == .coordinator
-        }
-        let regions = topic.policy.regions
-        return scope != .cluster(recreatesLostPartitions: false)
-            && (regions.isEmpty || regions.contains(image.region(of: node) ?? ""))
+        guard wanted.kind == .partition else { return wanted.kind == .coordinator }
+        return scope != .cluster(recreatesLostPartitions: false) && isInRegions(of: wanted.id)
     }
 
-    /// The group's replica; one that the node has given away is empty and damaged.
-    private func stored(
-        _ wanted: WantedGroup,
-        in held: HeldReplicas
-    ) throws(ForcedRecoveryError) -> RecoveredReplica {
-        let voters = wanted.founders.contains(node) ? wanted.founders : []
-        let seed = GroupSeed(
-            id: wanted.id,
-            source: .empty(wanted.kind),
-            configuration: GroupConfiguration(voters: voters.map { ReplicaID($0.number) })
-        )
-        let isDropped = held.changeOfDrop(wanted.id) != nil
-        do throws(RecoveryError) {
-            return try Recovery.replica(
-                of: seed,
-                isDropped ? nil : held[wanted.id],
-                mayBeLost: isDropped || held.disk.isJournalDamaged,
-                hasPeers: true
+    private func isInRegions(of group: GroupID) -> Bool {
+        let policy = image.partition(of: group)?.topic.policy ?? image.keyspace(of: group)?.policy
+        let regions = policy?.regions ?? []
+        return regions.isEmpty || regions.contains(image.region(of: node) ?? "")
+    }
+
+    private func nextTerm(of choice: CopyChoice) -> Term {
+        let term = Term(choice.term.number + IdentifierGap.terms)
+        return choice.best.replica.lastIndex == .zero ? max(term, firstTerm) : term
+    }
+
+    private mutating func takeOver(_ choice: CopyChoice) {
+        let term = nextTerm(of: choice)
+        let takeover =
+            advancedState(of: choice).map { Takeover(choice, with: $0, in: term) }
+            ?? Takeover(partition: choice, in: term)
+        if takeover.erases, survivors[0].held[takeover.shard.number].has(takeover.group) {
+            erased[takeover.shard.number].append(takeover.group)
+        }
+        takeovers.append(takeover)
+    }
+
+    /// A keyspace or coordinator at the end of its best log, with its counters advanced; nil for a partition.
+    private func advancedState(of choice: CopyChoice) -> SnapshotSource? {
+        let replica = choice.best.replica
+        switch replica.source {
+        case .keyspace(var keyspace):
+            replica.replay(over: &keyspace)
+            guard !choice.isSettled, keyspace.assignsRevisions else { return .keyspace(keyspace) }
+            // It fails only for a revision that an import has set close to the limit.
+            try? keyspace.bumpRevision(by: IdentifierGap.revisions, from: .restore)
+            return .keyspace(keyspace)
+        case .coordinator(var state):
+            replica.replay(over: &state)
+            let count = firstProducer - state.producersTaken
+            state.retireProducers(
+                ofCoordinator: image.coordinators.firstIndex { $0.group == replica.id } ?? 0,
+                skipping: count > 0 ? count : IdentifierGap.producersPerRemoval
             )
-        } catch {
-            throw .unreadable(error)
+            return .coordinator(state)
+        case .partition, .control, .encoded: return nil
         }
-    }
-
-    /// The command that makes a coordinator continue at `first`; none for other groups.
-    private static func skipProducerIDs(
-        before first: Int64,
-        in replica: RecoveredReplica
-    ) -> [(kind: CommandKind, body: ByteSlice)] {
-        guard case .coordinator(let state) = replica.source else { return [] }
-        var taken = state.producersTaken
-        for (_, body) in replica.commands {
-            if case .takeProducers(let count)? = try? CoordinatorCommand(decoding: body) {
-                taken += count
-            }
-        }
-        let count = first > taken ? first - taken : producerIDsPerRemoval
-        return [(.coordinate, CoordinatorCommand.takeProducers(count: count).bytes)]
     }
 
     private mutating func note(
         _ name: String,
         _ outcome: RecoveryReport.Outcome,
-        _ replica: RecoveredReplica
+        _ choice: CopyChoice
     ) {
-        report.groups.append(
-            RecoveryReport.Group(
-                name: name,
-                outcome: outcome,
-                lastIndex: replica.lastIndex,
-                lastTerm: replica.lastTerm
-            )
-        )
+        let (best, id) = (choice.best, choice.own.replica.id)
+        var group = RecoveryReport.Group(name: name, outcome: outcome, kept: .init(best))
+        group.others = choice.copies.filter { $0.node != best.node }.compactMap { .init($0) }
+        group.passedOver = choice.passedOver.map(\.name)
+        group.unknown = (image.replicatedGroup(id)?.holders ?? image.members.map(\.id))
+            .filter { holder in !survivors.contains { $0.node == holder } }.map(self.name(of:))
+        group.leavesRegions = group.kept != nil && best.node != node && !isInRegions(of: id)
+        report.groups.append(group)
+    }
+
+    /// A member's name, or its ID if it never started.
+    public func name(of member: NodeID) -> String { image.node(member)?.name ?? member.hex }
+}
+
+extension Keyspace {
+    /// False while an import or a mirror supplies the revisions, or is about to.
+    fileprivate var assignsRevisions: Bool {
+        !isImporting && revisionMirror?.isPromoted != false && !(isMirror && revision == .initial)
     }
 }

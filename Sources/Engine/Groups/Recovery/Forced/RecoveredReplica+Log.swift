@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletSegments
 
 // What a replica's whole log says, including the entries that are not known to be committed.
 extension RecoveredReplica {
@@ -20,16 +21,38 @@ extension RecoveredReplica {
     }
 
     /// The commands after the snapshot, in order.
-    var commands: [(kind: CommandKind, body: ByteSlice)] {
+    var commands: [(header: CommandHeader, body: ByteSlice)] {
         restored.entries.compactMap { entry in
             guard entry.kind == .command, let header = try? CommandHeader(decoding: entry.payload)
             else { return nil }
-            return (header.kind, CommandHeader.body(of: entry.payload))
+            return (header, CommandHeader.body(of: entry.payload))
         }
     }
 
     /// Whether the replica needs no other node: it is intact, and its group consists of `node` alone.
     func isAlone(on node: NodeID) -> Bool {
-        !isDamaged && latestConfiguration == GroupConfiguration(voters: [ReplicaID(node.number)])
+        !isDamaged && latestConfiguration == GroupConfiguration(alone: node)
     }
+
+    /// Whether the replica has the committed entries up to another one's snapshot.
+    func contains(_ mark: SnapshotMark) -> Bool {
+        guard mark.index > restored.snapshot.index else { return true }
+        return mark.index <= lastIndex
+            && restored.entries[mark.index - restored.snapshot.index.next].term == mark.term
+    }
+
+    /// Whether a segment's file is absent, or has a wrong header or length.
+    var hasBrokenFiles: Bool {
+        if case .partition(let replica) = source { !replica.flawed.isEmpty } else { false }
+    }
+
+    /// Whether records before the end of the log are known to be unreadable.
+    var hasDamagedRecords: Bool {
+        guard case .partition(let replica) = source else { return false }
+        return hasBrokenFiles || replica.segments.segments.contains(where: \.isMissing)
+    }
+}
+
+extension GroupConfiguration {
+    init(alone node: NodeID) { self.init(voters: [ReplicaID(node.number)]) }
 }

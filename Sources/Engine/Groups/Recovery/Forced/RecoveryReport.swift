@@ -7,12 +7,13 @@ public struct RecoveryReport: Sendable, Equatable {
 
         public var explanation: String {
             switch self {
-            case .lost: "this node has no copy, so the group stays offline"
-            case .recreated: "this node had no copy, so the group starts empty"
+            case .lost: "no survivor has a copy, so the group stays offline"
+            case .recreated: "no survivor had a copy, so the group starts empty"
             case .incomplete:
-                "this node's copy was damaged, outdated or still arriving, and may lack much data"
-            case .discarded: "the damaged metadata does not name the group, so its data was deleted"
-            case .recovered: "the group lacks at most the writes that had not reached this node"
+                "the best copy was damaged, outdated or still arriving, and may lack much data"
+            case .discarded:
+                "the surviving metadata does not name the group, so its data is deleted"
+            case .recovered: "the group lacks at most the writes that had reached no survivor"
             }
         }
     }
@@ -21,9 +22,32 @@ public struct RecoveryReport: Sendable, Equatable {
         public var name: String
         public var outcome: Outcome
 
-        /// The end of the group's log on this node, before the recovery.
-        public var lastIndex = LogIndex.zero
-        public var lastTerm = Term.zero
+        /// The copy that is kept; nil if no survivor has one.
+        public var kept: Copy?
+
+        /// The other survivors' copies.
+        public var others: [Copy] = []
+
+        /// The survivors whose copies may have records that the kept one lacks, because of damage.
+        public var passedOver: [String] = []
+
+        /// The group's holders that were not compared, and may have later writes.
+        public var unknown: [String] = []
+
+        /// Whether the data comes to a node outside the regions that it is pinned to.
+        public var leavesRegions = false
+    }
+
+    /// The end of a survivor's log, before the recovery.
+    public struct Copy: Sendable, Equatable {
+        public let node: String
+        public let lastIndex: LogIndex
+        public let lastTerm: Term
+
+        init?(_ copy: GroupCopy) {
+            guard copy.replica.lastIndex > .zero else { return nil }
+            (node, lastIndex, lastTerm) = (copy.name, copy.replica.lastIndex, copy.replica.lastTerm)
+        }
     }
 
     public internal(set) var groups: [Group] = []
@@ -39,10 +63,10 @@ public struct RecoveryReport: Sendable, Equatable {
             guard !found.isEmpty else { continue }
             lines.append("# \(outcome.rawValue): \(outcome.explanation)")
             for group in found {
-                let end = " (log ended at index \(group.lastIndex), term \(group.lastTerm))"
-                lines.append(
-                    "\(outcome.rawValue) \(group.name)\(group.lastIndex > .zero ? end : "")"
-                )
+                let end = group.kept.map {
+                    " (log ended at index \($0.lastIndex), term \($0.lastTerm)) from \($0.node)"
+                }
+                lines.append("\(outcome.rawValue) \(group.name)\(end ?? "")")
             }
         }
         return lines.map { $0 + "\n" }.joined()

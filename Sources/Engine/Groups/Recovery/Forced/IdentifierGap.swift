@@ -1,0 +1,21 @@
+/// How far a forced recovery advances each counter, because the lost nodes may have used later values.
+///
+/// The IDs of members, topics and leases are random, and need no gap.
+public enum IdentifierGap {
+    /// Kafka's clients see terms as leader epochs: they ignore metadata with an older one,
+    /// and detect a truncated log only if the epoch is new to them.
+    static let terms: UInt64 = 1_000
+
+    /// Revisions are fencing tokens and watch positions. This is a day of over 10,000 writes a second.
+    public static let revisions: Int64 = 1_000_000_000
+
+    /// Group IDs name a partition's objects in the object store.
+    static let groups: UInt64 = 1_000_000
+    static let brokers: Int32 = 1_000
+
+    /// A coordinator's producer IDs continue at this many times the number of removed members.
+    ///
+    /// Partitions would discard the batches of a producer with a reused ID as duplicates. Every recovery
+    /// removes members, and the product stays below a coordinator's 2⁴⁰ IDs.
+    static let producersPerRemoval: Int64 = 1 << 26
+}

@@ -1,0 +1,34 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletKeyspace
+internal import MartletModel
+
+// The state at the end of a replica's log. As in a shard, a command that does not decode is skipped.
+extension RecoveredReplica {
+    func replayedMetadata() throws(ForcedRecoveryError) -> MetadataImage {
+        guard case .control(let image) = source else { throw .noMetadata }
+        var controller = Controller(image: image)
+        let catalog = CommandCatalog()
+        for (header, body) in commands {
+            guard catalog[header.kind] != nil else { throw .newerVersion }
+            if let record = try? ClusterRecord(header.kind, decoding: body) {
+                _ = controller.apply(record)
+            }
+        }
+        // The other groups' logs may then have commands that this version would skip.
+        guard controller.image.level ?? .first <= .newest else { throw .newerVersion }
+        return controller.image
+    }
+
+    func replay(over keyspace: inout Keyspace) {
+        for (header, body) in commands {
+            guard let command = try? KeyspaceCommand(header.kind, decoding: body) else { continue }
+            _ = keyspace.apply(command, at: header.time, by: header.login)
+        }
+    }
+
+    func replay(over state: inout CoordinatorState) {
+        for (header, body) in commands { try? state.apply(header, body) }
+    }
+}

@@ -1,0 +1,99 @@
+internal import MartletBytes
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
+
+/// The writes that make the recovering node the only voter of one group, with the best copy's data.
+///
+/// A crash at any point leaves the group finished, or in a state from which it is planned again.
+struct Takeover: Sendable {
+    enum Snapshot: Sendable {
+        case kept
+
+        /// A partition's snapshot and segments, which arrive as they would from a leader.
+        case transferred(from: GroupCopy)
+
+        /// The state at the end of the log, which replaces the log.
+        case saved(SnapshotSource)
+    }
+
+    let group: GroupID
+    let shard: ShardID
+    let snapshot: Snapshot
+    let mark: SnapshotMark
+
+    /// Whether the node's own copy is of no use, and is deleted first.
+    let erases: Bool
+    private let term: Term
+    private let entries: [Entry]
+
+    /// Whether the node's own log is cut at the snapshot, which every kind of damage allows.
+    private let cuts: Bool
+    private let replacesLog: Bool
+
+    /// Continues a partition's best log with a configuration entry in `term`.
+    init(partition choice: CopyChoice, in term: Term) {
+        let (own, best) = (choice.own.replica, choice.best.replica)
+        let isOwn = choice.best.node == choice.own.node
+        (group, shard, self.term) = (own.id, choice.own.shard, term)
+        erases = own.lastIndex == .zero || !isOwn && own.hasDamagedRecords
+        let isBehind = erases || own.restored.snapshot.index < best.restored.snapshot.index
+        let mark = (isBehind ? best : own).restored.snapshot
+        self.mark = mark
+        snapshot = isBehind && mark.index > .zero ? .transferred(from: choice.best) : .kept
+        cuts = !isOwn || own.isDamaged
+        replacesLog = isOwn && own.restored.entries.isEmpty
+        let last = Entry(
+            index: best.lastIndex.next,
+            term: term,
+            kind: .configuration,
+            payload: GroupConfiguration(alone: choice.own.node).encoded
+        )
+        entries = (cuts ? best.restored.entries.filter { $0.index > mark.index } : []) + [last]
+    }
+
+    /// Replaces a group's log by a snapshot of `state` in `term`.
+    init(_ choice: CopyChoice, with state: SnapshotSource, in term: Term) {
+        let own = choice.own.replica
+        (group, shard, self.term) = (own.id, choice.own.shard, term)
+        erases = own.lastIndex == .zero && own.id > .lastReserved
+        mark = SnapshotMark(
+            index: max(own.lastIndex, choice.best.replica.lastIndex).next,
+            term: term,
+            configuration: GroupConfiguration(alone: choice.own.node)
+        )
+        (snapshot, entries, cuts, replacesLog) = (.saved(state), [], own.isDamaged, true)
+    }
+
+    var journalBytes: Int { entries.reduce(0) { $0 + $1.payload.count } }
+
+    /// Adds the records that commit the whole log; the snapshot must be durable first.
+    func add(to batch: inout JournalBatch) {
+        let commit = entries.last?.index ?? mark.index
+        let state = JournalState(term: term, votedFor: 0, commitIndex: commit)
+        batch.states.append(JournalGroupState(group: group, state: state))
+        if mark.index > .zero {
+            batch.marks.append(
+                JournalMark(
+                    group: group,
+                    index: mark.index,
+                    term: mark.term,
+                    replacesLog: replacesLog
+                )
+            )
+        }
+        if cuts {
+            batch.cuts.append(JournalCut(group: group, index: mark.index, term: mark.term))
+            batch.standings.append(JournalStanding(group: group, isWhole: true))
+        }
+        batch.entries += entries.map {
+            JournalEntry(
+                group: group,
+                index: $0.index,
+                term: $0.term,
+                kind: $0.kind.rawValue,
+                payload: $0.payload
+            )
+        }
+    }
+}

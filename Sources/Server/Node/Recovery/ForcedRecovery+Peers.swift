@@ -1,0 +1,47 @@
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletTransport
+internal import NIOCore
+internal import NIOPosix
+
+extension ForcedRecovery {
+    /// Fails if another member of `cluster` answers on its peer port.
+    ///
+    /// It may have later writes or a quorum, and would stop for good once it reaches the recovered node.
+    func checkStopped(
+        _ cluster: ClusterID,
+        besides own: NodeID,
+        tls: PeerTLS?
+    ) async throws(CLIError) {
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
+        let running = await withTaskGroup(of: (NodeID, Address)?.self) { group in
+            for member in image.members where member.id != own {
+                guard let peer = member.peerURLs.compactMap(PeerURL.init).first else { continue }
+                group.addTask {
+                    let (host, port) = (peer.host, peer.port)
+                    let reply = await MemberQuery.ask(host: host, port: port, tls: tls, on: loop)
+                    let isMember =
+                        (try? reply.get())?.cluster == cluster || reply == .failure(.unsupported)
+                    return isMember ? (member.id, Address(host: host, port: port)) : nil
+                }
+            }
+            var running: [NodeID: Address] = [:]
+            for await case (let node, let address)? in group { running[node] = address }
+            return running
+        }
+        guard !running.isEmpty else { return }
+        let addresses = running.values.map(\.description).sorted().joined(separator: ", ")
+        let hasQuorum = running.keys.count(where: otherVoters.contains) >= otherVotersForQuorum
+        throw CLIError(
+            failure: hasQuorum
+                ? "a forced recovery is not needed: the cluster can form a quorum"
+                : "a forced recovery would discard the data of other survivors",
+            cause: "other members are running at \(addresses)",
+            fix: hasQuorum
+                ? "start the node without --force-new-cluster; to abandon those members, stop them first"
+                : "stop them, and include their data as in docs/operations/lost-quorum.md"
+        )
+    }
+}

@@ -1,0 +1,116 @@
+internal import MartletController
+internal import MartletFiles
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletResources
+internal import MartletSystemEnvironment
+
+extension LossPlan {
+    /// The names that one sentence lists; the report has all.
+    private static let namesMax = 10
+
+    /// What a forced recovery gives up.
+    init(_ recovery: ForcedRecovery, of survivors: SurvivorSet) throws(CLIError) {
+        self.init("make \(survivors.own.survivor.name) the only member of a new cluster")
+        guard survivors.own.directory.forcedStage != .finished else {
+            let recreated = Self.list(recovery.report.groups(.recreated).map(\.name))
+            if let recreated { effects = ["these start empty: \(recreated)"] }
+            return
+        }
+        effects = [
+            "all other members are removed, and can only rejoin with empty data directories",
+            "key history is compacted, and open transactions are aborted",
+        ]
+        try addRisks(ofMembers: recovery, survivors)
+        addRisks(ofGroups: recovery.report)
+    }
+
+    private mutating func addRisks(
+        ofMembers recovery: ForcedRecovery,
+        _ survivors: SurvivorSet
+    ) throws(CLIError) {
+        let absent = recovery.report.removedMembers.filter { !survivors.otherNodes.contains($0) }
+        if let names = Self.list(absent.map(recovery.name)) {
+            add(
+                .unknown,
+                "missing-members",
+                "the data of \(names) was not compared, and writes that reached no other node are lost",
+                fix: "include every data directory that still exists with --from"
+            )
+        }
+        let omitted = absent.filter(survivors.own.directory.mergedNodes.contains)
+        if survivors.own.directory.forcedStage == .merging,
+            let names = Self.list(omitted.map(recovery.name))
+        {
+            add(
+                .loss,
+                "better-copies",
+                "the interrupted recovery was taking data from \(names)",
+                fix: "repeat it with the same --from directories"
+            )
+        }
+        for other in survivors.others {
+            if other.isDamaged {
+                add(
+                    .unknown,
+                    "damaged-directories",
+                    "\(other.directory.path) is damaged or incomplete",
+                    fix: "if the original directory is intact, copy it again"
+                )
+            }
+            let hasObjects = try CLIError.reading { () throws(FileError) in
+                try other.hasObjects(missingIn: survivors.own)
+            }
+            if hasObjects {
+                add(
+                    .loss,
+                    "local-objects",
+                    "\(other.objectsPath) has tiered records or backups that this node lacks",
+                    fix: "copy its files into \(survivors.own.objectsPath)"
+                )
+            }
+        }
+    }
+
+    private mutating func addRisks(ofGroups report: RecoveryReport) {
+        func names(where isListed: (RecoveryReport.Group) -> Bool) -> String? {
+            Self.list(report.groups.filter(isListed).map(\.name))
+        }
+        let more = "include every data directory that still exists with --from"
+        if let names = names(where: { [.lost, .recreated, .discarded].contains($0.outcome) }) {
+            add(.loss, "lost-groups", "there is no usable copy of \(names)", fix: more)
+        }
+        if let names = names(where: { $0.outcome == .incomplete }) {
+            add(
+                .loss,
+                "incomplete-groups",
+                "only a damaged, outdated or empty copy is left of \(names)",
+                fix: more
+            )
+        }
+        if let names = names(where: { !$0.passedOver.isEmpty }) {
+            let nodes = Set(report.groups.flatMap(\.passedOver)).sorted().joined(separator: ", ")
+            add(
+                .loss,
+                "better-copies",
+                "because of damaged segments, records of \(names) that are on \(nodes) may be discarded",
+                fix: "copy damaged directories again, or compare a dry run on another survivor"
+            )
+        }
+        if let names = names(where: \.leavesRegions) {
+            add(
+                .loss,
+                "region-rules",
+                "this node is outside the regions of \(names)",
+                fix: "recover on a survivor in those regions"
+            )
+        }
+    }
+
+    private static func list(_ names: [String]) -> String? {
+        guard !names.isEmpty else { return nil }
+        let rest = names.count > namesMax ? " and \(names.count - namesMax) more" : ""
+        return names.prefix(namesMax).joined(separator: ", ") + rest
+    }
+}

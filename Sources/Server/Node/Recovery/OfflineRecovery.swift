@@ -1,0 +1,125 @@
+internal import MartletController
+public import MartletGroups
+public import MartletModel
+public import MartletNodeSettings
+public import MartletResources
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// A planned forced recovery of a stopped node from its own and other survivors' directories (ADR 93).
+///
+/// The directories stay locked, so that what is carried out is what was planned.
+public struct OfflineRecovery {
+    private let survivors: SurvivorSet
+    private let recovery: ForcedRecovery
+    public let plan: LossPlan
+
+    /// Whether an earlier run has finished, so that at most lost partitions remain to be recreated.
+    public let isRepeated: Bool
+
+    public var report: RecoveryReport { recovery.report }
+    public var reportPath: String { survivors.own.directory.forcedReportPath }
+
+    /// Reads the directories as a start does, which changes no group's contents.
+    public init(_ given: NodeConfiguration, from paths: [String]) async throws(CLIError) {
+        let log = given.log.open(node: given.name)
+        var configuration = try given.resuming(Self.membership(in: given.dataDirectory))
+        configuration.forcesNewCluster = true
+        let tls = try CertificateStore(configuration, log: log).peer
+        let keys = try await UnlockedKeys.forNode(configuration)
+        configuration.shardCount = nil
+        let directory = try DataDirectory.open(
+            for: configuration,
+            shards: .automatic(1),
+            keys: keys?.directoryKeys
+        )
+        let members = try Self.members(in: paths, for: configuration, directory)
+        let own = try await SurvivorDirectory(
+            directory,
+            of: configuration,
+            cipher: keys?.cipher,
+            log: log
+        )
+        var survivors = SurvivorSet(own: own, cluster: configuration.cluster)
+        let recreates = configuration.recreatesLostPartitions
+        isRepeated = directory.forcedStage == .finished
+        for (path, member) in zip(paths, members) where !isRepeated {
+            survivors.others.append(
+                try await .openCopy(path, of: member, for: configuration, log: log)
+            )
+        }
+        self.survivors = survivors
+        recovery = try survivors.plan(.cluster(recreatesLostPartitions: recreates))
+        guard !isRepeated || recovery.image.members.count == 1 else {
+            throw CLIError(
+                failure: "cannot recover \(directory.path) again",
+                cause: "the node has only run with --force-new-cluster since its last recovery",
+                fix: "start it once without that setting, stop it, and repeat this command"
+            )
+        }
+        if directory.forcedStage == nil {
+            try await recovery.checkStopped(
+                configuration.cluster,
+                besides: configuration.id,
+                tls: tls
+            )
+        }
+        plan = try LossPlan(recovery, of: survivors)
+    }
+
+    /// Rewrites the node's directory, and returns the new cluster's ID.
+    public func run() async throws(CLIError) -> ClusterID {
+        guard isRepeated else { return try await survivors.force(recovery) }
+        try await survivors.write(recovery)
+        return survivors.cluster
+    }
+
+    public func close() { survivors.close() }
+
+    private static func membership(in path: String) throws(CLIError) -> RecordedMembership {
+        let recorded = try DataDirectoryError.explained { () throws(DataDirectoryError) in
+            try DataDirectory.membership(in: path)
+        }
+        if let recorded { return recorded }
+        throw CLIError(
+            failure: "\(path) is not a node's data directory",
+            cause: "it has no node.json",
+            fix: "correct the path, or copy the whole directory again"
+        )
+    }
+
+    /// The owners of the directories at `paths`, which must be distinct members of the node's old cluster.
+    private static func members(
+        in paths: [String],
+        for own: NodeConfiguration,
+        _ directory: DataDirectory
+    ) throws(CLIError) -> [RecordedMembership] {
+        let hasBegun = directory.forcedStage != nil
+        var members: [RecordedMembership] = []
+        for path in paths {
+            let member = try membership(in: path)
+            func unusable(_ cause: String, fix: String = "leave out this --from") -> CLIError {
+                CLIError(failure: "cannot take data from \(path)", cause: cause, fix: fix)
+            }
+            guard member.node != own.id, !members.contains(where: { $0.node == member.node }) else {
+                throw unusable("another directory of the same node is included already")
+            }
+            let isLate =
+                hasBegun
+                ? !directory.mergedNodes.contains(member.node)
+                : own.formerClusters.contains(member.cluster)
+            guard !isLate else {
+                throw unusable(
+                    "this node has left that cluster already, so their logs cannot be compared",
+                    fix:
+                        "to recover again, put back this node's data directory from before the recovery"
+                )
+            }
+            guard member.cluster == (hasBegun ? own.formerClusters.last : own.cluster) else {
+                throw unusable("it belongs to another cluster")
+            }
+            members.append(member)
+        }
+        return members
+    }
+}

@@ -1,0 +1,99 @@
+internal import MartletEncryption
+internal import MartletFiles
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// A survivor's data directory, locked and read as at a start.
+struct SurvivorDirectory: SurvivorStorage {
+    let directory: DataDirectory
+    let survivor: Survivor
+    private let storage: NodeStorage
+
+    init(
+        _ directory: DataDirectory,
+        of configuration: NodeConfiguration,
+        cipher: DataCipher?,
+        log: Log
+    ) async throws(CLIError) {
+        self.directory = directory
+        storage = try await NodeStorage.recover(
+            for: configuration,
+            in: directory,
+            cipher: cipher,
+            log: log
+        )
+        survivor = Survivor(
+            configuration.id,
+            name: directory.nodeName,
+            incarnation: directory.incarnation,
+            seeded: storage.shards[ShardID.home.number].replicas,
+            held: storage.shards.map(\.held),
+            map: storage.map
+        )
+    }
+
+    /// Opens another member's directory with the wrapping key and the memory of `own`.
+    static func openCopy(
+        _ path: String,
+        of member: RecordedMembership,
+        for own: NodeConfiguration,
+        log: Log
+    ) async throws(CLIError) -> SurvivorDirectory {
+        var keys: UnlockedKeys?
+        if let source = own.wrappingKey, let used = try? DirectoryKeys.recordedKey(in: path) {
+            let key = try WrappingKey(source, dataDirectory: path)
+            keys = try await UnlockedKeys.unlock(path, requiring: used, with: key)
+        }
+        let directory = try DataDirectoryError.explained { () throws(DataDirectoryError) in
+            try DataDirectory.openCopy(path, keys: keys?.directoryKeys)
+        }
+        var configuration = own
+        configuration.shardCount = nil
+        configuration.admission = JoinedMembership(
+            cluster: member.cluster,
+            node: member.node,
+            peers: []
+        )
+        return try await Self(directory, of: configuration, cipher: keys?.cipher, log: log)
+    }
+
+    var isDamaged: Bool { storage.shards.contains(where: \.isDamaged) }
+
+    /// The folder of the object store that a node has without `--object-store`.
+    var objectsPath: String { "\(directory.path)/\(ObjectStoreSettings.embeddedFolder)" }
+
+    /// Whether that store has a file which the one of `other` lacks.
+    func hasObjects(missingIn other: SurvivorDirectory) throws(FileError) -> Bool {
+        var paths = [""]
+        while let path = paths.popLast() {
+            guard let status = try FileSystem.status(of: objectsPath + path) else { continue }
+            if status.kind == .directory {
+                paths += try FileSystem.list(objectsPath + path).map { "\(path)/\($0)" }
+            } else if try FileSystem.status(of: other.objectsPath + path) == nil {
+                return true
+            }
+        }
+        return false
+    }
+
+    func run(_ job: SnapshotJob, on shard: ShardID) async -> StorageCompletion? {
+        await storage.shards[shard.number].storage.run(job)
+    }
+
+    func run(_ job: JournalJob, on shard: ShardID) async -> StorageCompletion? {
+        await storage.shards[shard.number].storage.run(job)
+    }
+
+    func close() { for shard in storage.shards { shard.storage.stop() } }
+}
+
+extension DataDirectoryError {
+    static func explained<Value>(
+        _ body: () throws(DataDirectoryError) -> Value
+    ) throws(CLIError) -> Value {
+        do throws(DataDirectoryError) { return try body() } catch { throw error.complaint }
+    }
+}

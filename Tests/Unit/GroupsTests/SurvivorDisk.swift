@@ -1,0 +1,115 @@
+import Foundation
+import MartletBytes
+import MartletJournal
+import MartletModel
+import MartletRaftCore
+import MartletSystemEnvironment
+
+@testable import MartletGroups
+
+/// The storage of one of five founders, in a temporary folder.
+final class SurvivorDisk: SurvivorStorage {
+    let node: NodeID
+
+    /// Later jobs fail, as after a crash.
+    var jobsLeft = Int.max
+
+    private let root = FileManager.default.temporaryDirectory.path + "/forced-\(UUID())"
+    private let founders = GroupConfiguration(voters: (1...5).map { ReplicaID($0) })
+    private var lastIndexes: [GroupID: LogIndex] = [:]
+    private var threads:
+        (journal: JournalThread<SystemDisk>, snapshots: SnapshotThread<SystemDisk>)?
+
+    init(_ number: UInt64) { node = NodeID(number) }
+
+    convenience init(_ number: UInt64, copying other: SurvivorDisk) throws {
+        self.init(number)
+        try FileManager.default.copyItem(atPath: other.root, toPath: root)
+        lastIndexes = other.lastIndexes
+    }
+
+    deinit { try? FileManager.default.removeItem(atPath: root) }
+
+    func journal() throws -> (journal: Journal<SystemDisk>, recovered: [RecoveredGroup]) {
+        threads = nil
+        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
+        var settings = JournalSettings()
+        settings.fileBytes = 1 << 20
+        return try Journal.open(on: SystemDisk(root: root), in: "journal", settings: settings)
+    }
+
+    func write(_ batch: JournalBatch) throws {
+        let journal = try journal().journal
+        try journal.append(batch)
+        try journal.sync()
+    }
+
+    func log(_ kind: CommandKind, _ body: ByteSlice, in group: GroupID, term: UInt64 = 2) throws {
+        let index = lastIndexes[group, default: .zero].next
+        lastIndexes[group] = index
+        let header = CommandHeader(kind: kind, origin: NodeID(2), sequence: 1, time: .zero)
+        var batch = JournalBatch()
+        let state = JournalState(term: Term(term), votedFor: 2, commitIndex: .zero)
+        batch.states = [JournalGroupState(group: group, state: state)]
+        batch.entries = [
+            JournalEntry(
+                group: group,
+                index: index,
+                term: Term(term),
+                kind: Entry.Kind.command.rawValue,
+                payload: body.withUnsafeBytes(header.payload)
+            )
+        ]
+        try write(batch)
+    }
+
+    /// Covers the partition's log by a snapshot without records.
+    func snapshot(partition group: GroupID) async throws {
+        let log = try replica(group)
+        let mark = SnapshotMark(index: log.lastIndex, term: log.lastTerm, configuration: founders)
+        _ = await run(.save(group, mark, .empty(.partition)), on: .home)
+    }
+
+    /// Reads the disk as a start does, after which jobs can run.
+    func open() throws -> Survivor {
+        let (journal, groups) = try journal()
+        let store = try SnapshotStore(
+            on: SystemDisk(root: root),
+            in: "groups",
+            settings: JournalSettings()
+        )
+        let seeds = GroupSeed.ofNewCluster(founders)
+        let found = try Recovery.snapshots(of: seeds, in: store, hasPeers: true)
+        threads = (JournalThread(journal), SnapshotThread(store))
+        return Survivor(
+            node,
+            name: "n\(node.number)",
+            incarnation: .unknown,
+            seeded: try Recovery.replicas(of: seeds, journal: groups, snapshots: found.loaded),
+            held: [HeldReplicas(besides: seeds, journal: groups, snapshots: found)],
+            map: .single
+        )
+    }
+
+    func replica(_ group: GroupID) throws -> RecoveredReplica {
+        let survivor = try open()
+        if let seeded = survivor.seeded.first(where: { $0.id == group }) { return seeded }
+        let seed = GroupSeed(id: group, source: .empty(.partition), configuration: .unknown)
+        return try Recovery.replica(
+            of: seed,
+            survivor.held[0][group],
+            mayBeLost: false,
+            hasPeers: true
+        )
+    }
+
+    func run(_ job: SnapshotJob, on shard: ShardID) async -> StorageCompletion? {
+        jobsLeft -= 1
+        return jobsLeft < 0 ? .failed("crashed") : threads?.snapshots.run(job)
+    }
+
+    func run(_ job: JournalJob, on shard: ShardID) async -> StorageCompletion? {
+        jobsLeft -= 1
+        return jobsLeft < 0 ? .failed("crashed") : threads?.journal.run(job)
+    }
+}
