@@ -15,8 +15,17 @@ public struct BackupError: Error, Codable, Sendable, Equatable, CustomStringConv
     public static let cancelled = BackupError(
         failure: "the job was cancelled",
         cause: "a cluster admin cancelled it",
-        fix: "start it again; a restore continues with --skip-existing"
+        fix: "start it again if it is still needed"
     )
+
+    /// The result of a backup that was written without some topics or keyspaces.
+    public static func incomplete(_ id: String, _ cause: String) -> BackupError {
+        BackupError(
+            failure: "backup \(id) is incomplete",
+            cause: cause,
+            fix: "repair or delete what it lacks, which 'martlet backup show \(id)' lists"
+        )
+    }
 
     static func manifestMissing(_ id: String) -> BackupError {
         BackupError(

@@ -1,3 +1,5 @@
+public import MartletResources
+
 /// The state of a backup or restore that runs in a node, as the admin API shows it.
 public struct BackupJob: Codable, Sendable {
     public enum State: String, Codable, Sendable {
@@ -15,6 +17,8 @@ public struct BackupJob: Codable, Sendable {
     public var state = State.running
 
     /// The kind, the node's name, and the start in milliseconds since 1970; nil from older nodes.
+    ///
+    /// A verification has no kind, because older clients could not decode a third one.
     public var kind: Kind?
     public var node: String?
     public var started: Int64?
@@ -24,6 +28,13 @@ public struct BackupJob: Codable, Sendable {
 
     /// The bytes transferred in this phase.
     public var bytes = 0
+
+    /// The bytes that this phase will transfer; nil for a backup, which finds its changes as it goes.
+    public var expectedBytes: Int?
+
+    /// The keyspaces and partitions that a backup has copied, and their total.
+    public var parts: Int?
+    public var expectedParts: Int?
 
     /// The backup that is created or restored.
     public var backup: String
@@ -36,6 +47,13 @@ public struct BackupJob: Codable, Sendable {
     public var failures: [String]?
     public var accessChanges: [String]?
     public var replaced: [String]?
+
+    /// What a restore discards, and the digest with which a request approves just that.
+    public var plan: LossPlan?
+    public var planDigest: String?
+
+    /// Whether the cluster has the record from which this restore can be resumed.
+    public var resumable: Bool?
 
     /// The size of a finished backup, and of the part that no earlier one had.
     public var totalBytes: Int?
@@ -61,6 +79,7 @@ public struct BackupJob: Codable, Sendable {
         (job.state, job.kind, job.node, job.started) = (state, kind, node, started)
         (job.bytes, job.totalBytes, job.uploadedBytes) = (bytes, totalBytes, uploadedBytes)
         job.error = error
+        (job.expectedBytes, job.parts, job.expectedParts) = (expectedBytes, parts, expectedParts)
         return job
     }
 

@@ -1,10 +1,11 @@
-public import MartletBackup
 internal import FoundationEssentials
+public import MartletBackup
 internal import MartletClientCore
 internal import MartletController
 internal import MartletModel
 public import MartletNodeClient
 public import MartletNodeRuntime
+public import MartletResources
 internal import MartletSessions
 public import MartletTelemetry
 
@@ -100,8 +101,19 @@ public actor BackupJobs {
 
     /// A job of any node; nil if it is unknown.
     public nonisolated func job(_ id: String) async throws -> BackupJob? {
-        if let local = await runner.localJobs.first(where: { $0.id == id }) { return local }
-        return try await runner.storedJob(id, in: jobStore(), opens: true)
+        var found = await runner.localJobs.first { $0.id == id }
+        if let local = found {
+            // Another node may have resumed it.
+            if local.kind == .restore, local.state == .failed,
+                let stored = try? await runner.storedJob(id, in: jobStore(), opens: true),
+                stored.started ?? 0 > local.started ?? 0
+            {
+                found = stored
+            }
+        } else {
+            found = try await runner.storedJob(id, in: jobStore(), opens: true)
+        }
+        return await restores.reconcile(found.map { [$0] } ?? []).first { $0.id == id }
     }
 
     /// The running and recent jobs of all nodes without their lists, oldest first.
@@ -109,17 +121,29 @@ public actor BackupJobs {
         let store = try await jobStore()
         let ids = try await store.ids(in: .running) + store.ids(in: .ended)
         let local = await runner.localJobs.map(\.withoutLists)
-        let stored = try await Array(Set(ids).subtracting(local.map(\.id)))
-            .concurrentMap(limit: BackupLimits.parallelTransfers) { [runner] (id) -> [BackupJob] in
-                let job = try await runner.storedJob(id, in: store, opens: false)
-                return job.map { [$0.withoutLists] } ?? []
-            }
-        return (local + stored.joined()).sorted { $0.started ?? 0 < $1.started ?? 0 }
+        let stored = try await Array(
+            Set(ids).subtracting(local.filter { $0.state != .failed }.map(\.id))
+        )
+        .concurrentMap(limit: BackupLimits.parallelTransfers) { [runner] (id) -> [BackupJob] in
+            let job = try await runner.storedJob(id, in: store, opens: false)
+            return job.map { [$0.withoutLists] } ?? []
+        }
+        let latest = Dictionary((local + stored.joined()).map { ($0.id, $0) }) {
+            $1.started ?? 0 > $0.started ?? 0 ? $1 : $0
+        }
+        return await restores.reconcile(Array(latest.values)).sorted {
+            $0.started ?? 0 < $1.started ?? 0
+        }
     }
 
     /// Asks a job of any node to stop, and returns it; it runs until it has cleaned up.
+    ///
+    /// A restore that has failed is abandoned, and can no longer be resumed.
     public nonisolated func cancel(_ id: String) async throws -> BackupJob? {
         guard let job = try await job(id) else { return nil }
+        if job.state == .failed, job.resumable == true {
+            try await cluster.setHidden(InternalSetting.restoreJobPrefix + id, to: nil)
+        }
         if job.state == .running, await !runner.cancel(id) {
             try await jobStore().requestCancellation(of: id)
         }
@@ -131,47 +155,54 @@ public actor BackupJobs {
         try await startBackup(isScheduled: false, isFull: isFull, from: host).progress.job
     }
 
-    /// Deletes one of this cluster's backups, and returns whether it existed.
-    public nonisolated func delete(_ id: String) async throws(BackupError) -> Bool {
-        do {
-            let (readable, unreadable) = try await options.repository.summaries(of: [id])
-            if let damaged = unreadable.first { throw damaged.error }
-            guard let found = readable.first, try await owner().mayOwn(found) else { return false }
-            try await options.repository.delete([id])
-            return true
-        } catch {
-            throw BackupError(error)
+    public nonisolated var restores: RestoreJobs { RestoreJobs(jobs: self) }
+
+    /// What deleting one of this cluster's backups would lose; nil if it has no such backup.
+    public nonisolated func planDeletion(of id: String) async throws -> LossPlan? {
+        let (readable, unreadable) = try await options.repository.summaries(of: [id])
+        if let damaged = unreadable.first { throw damaged.error }
+        guard let found = readable.first, try await owner().mayOwn(found) else { return nil }
+        var plan = try await options.repository.planDeletion(of: id)
+        if try await cluster.metadata().backupsBeingRestored.contains(id) {
+            plan.add(
+                .loss,
+                "unfinished-restore",
+                "a restore of backup \(id) is unfinished, and could not be resumed",
+                fix: "resume or cancel the job, which 'martlet backup jobs' lists"
+            )
         }
+        return plan
     }
 
-    /// Starts a restore for a cluster admin at `host`.
-    public nonisolated func restore(
-        _ request: RestoreRequest,
-        from host: String
-    ) async throws(BackupError) -> BackupJob {
-        try await checkReady()
-        let job = JobProgress(.restore, of: request.backup, on: options.nodeName)
-        let store = try await jobStore()
-        try await runner.start(job, isScheduled: false, in: store) { [self] in
-            try? await QuotaReverter(jobs: self).revert()
-            try await recording("RestoreBackup", job, from: host) { cluster in
-                try await options.repository.withLease(named: job.job.id, isRequired: false) { _ in
-                    let reader = try await BackupReader(
-                        request.backup,
-                        in: options.repository,
-                        wrapper: options.keys
-                    )
-                    try await Restorer(
-                        cluster: cluster,
-                        reader: reader,
-                        request: request,
-                        job: job,
-                        acceptsTokens: options.acceptsTokens
-                    ).run()
-                }
-            }
+    /// Carries out an approved `planDeletion(of:)`.
+    public nonisolated func delete(_ id: String) async throws {
+        try await options.repository.delete([id])
+    }
+
+    /// Opens the backup with this ID, or `latest`; nil if there is no such ID.
+    public nonisolated func open(_ name: String) async throws -> BackupReader? {
+        let id = try await resolve(RestoreRequest(backup: name))
+        guard try await options.repository.contains(id) else { return nil }
+        return try await BackupReader(id, in: options.repository, wrapper: options.keys)
+    }
+
+    /// Starts to download and check every object of a backup.
+    public nonisolated func verify(_ reader: BackupReader) async throws -> BackupJob {
+        let summary = reader.manifest.summary
+        let job = JobProgress(nil, of: summary.id, on: options.nodeName)
+        job.begin("verifying", bytes: summary.bytes)
+        try await runner.start(job, isScheduled: false, in: jobStore()) {
+            try await reader.verify { job.add(bytes: $0) }
+            let catalog = try await reader.catalog()
+            job.plan(catalog.resources)
+            job.record(summary)
+            for note in catalog.tenants.flatMap(\.omissions) { job.note(note) }
         }
         return job.job
+    }
+
+    nonisolated func resolve(_ request: RestoreRequest) async throws -> String {
+        try await options.repository.resolve(request, for: owner(), keys: options.keys)
     }
 
     nonisolated func startBackup(
@@ -202,8 +233,11 @@ public actor BackupJobs {
                     let notes = try await storeGuard?.verify() ?? []
                     let finished = try await write(summary, isFull: isFull, of: cluster, job)
                     for note in notes { job.note(note) }
-                    metrics.noteCompleted(finished)
                     job.record(finished)
+                    if let lacking = job.job.failures, !lacking.isEmpty {
+                        throw BackupError.incomplete(summary.id, "it lacks \(lacking.abridged)")
+                    }
+                    metrics.noteCompleted(finished)
                 }
             } catch {
                 metrics.noteFailure(job.isCancelled ? nil : BackupError(error))
@@ -233,7 +267,8 @@ public actor BackupJobs {
                 runningSince: runner.startTime
             ) { job.add(bytes: $0) }
             do {
-                return try await BackupCreator(cluster: cluster, writer: writer, job: job).run()
+                var creator = BackupCreator(cluster: cluster, writer: writer, job: job)
+                return try await creator.run()
             } catch {
                 await runner.cleanups.run(for: Self.cleanupTimeout) {
                     guard (try? await writer.abandon()) != true else { return }
@@ -291,7 +326,7 @@ public actor BackupJobs {
     }
 
     /// Runs a job, and writes its outcome to the log and the audit log.
-    private nonisolated func recording(
+    nonisolated func recording(
         _ action: String,
         _ job: JobProgress,
         from host: String,

@@ -21,6 +21,7 @@ public struct BackupListing: Encodable, Sendable {
         let keyspaces: Int
         let topics: Int
         let omitted: Int
+        let unavailable: Int
         let bytes: Int
         let uploadedBytes: Int
 
@@ -28,6 +29,7 @@ public struct BackupListing: Encodable, Sendable {
             (createdMs, scheduled) = (backup.created, backup.isScheduled)
             (encrypted, own) = (backup.key != nil, owner.mayOwn(backup))
             (keyspaces, topics, omitted) = (backup.keyspaces, backup.topics, backup.omitted ?? 0)
+            unavailable = backup.unavailable?.count ?? 0
             (bytes, uploadedBytes) = (backup.bytes, backup.uploadedBytes)
         }
     }

@@ -31,6 +31,7 @@ public final class BackupMetrics: Sendable {
 
     /// Records a backup of this cluster that any node has taken.
     func noteExisting(_ summary: BackupSummary) {
+        guard summary.unavailable == nil else { return }
         values.withLock {
             $0.lastSuccess = max($0.lastSuccess, UInt64(clamping: summary.created / 1_000))
         }

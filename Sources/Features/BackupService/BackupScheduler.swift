@@ -55,7 +55,8 @@ struct BackupScheduler {
                 let (progress, task) = try await jobs.startBackup(isScheduled: true)
                 isPolling = false
                 await task.value
-                guard progress.job.state == .succeeded else {
+                // An incomplete backup counts, or a long outage would fill the store.
+                guard progress.job.totalBytes != nil else {
                     // The job has logged and counted its failure.
                     pause = progress.isCancelled ? interval : min(interval, Self.retryMax)
                     continue
@@ -83,7 +84,7 @@ struct BackupScheduler {
         let expired = try await summaries(of: owner).expired(of: owner, keeping: keptCount)
         let image = try await jobs.cluster.metadata()
         guard image.deletionPause == nil, image.identity == owner.identity else { return }
-        let needed = Set(image.topics.compactMap(\.restoringBackup))
+        let needed = image.backupsBeingRestored
         try await jobs.options.repository.delete(
             expired.filter { !needed.contains($0) },
             grace: Self.grace

@@ -61,10 +61,18 @@ struct ClusterAccess: Sendable {
         let change =
             value.map { ClusterConfigChange(settings: [TopicSetting(name: name, value: $0)]) }
             ?? ClusterConfigChange(removed: [name])
+        try await commit(name) {
+            $0.clusterSettings.byName[name] == value ? [] : [.clusterConfigured(change)]
+        }
+    }
+
+    /// Proposes the idempotent records that the metadata still lacks, until there are none.
+    func commit(_ name: String, _ lacking: (MetadataImage) -> [ClusterRecord]) async throws {
         for attempt in 0..<2 * Self.timeoutSeconds {
-            propose(change)
-            try await Task.sleep(for: .milliseconds(attempt == 0 ? 50 : 500))
-            if try await metadata().clusterSettings.byName[name] == value { return }
+            let records = lacking(try await metadata())
+            if records.isEmpty { return }
+            runtime.execute(on: .home) { for record in records { $0.shard.propose(record) } }
+            try await Task.sleep(for: .milliseconds(min(10 << min(attempt, 6), 500)))
         }
         throw BackupError(
             failure: "the cluster did not record \(name)",
@@ -77,14 +85,15 @@ struct ClusterAccess: Sendable {
         runtime.execute(on: .home) { $0.shard.propose(.clusterConfigured(change)) }
     }
 
-    /// Whether this node leads the cluster, and finds that `peer` is down or no longer a member.
-    func hasLost(_ peer: NodeID) async -> Bool {
+    /// Whether this node finds that `peer` is down or no longer a member.
+    func hasLost(_ peer: NodeID, onlyAsLeader: Bool = true) async -> Bool {
         let (answers, continuation) = AsyncStream.makeStream(of: Bool.self)
         runtime.execute(on: .home) { home in
             let shard = home.shard
             let isRemoved = shard.metadata?.members.contains { $0.id == peer } == false
             continuation.yield(
-                shard.status(.control)?.isLeader == true && (isRemoved || shard.isDown(peer))
+                (!onlyAsLeader || shard.status(.control)?.isLeader == true)
+                    && (isRemoved || shard.isDown(peer))
             )
         }
         for await isLost in answers { return isLost }

@@ -1,8 +1,6 @@
-public import MartletBackup
-public import MartletClientCore
 internal import NIOHTTP1
 
-// Nodes, moves and backups, which need a cluster admin.
+// Nodes and moves, which need a cluster admin.
 extension AdminClient {
     /// Returns the members and their health as one node sees them; this needs no quorum.
     public func cluster() async throws(AdminError) -> ClusterStatus {
@@ -16,48 +14,6 @@ extension AdminClient {
 
     public func moves() async throws(AdminError) -> MoveCounts {
         try await call(AdminRequest(.GET, "moves"))
-    }
-
-    /// Starts a backup, and returns the node that runs it.
-    public func startBackup(
-        isFull: Bool = false
-    ) async throws(AdminError) -> (job: BackupJob, node: Endpoint) {
-        try await start(AdminRequest(.POST, "backups").with(["full": isFull]))
-    }
-
-    /// Starts a restore, and returns the node that runs it.
-    public func startRestore(
-        _ restore: RestoreRequest
-    ) async throws(AdminError) -> (job: BackupJob, node: Endpoint) {
-        try await start(AdminRequest(.POST, "restores").with(restore))
-    }
-
-    /// Returns a job's state; other nodes than its own read it from the backup store.
-    public func backupJob(_ id: String, on node: Endpoint) async throws(AdminError) -> BackupJob {
-        try await send(AdminRequest(.GET, "backup-jobs", id), to: node).decode()
-    }
-
-    /// Returns the running and recent jobs of all nodes, oldest first, without their notes and resources.
-    public func backupJobs() async throws(AdminError) -> [BackupJob] {
-        struct Jobs: Decodable { let items: [BackupJob] }
-        let jobs: Jobs = try await call(AdminRequest(.GET, "backup-jobs"))
-        return jobs.items
-    }
-
-    /// Asks a job to stop, and returns it with a node that can be polled until it has cleaned up.
-    public func cancelBackupJob(
-        _ id: String
-    ) async throws(AdminError) -> (job: BackupJob, node: Endpoint) {
-        try await start(AdminRequest(.DELETE, "backup-jobs", id))
-    }
-
-    private func start(
-        _ request: AdminRequest
-    ) async throws(AdminError) -> (job: BackupJob, node: Endpoint) {
-        var request = request
-        request.isLong = true
-        let response = try await send(request)
-        return (try response.decode(), response.node)
     }
 }
 

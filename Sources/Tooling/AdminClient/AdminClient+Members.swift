@@ -30,8 +30,10 @@ extension AdminClient {
     }
 
     /// Succeeds if the backup does not exist.
-    public func deleteBackup(_ id: String) async throws(AdminError) {
-        var request = AdminRequest(.DELETE, "backups", id)
+    public func deleteBackup(_ id: String, accepting risks: [String] = []) async throws(AdminError)
+    {
+        let accepted = risks.isEmpty ? nil : risks.joined(separator: ",")
+        var request = AdminRequest(.DELETE, "backups", id, query: ["accept": accepted])
         request.isLong = true
         do throws(AdminError) {
             try await send(request)

@@ -25,7 +25,9 @@ extension BackupCommand {
 
     struct Cancel: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Cancel a backup or restore, and wait until it has cleaned up."
+            abstract: "Cancel a backup or restore, and wait until it has cleaned up.",
+            discussion:
+                "A restore that has already failed is abandoned, and can no longer be resumed."
         )
 
         @Argument(help: "The job's ID, from 'martlet backup jobs'.")
@@ -66,10 +68,13 @@ extension AdminClient {
                     // A load balancer may pick a node that is restarting, or that cannot see the job.
                     let mayPass = error.isTransient || error.code == .notFound
                     if mayPass, lastAnswer.duration(to: .now) < .seconds(10) { continue }
-                    Output.note("job \(job.id) may still be running; see 'martlet backup jobs'")
+                    let verb = job.resumable == true ? "finish it" : "see its result"
+                    Output.note(
+                        "job \(job.id) may still be running; to \(verb): martlet backup resume \(job.id)"
+                    )
                     throw error
                 }
-                Progress.update("\(job.phase) \(job.backup): \(job.bytes >> 20) MiB")
+                Progress.update("\(job.phase) \(job.backup): \(job.progress)")
             }
         }
         for note in job.notes { Output.note(note) }
@@ -78,12 +83,24 @@ extension AdminClient {
 }
 
 extension BackupJob {
+    func check() throws {
+        guard let error else { return }
+        throw CommandFailure(failure: error.failure, cause: error.cause, fix: error.fix)
+    }
+
+    fileprivate var progress: String {
+        if let total = expectedBytes { return "\(min(bytes, total) >> 20) of \(total >> 20) MiB" }
+        let counts = expectedParts.map { ", \(parts ?? 0) of \($0) partitions and keyspaces" }
+        return "\(bytes >> 20) MiB\(counts ?? "")"
+    }
+
     private var startText: String? { started.map { UTCTime.text($0) } }
 
     fileprivate var row: [String] {
-        let detail = state == .running ? "\(phase): \(bytes >> 20) MiB" : error?.description
+        let detail = state == .running ? "\(phase): \(progress)" : error?.description
         let cells: [String?] = [
-            id, kind?.rawValue, backup, node, startText, state.rawValue, detail,
+            id, kind?.rawValue, backup, node, startText,
+            state == .failed && resumable == true ? "failed, resumable" : state.rawValue, detail,
         ]
         return cells.map { $0 ?? "-" }
     }
@@ -94,6 +111,8 @@ extension BackupJob {
             "node": .optional(node), "started": .optional(startText),
             "state": .text(state.rawValue),
             "phase": .text(phase), "bytes": .integer(bytes), "error": .optional(error?.description),
+            "resumable": .flag(resumable == true),
+            "expected_bytes": expectedBytes.map { .integer($0) } ?? .null,
         ]
     }
 }

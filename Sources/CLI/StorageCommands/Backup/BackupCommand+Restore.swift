@@ -3,6 +3,7 @@ import MartletAdminClient
 import MartletBackup
 import MartletCLISupport
 import MartletClientCore
+import MartletResources
 
 extension BackupCommand {
     struct Restore: AsyncParsableCommand {
@@ -10,12 +11,12 @@ extension BackupCommand {
             abstract: "Restore a cluster, a tenant, a topic or a keyspace into a running cluster.",
             discussion: """
                 It verifies the backup first, and overwrites nothing without --replace. If an item \
-                fails, it restores the rest, lists the item and exits with 1. To resume, repeat the \
-                command with --skip-existing.
+                fails, it restores the rest, lists the item and exits with 1. 'martlet backup resume' \
+                finishes a restore that has failed or was interrupted.
                 """
         )
 
-        @Argument(help: "The backup's ID, from 'martlet backup list'.")
+        @Argument(help: "The backup's ID, or 'latest' for the newest that has what you select.")
         var id: String
 
         @Option(help: ArgumentHelp("Restore only this tenant.", valueName: "name"))
@@ -37,6 +38,14 @@ extension BackupCommand {
             help: ArgumentHelp("A new name for the tenant, topic or keyspace.", valueName: "name")
         )
         var newName: String?
+
+        @Option(
+            help: ArgumentHelp(
+                "Restore the topic only up to an RFC 3339 time, or a duration ago such as 10m.",
+                valueName: "time"
+            )
+        )
+        var to: String?
 
         @OptionGroup var bump: RevisionBumpOptions
 
@@ -74,7 +83,16 @@ extension BackupCommand {
             (request.newName, request.skipExisting) = (newName, skipExisting)
             (request.bumpRevision, request.markCompacted) = (bump.bumpRevision, bump.markCompacted)
             (request.ignorePlacement, request.skipVerify) = (ignorePlacement, skipVerify)
-            request.dryRun = confirmation.dryRun
+            request.toMs = try to.map {
+                switch RecordPosition(argument: $0) {
+                case .time(let time): time
+                case .ago(let duration): UTCTime.now - duration
+                default:
+                    throw ValidationError(
+                        "--to expects a time such as 2027-01-31T14:00:00Z, or 10m."
+                    )
+                }
+            }
             // Options that are not used are left out, because older nodes do not know them.
             if replace { request.replace = true }
             if keepPartial { request.keepPartial = true }
@@ -99,40 +117,116 @@ extension BackupCommand {
         }
 
         func run() async throws {
-            let request = try request()
+            var request = try request()
             try await http.withClient { client in
-                if replace, !confirmation.dryRun, confirmation.isInteractive {
-                    var preview = request
-                    preview.dryRun = true
-                    let job = try await client.wait(client.startRestore(preview))
-                    for line in job.lines(isDryRun: true) { Output.note(line) }
-                    if job.resources.isEmpty { try job.checkRestored() }
-                    for failure in job.failures ?? [] { Output.warn("cannot restore \(failure)") }
-                    try confirmation.ask(
-                        "What is replaced loses everything written since the backup. Continue?"
-                    )
-                }
-                let job = try await client.wait(client.startRestore(request))
-                show(job)
-                try job.checkRestored()
+                try await RestoreRun(confirmation: confirmation, output: output, client: client)
+                    .run(mayReplace: replace) {
+                        (request.dryRun, request.accept, request.planDigest) = (
+                            $0.dryRun, $0.accept, $0.planDigest
+                        )
+                        return try await client.startRestore(request)
+                    }
             }
         }
+    }
 
-        private func show(_ job: BackupJob) {
-            let isDryRun = confirmation.dryRun
-            let (lines, failures) = (job.lines(isDryRun: isDryRun), job.failures ?? [])
-            guard job.error == nil || !lines.isEmpty || !failures.isEmpty else { return }
-            if output.format == .table { lines.forEach(Output.message) }
-            let extent = job.error == nil ? "" : lines.isEmpty ? "nothing of " : "only part of "
-            output.show(
-                [
-                    "id": .text(id), "dry_run": .flag(isDryRun), "resources": .texts(job.resources),
-                    "notes": .texts(job.notes), "replaced": .texts(job.replaced ?? []),
-                    "access_changes": .texts(job.accessChanges ?? []), "failures": .texts(failures),
-                ],
-                message: "\(isDryRun ? "would restore" : "restored") \(extent)backup \(id)"
+    struct Resume: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract:
+                "Finish a failed or interrupted restore, or wait for a job that is still running.",
+            discussion:
+                "The restore keeps its ID and options, and leaves alone what it has finished."
+        )
+
+        @Argument(help: "The job's ID, from 'martlet backup jobs'.")
+        var job: String
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var http: HTTPOptions
+
+        func run() async throws {
+            try await http.withClient { client in
+                try await RestoreRun(confirmation: confirmation, output: output, client: client)
+                    .run(mayReplace: true, resuming: job) {
+                        try await client.resumeBackupJob(job, $0)
+                    }
+            }
+        }
+    }
+}
+
+/// Shows a restore's plan, follows its job, and prints the result.
+private struct RestoreRun {
+    let confirmation: Confirmation
+    let output: OutputOptions
+    let client: AdminClient
+
+    /// If nobody can be asked, there is no preview: the job itself refuses risks that were not accepted.
+    func run(
+        mayReplace: Bool,
+        resuming id: String? = nil,
+        _ start: (RestoreConsent) async throws -> (job: BackupJob, node: Endpoint)
+    ) async throws {
+        var consent = RestoreConsent()
+        if !confirmation.acceptedRisks.isEmpty { consent.accept = confirmation.acceptedRisks }
+        if confirmation.dryRun || mayReplace && confirmation.isInteractive {
+            consent.dryRun = true
+            let preview = try await client.wait(start(consent))
+            // The job needed no resuming.
+            if preview.id == id { return try finish(preview, isDryRun: false) }
+            guard try approve(preview) else { return try finish(preview, isDryRun: true) }
+            (consent.dryRun, consent.planDigest) = (nil, preview.planDigest)
+        }
+        let started = try await start(consent)
+        if started.job.resumable == true, id == nil {
+            Output.note("if this is interrupted: martlet backup resume \(started.job.id)")
+        }
+        try finish(await client.wait(started), isDryRun: false)
+    }
+
+    private func approve(_ preview: BackupJob) throws -> Bool {
+        if !confirmation.dryRun {
+            for line in preview.lines(isDryRun: true) { Output.note(line) }
+            if preview.resources.isEmpty { try preview.checkRestored() }
+            for failure in preview.failures ?? [] { Output.warn("cannot restore \(failure)") }
+        }
+        // An older node sends no plan.
+        let effects = (preview.replaced ?? []).map {
+            "\($0) loses everything written since the backup"
+        }
+        return try confirmation.approve(
+            preview.plan ?? LossPlan("restore backup \(preview.backup)", effects: effects)
+        )
+    }
+
+    private func finish(_ job: BackupJob, isDryRun: Bool) throws {
+        // A dry run never reaches this phase, and neither does another kind of job.
+        guard isDryRun || job.phase == "restoring" else {
+            try job.check()
+            return output.show(
+                ["id": .text(job.backup), "job": .text(job.id)],
+                message: "job \(job.id) has finished \(job.phase) backup \(job.backup)"
             )
         }
+        show(job, isDryRun: isDryRun)
+        try job.checkRestored()
+    }
+
+    private func show(_ job: BackupJob, isDryRun: Bool) {
+        let (lines, failures) = (job.lines(isDryRun: isDryRun), job.failures ?? [])
+        guard job.error == nil || !lines.isEmpty || !failures.isEmpty else { return }
+        if output.format == .table { lines.forEach(Output.message) }
+        let extent = job.error == nil ? "" : lines.isEmpty ? "nothing of " : "only part of "
+        output.show(
+            [
+                "id": .text(job.backup), "job": .text(job.id), "dry_run": .flag(isDryRun),
+                "resources": .texts(job.resources),
+                "notes": .texts(job.notes), "replaced": .texts(job.replaced ?? []),
+                "access_changes": .texts(job.accessChanges ?? []), "failures": .texts(failures),
+            ],
+            message: "\(isDryRun ? "would restore" : "restored") \(extent)backup \(job.backup)"
+        )
     }
 }
 
@@ -151,6 +245,6 @@ extension BackupJob {
         for failure in failures ?? [] where failure != error.cause {
             Output.warn("cannot restore \(failure)")
         }
-        throw CommandFailure(failure: error.failure, cause: error.cause, fix: error.fix)
+        try check()
     }
 }

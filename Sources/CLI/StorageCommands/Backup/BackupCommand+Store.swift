@@ -1,44 +1,30 @@
-import MartletCLISupport
-import MartletNode
 import ArgumentParser
 import MartletAdminClient
 import MartletBackup
 import MartletBackupService
+import MartletCLISupport
+import MartletNode
 import MartletNodeSettings
 import MartletObjectStorage
+import MartletResources
+import Synchronization
 
-// The subcommands that need only the object store.
+// The subcommands that can work without a cluster.
 extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the finished backups of a cluster or in an object store, oldest first.",
-            discussion:
-                "Without an object store, it asks the cluster of --endpoints or the context."
+            discussion: BackupLocation.discussion
         )
 
         @OptionGroup var output: OutputOptions
-        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
-        @OptionGroup(title: "Connection") var http: HTTPOptions
-
-        private var namesCluster: Bool {
-            !http.endpoints.isEmpty || http.shared.context?.isEmpty == false
-        }
-
-        func validate() throws {
-            if namesCluster, store.objectStore != nil {
-                throw ValidationError(
-                    "--object-store cannot be combined with --endpoints or --context."
-                )
-            }
-        }
+        @OptionGroup var location: BackupLocation
 
         func run() async throws {
-            if try namesCluster || store.settings() == nil,
-                try http.shared.settings(for: .http, endpoints: http.endpoints).origin != .builtIn
-            {
-                return try await http.withClient { show(try await $0.backups()) }
+            if try location.isCluster() {
+                return try await location.http.withClient { show(try await $0.backups()) }
             }
-            let (summaries, unreadable) = try await store.withBackups {
+            let (summaries, unreadable) = try await location.store.withBackups {
                 try await $0.summaries(of: $0.recordedIDs(), reportsMissing: true)
             }
             let header = [
@@ -46,7 +32,13 @@ extension BackupCommand {
                 "IDENTITY",
             ]
             output.show(.list(summaries.map(\.output)), table: [header] + summaries.map(\.row))
-            for backup in summaries { Self.noteOmitted(backup.omitted ?? 0, from: backup.id) }
+            for backup in summaries {
+                Self.noteOmitted(
+                    backup.omitted ?? 0,
+                    backup.unavailable?.count ?? 0,
+                    from: backup.id
+                )
+            }
             for backup in unreadable { Output.warn("\(backup.error)") }
         }
 
@@ -71,15 +63,55 @@ extension BackupCommand {
                     "keyspaces": .integer(details.keyspaces), "topics": .integer(details.topics),
                     "bytes": .integer(details.bytes), "omitted": .integer(details.omitted),
                     "uploaded_bytes": .integer(details.uploadedBytes),
+                    "unavailable": .integer(details.unavailable ?? 0),
                 ])
-                Self.noteOmitted(details.omitted, from: backup.id)
+                Self.noteOmitted(details.omitted, details.unavailable ?? 0, from: backup.id)
             }
             output.show(.list(values), table: rows)
         }
 
-        private static func noteOmitted(_ count: Int, from id: String) {
+        private static func noteOmitted(_ omitted: Int, _ unavailable: Int, from id: String) {
+            if unavailable > 0 {
+                Output.warn(
+                    "backup \(id) is incomplete: it lacks \(Count.of(unavailable, "resource"))"
+                )
+            }
+            let count = omitted - unavailable
             guard count > 0 else { return }
             Output.note("backup \(id) leaves out \(Count.of(count, "unfinished resource"))")
+        }
+    }
+
+    struct Show: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract:
+                "List the tenants, topics and keyspaces in a backup, and those that it lacks.",
+            discussion: BackupLocation.discussion
+        )
+
+        @OptionGroup var backup: NamedBackup
+        @OptionGroup var output: OutputOptions
+
+        func run() async throws {
+            guard try backup.isInCluster() else {
+                return show(try await backup.read(BackupContents.init))
+            }
+            try await backup.location.http.withClient {
+                show(try await $0.contents(ofBackup: backup.id))
+            }
+        }
+
+        private func show(_ contents: BackupContents) {
+            let created = UTCTime.text(contents.createdMs)
+            if output.format == .table { Output.note("backup \(contents.id), taken at \(created)") }
+            output.show(
+                [
+                    "id": .text(contents.id), "created": .text(created),
+                    "items": .list(contents.items.map(\.output)),
+                ],
+                table: [["KIND", "NAME", "BYTES", "PARTITIONS", "GROUPS", "LEFT OUT"]]
+                    + contents.items.map(\.row)
+            )
         }
     }
 
@@ -90,22 +122,38 @@ extension BackupCommand {
                 "With the wrapping key, it also checks that an encrypted backup can be decrypted."
         )
 
-        @Argument(help: "The backup's ID.")
-        var id: String
-
+        @OptionGroup var backup: NamedBackup
         @OptionGroup var output: OutputOptions
-        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
-        @OptionGroup(title: "Encryption") var encryption: WrappingKeyOptions
 
         func run() async throws {
-            let source = try encryption.source()
-            let (manifest, catalog) = try await store.withBackups { repository in
-                let wrapper = try source.map { try BackupKeyWrapper($0) }
-                let reader = try await BackupReader(id, in: repository, wrapper: wrapper)
-                try await Progress.during("verifying \(id)") { try await reader.verify() }
-                return (reader.manifest, reader.isUnlocked ? try await reader.catalog() : nil)
+            guard try backup.isInCluster() else { return try await backup.read(verify) }
+            try await backup.location.http.withClient { client in
+                let job = try await client.wait(client.startVerification(of: backup.id))
+                try job.check()
+                let bytes = job.totalBytes ?? 0
+                output.show(
+                    [
+                        "id": .text(job.backup), "bytes": .integer(bytes),
+                        "resources": .texts(job.resources), "notes": .texts(job.notes),
+                    ],
+                    message: "backup \(job.backup) is intact: \(bytes) bytes"
+                )
             }
-            let resources = catalog?.tenants.flatMap(\.resources)
+        }
+
+        private func verify(_ reader: BackupReader) async throws {
+            let (manifest, id) = (reader.manifest, reader.manifest.summary.id)
+            let done = Atomic(0)
+            try await Progress.during("verifying \(id)") {
+                try await reader.verify {
+                    let bytes = done.add($0, ordering: .relaxed).newValue
+                    Progress.update(
+                        "verifying \(id): \(bytes >> 20) of \(manifest.summary.bytes >> 20) MiB"
+                    )
+                }
+            }
+            let catalog = reader.isUnlocked ? try await reader.catalog() : nil
+            let resources = catalog?.resources
             output.show(
                 manifest.summary.output.appending([
                     .init(name: "objects", value: .integer(manifest.objectCount)),
@@ -114,9 +162,7 @@ extension BackupCommand {
                 message: "backup \(id) is intact: \(Count.of(manifest.objectCount, "object")), "
                     + "\(manifest.summary.bytes) bytes"
             )
-            for resource in catalog?.tenants.flatMap({ $0.omitted ?? [] }) ?? [] {
-                Output.note("\(resource) is left out, because its restore or import was unfinished")
-            }
+            for note in catalog?.tenants.flatMap(\.omissions) ?? [] { Output.note(note) }
             if catalog == nil {
                 Output.note(
                     "only checksums were verified; add the --encryption-* options to test the key"
@@ -154,7 +200,8 @@ extension BackupCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a backup, and the data that no other backup shares."
+            abstract: "Delete a backup, and the data that no other backup shares.",
+            discussion: BackupLocation.discussion + " A cluster deletes only its own."
         )
 
         @Argument(help: "The backup's ID.")
@@ -162,15 +209,30 @@ extension BackupCommand {
 
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
-        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+        @OptionGroup var location: BackupLocation
 
         func run() async throws {
-            guard !confirmation.dryRun else {
-                _ = try await store.withBackups { try await $0.manifest(id) }
-                let value: OutputValue = ["id": .text(id), "dry_run": .flag(true)]
-                return output.show(value, message: "would delete backup \(id)")
+            guard try location.isCluster() else { return try await delete(in: location.store) }
+            try await location.http.withClient { client in
+                guard try approve(await client.planDeletion(ofBackup: id)) else { return }
+                try await client.deleteBackup(id, accepting: confirmation.acceptedRisks)
+                output.show(["id": .text(id)], message: "deleted backup \(id)")
             }
-            try confirmation.ask("Permanently delete backup \(id)?")
+        }
+
+        private func approve(_ plan: LossPlan) throws -> Bool {
+            if try confirmation.approve(plan) { return true }
+            output.show(
+                ["id": .text(id), "dry_run": .flag(true)],
+                message: "would delete backup \(id)"
+            )
+            return false
+        }
+
+        private func delete(in store: ObjectStoreOptions) async throws {
+            guard try approve(await store.withBackups { try await $0.planDeletion(of: id) }) else {
+                return
+            }
             let freed = try await store.withBackups { (repository) -> Int? in
                 // An interrupted backup has uploads, but no manifest.
                 if try await !repository.contains(id),
@@ -214,11 +276,19 @@ extension ObjectStoreOptions {
     }
 }
 
-extension BackupCatalog.Tenant {
-    fileprivate var resources: [String] {
-        let keyspaces: [String] = keyspaces.map { "keyspace \(qualify($0.name))" }
-        let topics: [String] = topics.map { "topic \(qualify($0.name))" }
-        return ["tenant \(name)"] + keyspaces + topics
+extension BackupContents.Item {
+    fileprivate var row: [String] {
+        let numbers: [String] = [bytes, partitions, groups].map { $0?.description ?? "-" }
+        return [kind, name] + numbers + [omitted ?? "-"]
+    }
+
+    fileprivate var output: OutputValue {
+        let number = { (value: Int?) -> OutputValue in value.map { .integer($0) } ?? .null }
+        return [
+            "kind": .text(kind), "name": .text(name), "bytes": number(bytes),
+            "partitions": number(partitions),
+            "groups": number(groups), "omitted": .optional(omitted),
+        ]
     }
 }
 
@@ -238,6 +308,7 @@ extension BackupSummary {
             "topics": .integer(topics),
             "bytes": .integer(bytes), "uploaded_bytes": .integer(uploadedBytes),
             "identity": .optional(identity), "omitted": .integer(omitted ?? 0),
+            "unavailable": .integer(unavailable?.count ?? 0),
         ]
     }
 }

@@ -10,12 +10,13 @@ struct BackupCommand: AsyncParsableCommand {
         commandName: "backup",
         abstract: "Back up and restore keyspaces, topics, offsets, users, ACLs and settings.",
         discussion: """
-            'create', 'restore', 'jobs' and 'cancel' ask a node, through the admin API, to use its \
-            --backup-store. \
-            The others open the store themselves, and need no cluster.
+            The commands ask a node, through the admin API, to use its --backup-store. With that store \
+            as --object-store, 'list', 'show', 'verify' and 'delete' need no cluster. 'rewrap' and \
+            'adopt' always open the store themselves.
             """,
         subcommands: [
-            Create.self, List.self, Verify.self, Restore.self, Delete.self, Jobs.self, Cancel.self,
+            Create.self, List.self, Show.self, Verify.self, Restore.self, Resume.self, Delete.self,
+            Jobs.self, Cancel.self,
             Rewrap.self, Adopt.self,
         ]
     )
@@ -34,18 +35,19 @@ struct BackupCommand: AsyncParsableCommand {
         func run() async throws {
             try await http.withClient { client in
                 let job = try await client.wait(client.startBackup(isFull: full))
-                if let error = job.error {
-                    throw CommandFailure(failure: error.failure, cause: error.cause, fix: error.fix)
-                }
+                if job.totalBytes == nil { try job.check() }
+                let noun = job.error == nil ? "backup" : "incomplete backup"
                 let (bytes, uploaded) = (job.totalBytes ?? 0, job.uploadedBytes ?? 0)
                 output.show(
                     [
                         "id": .text(job.backup), "bytes": .integer(bytes),
                         "uploaded_bytes": .integer(uploaded), "notes": .texts(job.notes),
+                        "unavailable": .texts(job.failures ?? []),
                     ],
                     message:
-                        "created backup \(job.backup): \(bytes) bytes, of which \(uploaded) are new"
+                        "created \(noun) \(job.backup): \(bytes) bytes, of which \(uploaded) are new"
                 )
+                try job.check()
             }
         }
     }

@@ -43,8 +43,11 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var keyspaces: [Keyspace] = []
         public var topics: [Topic] = []
 
-        /// The resources that were being restored or imported, such as `topic acme/orders`; nil if none.
+        /// The resources that are left out, such as `topic acme/orders`; nil if none.
         public var omitted: [String]?
+
+        /// Why some of `omitted` could not be read; the others were being restored or imported.
+        public var unavailable: [String: String]?
 
         public init(name: String) { self.name = name }
     }

@@ -28,8 +28,11 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     public internal(set) var keyspaces = 0
     public internal(set) var topics = 0
 
-    /// The number of unfinished topics and keyspaces that it leaves out; nil if there are none.
+    /// The number of topics and keyspaces that it leaves out; nil if there are none.
     public internal(set) var omitted: Int?
+
+    /// The first Raft group of each of those that could not be read, which identifies it without its name.
+    public internal(set) var unavailable: [UInt64]?
 
     /// The size of all its objects, and of those that no earlier backup had.
     public internal(set) var bytes = 0
@@ -126,7 +129,7 @@ extension BackupManifest {
 
 extension ByteSlice {
     /// The SHA-256 in hexadecimal.
-    var sha256Text: String {
+    public var sha256Text: String {
         let digits = Array("0123456789abcdef".utf8)
         let text = SHA256.of(self).array.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
         return String(decoding: text, as: UTF8.self)

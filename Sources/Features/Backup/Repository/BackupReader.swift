@@ -34,6 +34,11 @@ public struct BackupReader: Sendable {
         return catalog
     }
 
+    /// The stored bytes of these chunks.
+    public func size(of chunks: [BackupCatalog.Chunk]) -> Int {
+        chunks.reduce(0) { $0 + (manifest.objects[$1.object]?.size ?? 0) }
+    }
+
     /// Downloads and checks the objects of `chunks`, or all objects, and reports each one's size.
     ///
     /// - Throws: `BackupError`, which names the first damaged objects and counts the rest.

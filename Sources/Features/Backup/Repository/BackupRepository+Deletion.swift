@@ -1,7 +1,31 @@
 internal import MartletBytes
 internal import MartletObjectStorage
+public import MartletResources
 
 extension BackupRepository {
+    /// What deleting a backup would lose, as far as the store can tell.
+    public func planDeletion(of id: String) async throws -> LossPlan {
+        // An interrupted backup has only uploads.
+        if try await !contains(id), try await objectOfEachFolder()[id] == nil { throw missing(id) }
+        var plan = LossPlan(
+            "delete backup \(id)",
+            effects: ["backup \(id) can no longer be restored"]
+        )
+        let all = try await summaries(of: ids()).readable
+        guard let backup = all.first(where: { $0.id == id }) else { return plan }
+        let own = all.filter { $0.owner == backup.owner }
+        if own.count == 1 { plan.effects.append("it is its cluster's only readable backup") }
+        if own.lastCopies(lackedBy: own.suffix(1)).contains(id) {
+            plan.add(
+                .loss,
+                "last-copy",
+                "backup \(id) may have the last copy of a topic or keyspace that all later backups lack",
+                fix: "take a complete backup first"
+            )
+        }
+        return plan
+    }
+
     /// Deletes backups, and then every object that no remaining backup uses.
     ///
     /// Objects that none of `ids` lists are kept until they are `grace` old, because they may belong
@@ -69,10 +93,22 @@ extension [BackupSummary] {
     /// The IDs of a cluster's scheduled backups beyond the newest `count`; `self` is oldest first.
     ///
     /// Another cluster's are never among them, so a new cluster cannot expire what it is to restore.
-    /// Backups that leave something out do not displace complete ones.
+    /// Backups that leave something out do not displace complete ones, or the last copy of what they lack.
     public func expired(of owner: BackupOwner, keeping count: Int) -> [String] {
         let own = filter { owner.mayOwn($0) && $0.isScheduled }
         let complete = Set(own.filter { $0.omitted == nil }.suffix(count).map(\.id))
-        return own.dropLast(count).map(\.id).filter { !complete.contains($0) }
+        let needed = complete.union(own.lastCopies(lackedBy: own.suffix(count)))
+        return own.dropLast(count).map(\.id).filter { !needed.contains($0) }
+    }
+
+    /// For each resource that one of `later` could not read, the newest backup before it that did not miss it.
+    fileprivate func lastCopies(lackedBy later: ArraySlice<BackupSummary>) -> Set<String> {
+        var (wanted, holders) = (Set<UInt64>(), Set<String>())
+        for index in indices.reversed() {
+            let lacking = self[index].unavailable ?? []
+            if !wanted.isSubset(of: lacking) { holders.insert(self[index].id) }
+            wanted = later.indices.contains(index) ? Set(lacking) : wanted.intersection(lacking)
+        }
+        return holders
     }
 }

@@ -33,7 +33,7 @@ extension BackupRepository {
     private func recordedIDs(in index: BackupIndex?) async throws -> Set<String> {
         var recorded = Set(try await ids(including: index))
         for (id, catalog) in index?.catalogs ?? [:] where !recorded.contains(id) {
-            if try await store.head(Self.data + catalog) != nil, try await !hasTombstone(id) {
+            if try await !isDeleted(id, catalog: catalog) {
                 recorded.insert(id)
             }
         }
@@ -113,8 +113,12 @@ extension BackupRepository {
     /// Marks a deleted backup whose data remains; it is collected like any unused object.
     static func tombstone(of id: String) -> String { "\(data)\(id)/deleted" }
 
-    func hasTombstone(_ id: String) async throws -> Bool {
-        try await store.head(Self.tombstone(of: id)) != nil
+    /// Whether a backup of the index that has no manifest was deleted, and is not just hidden.
+    ///
+    /// An older release deletes the catalog without changing the index. A catalog that `isListed` exists.
+    func isDeleted(_ id: String, catalog: String, isListed: Bool = false) async throws -> Bool {
+        if !isListed, try await store.head(Self.data + catalog) == nil { return true }
+        return try await store.head(Self.tombstone(of: id)) != nil
     }
 
     /// The name of one object of each backup that has data, which stands in for its catalog.

@@ -116,7 +116,10 @@ public actor BackupWriter {
     }
 
     /// Waits for the uploads, checks that every object exists, and writes the manifest and the index.
-    public func finish(_ catalog: BackupCatalog) async throws -> BackupSummary {
+    public func finish(
+        _ catalog: BackupCatalog,
+        unavailable: [UInt64] = []
+    ) async throws -> BackupSummary {
         summary.catalog = try await upload(try BackupJSON.encode(catalog))
         while !uploads.isEmpty { try await awaitUpload() }
         var objects: [String: BackupManifest.Object] = [:]
@@ -139,6 +142,7 @@ public actor BackupWriter {
         summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
         let omitted = catalog.tenants.flatMap { $0.omitted ?? [] }
         summary.omitted = omitted.isEmpty ? nil : omitted.count
+        summary.unavailable = unavailable.isEmpty ? nil : unavailable
         summary.bytes = objects.values.reduce(0) { $0 + $1.size }
         summary.uploadedBytes = objects.keys.reduce(0) { $0 + (uploaded[$1]?.size ?? 0) }
         try lease.check()

@@ -21,7 +21,7 @@ struct ChunkCollector {
     /// The backups whose manifests have been read.
     private var found = BackupIndex()
 
-    /// The backups of the index that have neither a manifest nor a catalog.
+    /// The backups of the index that were deleted.
     private var gone: Set<String> = []
 
     /// The listed objects that none of `found` uses, by name.
@@ -85,11 +85,11 @@ struct ChunkCollector {
         }
         for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
         where found.catalogs[id] == nil && !deleted.contains(id) {
-            // An older release deletes a backup without changing the index.
-            let lacksCatalog =
-                unused[catalog] == nil
-                ? try await store.head(BackupRepository.data + catalog) == nil : false
-            if try await repository.hasTombstone(id) || lacksCatalog {
+            if try await repository.isDeleted(
+                id,
+                catalog: catalog,
+                isListed: unused[catalog] != nil
+            ) {
                 gone.insert(id)
                 continue
             }

@@ -68,9 +68,14 @@ public struct JobStore: Sendable {
         try await store.put(key(.ended, job.id), BackupJSON.encode(record))
         try await forgetRunning(job.id)
         for id in try await ids(in: .ended).dropLast(BackupLimits.endedJobsMax) {
-            try await store.delete(key(.cancel, id))
-            try await store.delete(key(.ended, id))
+            try await forgetEnded(id)
         }
+    }
+
+    /// Deletes the result of a job, and the request that may have cancelled it.
+    public func forgetEnded(_ id: String) async throws {
+        try await store.delete(key(.cancel, id))
+        try await store.delete(key(.ended, id))
     }
 
     public func forgetRunning(_ id: String) async throws {

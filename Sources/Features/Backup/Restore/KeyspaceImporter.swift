@@ -220,6 +220,19 @@ extension EtcdClient {
         )
     }
 
+    /// Whether a keyspace's contents come from the import with this ID.
+    public func hasFinishedImport(_ name: String, id: UInt64) async throws(ClientError) -> Bool {
+        // A finished import acknowledges any step, and no other accepts this one.
+        let step = ImportKeyspaceRequest(id: id, step: .finish(ImportFinish(chunkCount: .max)))
+        do throws(ClientError) {
+            _ = try await importStep(step, into: name)
+            return true
+        } catch {
+            guard !error.isTransient, !error.isThrottled else { throw error }
+            return false
+        }
+    }
+
     fileprivate func importStep(
         _ request: ImportKeyspaceRequest,
         into name: String

@@ -28,7 +28,11 @@ public struct RestorePlan: Sendable {
             catalog.settings = [:]
             catalog.tenants = [try Self.select(name, request, from: all)]
         }
-        catalog.settings = fit(catalog.settings, of: "the cluster", replicas: nodeCount)
+        let factor = "default.replication.factor"
+        if let value = catalog.settings[factor].flatMap({ Int($0) }), value > nodeCount {
+            catalog.settings[factor] = nil
+            notes.append("the cluster had \(factor)=\(value), which needs more nodes")
+        }
         for index in catalog.tenants.indices {
             catalog.tenants[index] = adapt(
                 catalog.tenants[index],
@@ -48,9 +52,7 @@ public struct RestorePlan: Sendable {
             }
             setInTopics(name, to: value.isEmpty ? nil : value)
         }
-        for item in catalog.tenants.flatMap({ $0.omitted ?? [] }) {
-            notes.append("\(item) is not in the backup, because it was being restored or imported")
-        }
+        notes += catalog.tenants.flatMap(\.omissions)
     }
 
     /// The chunks that the restore reads.
@@ -116,7 +118,7 @@ public struct RestorePlan: Sendable {
         let missing = BackupError(
             failure: "backup \(request.backup) has no \(kind) '\(name)'",
             cause: "it did not exist when the backup was taken",
-            fix: "see what it has: martlet backup verify \(request.backup) -o yaml"
+            fix: "see what it has: martlet backup show \(request.backup)"
         )
         let (owner, local) =
             request.tenant != nil
@@ -126,10 +128,11 @@ public struct RestorePlan: Sendable {
             whole.name = request.newName ?? name
             return whole
         }
-        guard whole.omitted?.contains("\(kind) \(whole.qualify(local))") != true else {
+        let item = "\(kind) \(whole.qualify(local))"
+        guard whole.omitted?.contains(item) != true else {
             throw BackupError(
                 failure: missing.failure,
-                cause: "it was left out, because its restore or import was unfinished",
+                cause: "it was left out, because \(whole.reason(forOmitting: item))",
                 fix: "choose another backup: martlet backup list"
             )
         }
@@ -145,6 +148,8 @@ public struct RestorePlan: Sendable {
         }
         guard var topic = whole.topics.first(where: { $0.name == local }) else { throw missing }
         topic.name = newName
+        // A restore must not continue an unfinished one that ends elsewhere.
+        if let time = request.toMs { topic.id += "@\(time)" }
         part.topics = [topic]
         let renamed = { (group: BackupCatalog.Group) in
             var offsets = group.offsets.filter { $0.topic == local }
@@ -172,11 +177,6 @@ public struct RestorePlan: Sendable {
         for (index, var topic) in tenant.topics.enumerated() {
             let subject = "topic \(tenant.qualify(topic.name))"
             topic.replicas = ignoresPlacement ? nil : fit(topic.replicas, of: subject, nodeCount)
-            topic.settings = fit(
-                topic.settings,
-                of: subject,
-                replicas: topic.replicas ?? min(3, nodeCount)
-            )
             if ignoresPlacement {
                 topic.settings[PlacementPolicy.regionsSetting] = nil
                 topic.settings[PlacementPolicy.leaderRegionSetting] = nil
@@ -202,23 +202,6 @@ public struct RestorePlan: Sendable {
         guard replicas > nodeCount else { return replicas }
         notes.append("\(subject) had \(replicas) replicas, and now follows the size of the cluster")
         return nil
-    }
-
-    private mutating func fit(
-        _ settings: [String: String],
-        of subject: String,
-        replicas: Int
-    ) -> [String: String] {
-        var kept = settings
-        let limits = [
-            ("default.replication.factor", replicas), ("min.insync.replicas", replicas / 2 + 1),
-        ]
-        for (name, limit) in limits {
-            guard let value = settings[name].flatMap({ Int($0) }), value > limit else { continue }
-            kept[name] = nil
-            notes.append("\(subject) had \(name)=\(value), which needs more nodes")
-        }
-        return kept
     }
 }
 

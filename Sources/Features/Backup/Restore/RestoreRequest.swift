@@ -3,6 +3,9 @@ internal import MartletController
 
 /// What to restore from a backup; without a tenant, topic or keyspace it is the whole cluster.
 public struct RestoreRequest: Codable, Sendable, Equatable {
+    public static let latest = "latest"
+
+    /// An ID, or `latest`.
     public var backup: String
     public var tenant: String?
 
@@ -34,12 +37,38 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
     public var skipVerify: Bool?
     public var dryRun: Bool?
 
+    /// Ends each partition of the topic before its first record after this time, in milliseconds since 1970.
+    public var toMs: Int64?
+
+    /// The names of the plan's risks that do not stop the restore.
+    public var accept: [String]?
+
+    /// That of a dry run; the restore fails if it would now replace anything else.
+    public var planDigest: String?
+
     public init(backup: String) { self.backup = backup }
+
+    /// What is selected, under the name that a cluster admin sees; nil for the whole cluster.
+    public var selection: (kind: String, name: String)? {
+        if let tenant { return ("tenant", tenant) }
+        guard let name = topic ?? keyspace else { return nil }
+        let isOfDefault = name.hasPrefix("\(TenantName.ofDefault)/")
+        return (
+            topic != nil ? "topic" : "keyspace", isOfDefault ? TenantName.localName(of: name) : name
+        )
+    }
+
+    /// What the restore writes to, such as `topic acme/orders`, or `cluster`.
+    public var target: String {
+        guard let (kind, name) = selection else { return "cluster" }
+        let owner = TenantName.split(name).map { "\($0.0)/" } ?? ""
+        return "\(kind) \(newName.map { owner + $0 } ?? name)"
+    }
 
     /// Why the request is invalid; nil if it is valid.
     public var problem: String? {
-        guard BackupSummary.isValidID(backup) else {
-            return "a backup's ID looks like 20270131-020000-9f3c01d2"
+        guard backup == Self.latest || BackupSummary.isValidID(backup) else {
+            return "a backup's ID looks like 20270131-020000-9f3c01d2, or is 'latest'"
         }
         let selected = [tenant, topic, keyspace].compactMap(\.self)
         guard selected.count <= 1 else {
@@ -51,6 +80,9 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
         guard !(selected + [newName].compactMap(\.self)).contains(""),
             newName?.contains("/") != true
         else { return "names must not be empty, and a new name cannot have a tenant" }
+        guard toMs.map({ topic != nil && $0 >= 0 }) ?? true else {
+            return "--to needs a topic, and a time after 1970"
+        }
         guard bumpRevision == nil || topic == nil else { return "a topic has no revision to bump" }
         guard replace != true || (skipExisting != true && skipVerify != true) else {
             return "--replace cannot be combined with --skip-existing or --skip-verify"
@@ -67,4 +99,13 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
             marksCompacted: markCompacted == true
         ).problem
     }
+}
+
+/// The fields of a `RestoreRequest` that are given again when it is resumed.
+public struct RestoreConsent: Codable, Sendable {
+    public var dryRun: Bool?
+    public var accept: [String]?
+    public var planDigest: String?
+
+    public init() {}
 }

@@ -6,17 +6,34 @@ internal import MartletCredentials
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// Copies a running cluster into a `BackupWriter`, one tenant after another.
 ///
 /// Transactions and consumer groups never span tenants, so each tenant has a cut of its own.
 struct BackupCreator: Sendable {
-    let cluster: ClusterAccess
-    let writer: BackupWriter
-    let job: JobProgress
+    private let cluster: ClusterAccess
+    private let writer: BackupWriter
+    private let job: JobProgress
+    private let omissions = Omissions()
 
-    func run() async throws -> BackupSummary {
+    /// The groups of the resources that the catalog lists as unavailable.
+    private var unavailable: [UInt64] = []
+
+    init(cluster: ClusterAccess, writer: BackupWriter, job: JobProgress) {
+        self.cluster = cluster
+        self.writer = writer
+        self.job = job
+    }
+
+    mutating func run() async throws -> BackupSummary {
         let image = try await cluster.metadata()
+        job.expect(
+            parts: image.tenancy.tenants.flatMap {
+                image.keyspaces(of: $0).map(\.group)
+                    + image.topics(of: $0).flatMap(\.partitions).map(\.group)
+            }
+        )
         var catalog = BackupCatalog()
         catalog.requiresAuthentication = image.tenancy.requiresAuthentication
         catalog.settings = image.clusterSettings.portable
@@ -30,10 +47,13 @@ struct BackupCreator: Sendable {
                 guard try await cluster.metadata().tenancy[record.id] == nil else { throw error }
             }
         }
-        return try await writer.finish(catalog)
+        for note in catalog.tenants.flatMap(\.omissions) { job.note(note) }
+        let lacking = catalog.tenants.flatMap { $0.unavailable?.keys.sorted() ?? [] }
+        job.update { $0.failures = Array(lacking.prefix(BackupJob.listedMax)) }
+        return try await writer.finish(catalog, unavailable: lacking.isEmpty ? [] : unavailable)
     }
 
-    private func copy(
+    private mutating func copy(
         _ record: TenantRecord,
         in image: MetadataImage,
         _ parent: BackupCatalog.Tenant?
@@ -57,13 +77,16 @@ struct BackupCreator: Sendable {
                 cluster,
                 writer,
                 job,
+                omissions,
                 of: record,
                 parent: parent?.topics ?? []
             )
             let contents = try await copier.run()
             (tenant.topics, tenant.groups) = (contents.topics, contents.groups)
             tenant.shareGroups = contents.shareGroups
-            for name in contents.unfinished { omit("topic \(name)", from: &tenant) }
+            for topic in contents.omitted {
+                omit("topic \(topic.name)", topic.firstGroup, from: &tenant)
+            }
             latest = try await cluster.metadata()
         }
         // Schemas come last, because each is registered before the first record that needs it.
@@ -71,12 +94,19 @@ struct BackupCreator: Sendable {
         return tenant
     }
 
-    private func omit(_ resource: String, from tenant: inout BackupCatalog.Tenant) {
+    private mutating func omit(
+        _ resource: String,
+        _ group: GroupID,
+        from tenant: inout BackupCatalog.Tenant
+    ) {
         tenant.omitted = (tenant.omitted ?? []) + [resource]
-        job.note("\(resource) is left out, because its restore or import is unfinished")
+        guard let reason = omissions[group] else { return }
+        tenant.unavailable = tenant.unavailable ?? [:]
+        tenant.unavailable?[resource] = reason
+        unavailable.append(group.number)
     }
 
-    private func copy(
+    private mutating func copy(
         _ keyspaces: [KeyspaceRecord],
         of record: TenantRecord,
         into tenant: inout BackupCatalog.Tenant
@@ -87,15 +117,18 @@ struct BackupCreator: Sendable {
                 try await $0.keyspaces().filter(\.isImporting).map(\.group)
             }
         }
-        for keyspace in keyspaces where importing.contains(keyspace.group.number) {
-            omit("keyspace \(keyspace.name)", from: &tenant)
-        }
         tenant.keyspaces += try await keyspaces.filter { !importing.contains($0.group.number) }
-            .concurrentMap(limit: BackupLimits.parallelTransfers) { try await copy($0, of: record) }
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { [self] in
+                try await copy($0, of: record)
+            }
             .flatMap(\.self)
+        for keyspace in keyspaces
+        where importing.contains(keyspace.group.number) || omissions[keyspace.group] != nil {
+            omit("keyspace \(keyspace.name)", keyspace.group, from: &tenant)
+        }
     }
 
-    /// Returns nothing if the keyspace is dropped meanwhile.
+    /// Returns nothing if the keyspace is dropped meanwhile, or cannot be read.
     private func copy(
         _ record: KeyspaceRecord,
         of tenant: TenantRecord
@@ -104,15 +137,23 @@ struct BackupCreator: Sendable {
         keyspace.replicas = record.policy.replicas
         keyspace.regions = record.policy.regions
         keyspace.leaderRegion = record.policy.leaderRegion
+        defer { job.finishPart(record.group) }
         do {
-            keyspace.chunks = try await cluster.retrying { [name = keyspace.name] in
-                try await cluster.withEtcd(in: tenant.id, keyspace: name, snapshot)
+            return try await omissions.read(record.group) {
+                let image = await cluster.node.metadata()
+                if record.group != .defaultKeyspace, let image,
+                    image.keyspace(named: record.name)?.group != record.group
+                {
+                    return []
+                }
+                keyspace.chunks = try await cluster.withEtcd(
+                    in: tenant.id,
+                    keyspace: keyspace.name,
+                    snapshot
+                )
+                return [keyspace]
             }
-            return [keyspace]
-        } catch {
-            guard record.group != .defaultKeyspace,
-                try await cluster.metadata().keyspace(of: record.group) == nil
-            else { throw error }
+        } catch is Omissions.Omitted {
             return []
         }
     }

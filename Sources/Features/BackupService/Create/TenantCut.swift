@@ -30,6 +30,7 @@ struct TenantCut: Sendable {
         let tenant: TenantRecord
         let coordinators: [GroupID]
         let pauseSeconds: UInt8
+        let omissions: Omissions
         private let token = UInt64.random(in: 0...UInt64.max)
 
         init(
@@ -37,13 +38,15 @@ struct TenantCut: Sendable {
             _ kafka: KafkaClient,
             of tenant: TenantRecord,
             coordinators: [GroupID],
-            pauseSeconds: UInt8
+            pauseSeconds: UInt8,
+            omissions: Omissions
         ) {
             self.cluster = cluster
             self.kafka = kafka
             self.tenant = tenant
             self.coordinators = coordinators
             self.pauseSeconds = pauseSeconds
+            self.omissions = omissions
         }
 
         /// Throws `Interference` if a commit or an election got in the way.
@@ -104,7 +107,9 @@ struct TenantCut: Sendable {
                 return (try await self.groups(at: broker), try await shared)
             }
             let (groups, shareGroups) = (found.flatMap(\.0), found.flatMap(\.1))
-            let ends = try await kafka.offsets(of: .end, in: image.wholeTopics(of: tenant))
+            let topics = omissions.remainingTopics(of: tenant, in: image)
+            let (ends, offline) = try await kafka.offsets(of: .end, in: topics)
+            if let cause = offline.values.min() { throw Interference(cause) }
             return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)
         }
 
@@ -135,19 +140,25 @@ struct Interference: Error {
 }
 
 extension KafkaClient {
-    /// The offsets of all partitions of these topics; it throws `Interference` if one is unavailable.
+    /// The offsets in these topics, and what is wrong with each that lacks one, by its first group.
     func offsets(
         of query: OffsetQuery,
         in topics: [TopicRecord]
-    ) async throws -> [TopicPartition: Int64] {
-        let found = await availableOffsets(of: query, in: try await metadata(of: nil).topics)
+    ) async throws -> (found: [TopicPartition: Int64], offline: [GroupID: String]) {
+        let names = Set(topics.map { TenantName.localName(of: $0.name) })
+        let described = try await metadata(of: nil).topics.filter {
+            names.contains($0.name?.text ?? "")
+        }
+        let found = await availableOffsets(of: query, in: described)
+        var offline: [GroupID: String] = [:]
         for topic in topics {
             let name = TenantName.localName(of: topic.name)
             let indexes = 0..<Int32(topic.partitions.count)
             if let index = indexes.first(where: { found[TopicPartition(name, $0)] == nil }) {
-                throw Interference("partition \(index) of topic \(topic.name) has no leader")
+                offline[topic.firstGroup] =
+                    "partition \(index) of topic \(topic.name) has no leader"
             }
         }
-        return found
+        return (found, offline)
     }
 }

@@ -11,7 +11,7 @@ internal import MartletModel
 struct TopicsCopier {
     typealias Contents = (
         topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group],
-        shareGroups: [BackupCatalog.Group]?, unfinished: [String]
+        shareGroups: [BackupCatalog.Group]?, omitted: [TopicRecord]
     )
 
     /// The bulk is brought up to date until a round is this short, so that little is left after the cut.
@@ -35,23 +35,30 @@ struct TopicsCopier {
     private struct Source: PartitionSource {
         let kafka: KafkaClient
         let partition: TopicPartition
+        let topic: GroupID
+        let omissions: Omissions
 
         func fetch(
             from position: Int64,
             committedOnly: Bool
         ) async throws -> FetchResponse.Partition? {
-            try await kafka.fetchBatches(
-                of: partition,
-                from: position,
-                committedOnly: committedOnly,
-                bytesMax: BackupLimits.fetchBytes
-            )
+            try await omissions.read(topic) {
+                try await KafkaClient.$isRetriedByCaller.withValue(true) {
+                    try await kafka.fetchBatches(
+                        of: partition,
+                        from: position,
+                        committedOnly: committedOnly,
+                        bytesMax: BackupLimits.fetchBytes
+                    )
+                }
+            }
         }
     }
 
     private let cluster: ClusterAccess
     private let writer: BackupWriter
     private let job: JobProgress
+    private let omissions: Omissions
     private let tenant: TenantRecord
 
     /// By topic ID.
@@ -63,12 +70,14 @@ struct TopicsCopier {
         _ cluster: ClusterAccess,
         _ writer: BackupWriter,
         _ job: JobProgress,
+        _ omissions: Omissions,
         of tenant: TenantRecord,
         parent: [BackupCatalog.Topic]
     ) {
         self.cluster = cluster
         self.writer = writer
         self.job = job
+        self.omissions = omissions
         self.tenant = tenant
         self.parent = Dictionary(parent.map { ($0.id, $0.partitions) }) { first, _ in first }
     }
@@ -84,6 +93,8 @@ struct TopicsCopier {
                 return try await cluster.withKafka(in: tenant.id) { kafka in
                     try await self.attempt(kafka, pauseSeconds: attempts.pauseSeconds)
                 }
+            } catch is Omissions.Omitted {
+                continue
             } catch let interference as Interference {
                 cause = interference.cause
             } catch let error as KafkaClientError {
@@ -96,7 +107,13 @@ struct TopicsCopier {
                 case .cut(let start): (start.duration(to: .now), start.duration(to: .now))
                 case .rest(let start): (start.duration(to: .now), nil)
                 }
-            try await Task.sleep(for: attempts.fail(cause, wasted: wasted, cut: cut))
+            do {
+                try await Task.sleep(for: attempts.fail(cause, wasted: wasted, cut: cut))
+            } catch let error as BackupError {
+                let topics = try await cluster.metadata().topics(of: tenant)
+                for topic in topics { omissions.add(topic.firstGroup, "\(error); \(error.fix)") }
+                return ([], [], nil, topics)
+            }
         }
     }
 
@@ -107,7 +124,7 @@ struct TopicsCopier {
         var image = try await cluster.metadata()
         for _ in 0..<Self.roundsMax {
             let began = ContinuousClock.now
-            try await catchUp(kafka, image)
+            try await catchUp(kafka)
             image = try await cluster.metadata()
             if began.duration(to: .now) < Self.shortRound { break }
         }
@@ -119,25 +136,27 @@ struct TopicsCopier {
             kafka,
             of: tenant,
             coordinators: coordinators,
-            pauseSeconds: pauseSeconds
+            pauseSeconds: pauseSeconds,
+            omissions: omissions
         ).read()
         stage = .rest(cutStart)
+        let topics = omissions.remainingTopics(of: tenant, in: cut.image)
         let partitions = try await copies(in: cut.image, kafka)
-            .concurrentMap(limit: BackupLimits.parallelTransfers) { [cluster, tenant] item in
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { [cluster] item in
                 let end = cut.ends[item.source.partition] ?? 0
                 do {
                     if let partition = try await item.copier.finish(from: item.source, end: end) {
                         return partition
                     }
                 } catch let error as BackupError {
-                    try await Self.checkUnchanged(cut.image.wholeTopics(of: tenant), cluster)
+                    try await Self.checkUnchanged(topics, cluster)
                     throw error
                 }
                 throw Interference(
                     "topic \(item.source.partition.topic) lost records during the copy"
                 )
             }
-        let latest = try await Self.checkUnchanged(cut.image.wholeTopics(of: tenant), cluster)
+        let latest = try await Self.checkUnchanged(topics, cluster)
         guard latest.coordinators.map(\.group) == coordinators else {
             throw Interference("the coordinators were created during the copy")
         }
@@ -157,13 +176,36 @@ struct TopicsCopier {
         return image
     }
 
+    /// Reads the offsets between which to copy, and gives up on the topics that stay offline.
+    private func bounds(
+        _ kafka: KafkaClient
+    ) async throws -> (
+        MetadataImage, starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]
+    ) {
+        var firstFailures: [GroupID: ContinuousClock.Instant] = [:]
+        while true {
+            let image = try await cluster.metadata()
+            let topics = omissions.remainingTopics(of: tenant, in: image)
+            let starts = try await kafka.offsets(of: .start, in: topics)
+            let ends = try await kafka.offsets(of: .committedEnd, in: topics)
+            let offline = starts.offline.merging(ends.offline) { $1 }
+            if offline.isEmpty { return (image, starts.found, ends.found) }
+            for (group, reason) in offline {
+                let since = firstFailures[group] ?? .now
+                firstFailures[group] = since
+                if since.duration(to: .now) > omissions.patience { omissions.add(group, reason) }
+            }
+            try await Task.sleep(for: Omissions.retryPause)
+        }
+    }
+
     /// Every partition keeps its progress, even if another one fails.
-    private mutating func catchUp(_ kafka: KafkaClient, _ image: MetadataImage) async throws {
-        let topics = image.wholeTopics(of: tenant)
-        let starts = try await kafka.offsets(of: .start, in: topics)
-        let ends = try await kafka.offsets(of: .committedEnd, in: topics)
+    private mutating func catchUp(_ kafka: KafkaClient) async throws {
+        let (image, starts, ends) = try await bounds(kafka)
         let results = try await copies(in: image, kafka)
-            .concurrentMap(limit: BackupLimits.parallelTransfers) { (item) -> (Copy, String?) in
+            .concurrentMap(limit: BackupLimits.parallelTransfers) {
+                [job, omissions] (item) -> (Copy, String?) in
+                defer { job.finishPart(item.group) }
                 var updated = item
                 let partition = item.source.partition
                 do {
@@ -176,8 +218,12 @@ struct TopicsCopier {
                         updated,
                         isComplete ? nil : "retention overtook the copy of \(partition.topic)"
                     )
+                } catch is Omissions.Omitted {
+                    return (item, nil)
                 } catch let error as KafkaClientError {
-                    return (item, BackupError(error).cause)
+                    // The fetch succeeded, so the records are damaged.
+                    omissions.add(item.source.topic, BackupError(error).cause)
+                    return (item, nil)
                 }
             }
         for (item, _) in results { copiers[item.group] = item.copier }
@@ -186,7 +232,7 @@ struct TopicsCopier {
 
     /// In the order of the topics and their partitions.
     private func copies(in image: MetadataImage, _ kafka: KafkaClient) -> [Copy] {
-        image.wholeTopics(of: tenant).flatMap { topic in
+        omissions.remainingTopics(of: tenant, in: image).flatMap { topic in
             let previous = parent[topic.id.text] ?? []
             let mutability = PartitionCopier.Mutability(of: topic, in: image)
             return topic.partitions.enumerated().map { index, partition in
@@ -203,7 +249,12 @@ struct TopicsCopier {
                     )
                 return Copy(
                     group: partition.group,
-                    source: Source(kafka: kafka, partition: name),
+                    source: Source(
+                        kafka: kafka,
+                        partition: name,
+                        topic: topic.firstGroup,
+                        omissions: omissions
+                    ),
                     copier: copier
                 )
             }
@@ -213,7 +264,7 @@ struct TopicsCopier {
     private func contents(of cut: TenantCut, _ all: ArraySlice<BackupCatalog.Partition>) -> Contents
     {
         var rest = all
-        let topics = cut.image.wholeTopics(of: tenant).map { record in
+        let topics = omissions.remainingTopics(of: tenant, in: cut.image).map { record in
             var topic = BackupCatalog.Topic(
                 name: TenantName.localName(of: record.name),
                 id: record.id.text
@@ -243,10 +294,12 @@ struct TopicsCopier {
             return offsets.isEmpty ? nil : BackupCatalog.Group(id: group.id, offsets: offsets)
         }
         let shareGroups = cut.shareGroups.compactMap(withinCut)
-        let unfinished = cut.image.topics(of: tenant).filter(\.isUnfinished)
+        let omitted = cut.image.topics(of: tenant).filter {
+            !names.contains(TenantName.localName(of: $0.name))
+        }
         return (
             topics, cut.groups.compactMap(withinCut), shareGroups.isEmpty ? nil : shareGroups,
-            unfinished.map(\.name)
+            omitted
         )
     }
 }
@@ -255,20 +308,14 @@ extension TopicRecord {
     /// The ID of the backup from which this topic is being restored; nil once it is complete.
     var restoringBackup: String? {
         let parts = setting(KafkaClient.importSourceSetting)?.split(separator: ":") ?? []
-        return parts.count > 1 && parts[0] == "backup" ? String(parts[1]) : nil
+        guard parts.first == "backup" else { return nil }
+        return parts.dropFirst().first { $0 != "replace" }.map(String.init)
     }
 
     /// Whether it is still being filled from a backup, or by `object-store recover`.
-    fileprivate var isUnfinished: Bool {
+    var isUnfinished: Bool {
         restoringBackup != nil
             || setting(KafkaClient.importSourceSetting)?.hasPrefix("tiered:") == true
-    }
-}
-
-extension MetadataImage {
-    /// The tenant's topics without those whose restore is unfinished.
-    func wholeTopics(of tenant: TenantRecord) -> [TopicRecord] {
-        topics(of: tenant).filter { !$0.isUnfinished }
     }
 }
 

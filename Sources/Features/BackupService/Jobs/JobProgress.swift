@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 public import MartletBackup
 internal import MartletClientCore
+internal import MartletModel
 internal import MartletObjectStorage
 internal import Synchronization
 
@@ -8,9 +9,10 @@ internal import Synchronization
 final class JobProgress: Sendable {
     private let state: Mutex<BackupJob>
     private let cancelled = Atomic(false)
+    private let pendingParts = Mutex<Set<GroupID>>([])
 
-    init(_ kind: BackupJob.Kind, of backup: String, on node: String) {
-        let id = String(UInt64.random(in: 0...UInt64.max), radix: 16)
+    init(_ kind: BackupJob.Kind?, of backup: String, on node: String, resuming id: String? = nil) {
+        let id = id ?? String(UInt64.random(in: 0...UInt64.max), radix: 16)
         var job = BackupJob(id: id, phase: kind == .backup ? "copying" : "checking", backup: backup)
         (job.kind, job.node, job.started) = (kind, node, Date().milliseconds)
         state = Mutex(job)
@@ -25,7 +27,18 @@ final class JobProgress: Sendable {
 
     var job: BackupJob { state.withLock { $0 } }
 
-    func begin(_ phase: String) { state.withLock { ($0.phase, $0.bytes) = (phase, 0) } }
+    func begin(_ phase: String, bytes: Int) {
+        state.withLock { ($0.phase, $0.bytes, $0.expectedBytes) = (phase, 0, bytes) }
+    }
+
+    func expect(parts: [GroupID]) {
+        pendingParts.withLock { $0 = Set(parts) }
+        state.withLock { ($0.parts, $0.expectedParts) = (0, parts.count) }
+    }
+
+    func finishPart(_ group: GroupID) {
+        if pendingParts.withLock({ $0.remove(group) }) != nil { state.withLock { $0.parts? += 1 } }
+    }
 
     func add(bytes: Int) { state.withLock { $0.bytes += bytes } }
 
@@ -59,7 +72,7 @@ extension BackupError {
     /// Explains any error of a job.
     public init(_ error: any Error) {
         let retry =
-            "check the cluster with 'martlet cluster health'; a restore resumes with --skip-existing"
+            "check the cluster with 'martlet cluster health'"
         switch error {
         case let error as BackupError: self = error
         case let error as ObjectStoreError:
@@ -71,5 +84,12 @@ extension BackupError {
             self.init(failure: "the job was interrupted", cause: "its node is stopping", fix: retry)
         default: self.init(failure: "the job failed", cause: "\(error)", fix: retry)
         }
+    }
+}
+
+extension [String] {
+    /// The first ten, and the number of the others.
+    var abridged: String {
+        prefix(10).joined(separator: ", ") + (count > 10 ? " and \(count - 10) more" : "")
     }
 }

@@ -54,7 +54,7 @@ actor JobRunner {
                 failure: "this node is still \(running.phase) backup \(running.backup)",
                 cause: "a node runs one job at a time, which continues without its client",
                 fix:
-                    "wait for it to finish, use another node, or run: martlet backup cancel \(running.id)"
+                    "use another node, or wait for it: martlet backup resume \(running.id)"
             )
         }
         let announcement = Task { [cleanups] in
@@ -66,6 +66,7 @@ actor JobRunner {
             await announcement.value
             await self.run(progress, in: store, body)
         }
+        entries.removeAll { $0.progress.job.id == progress.job.id }
         let ended = entries.indices.filter {
             entries[$0].isScheduled == isScheduled && entries[$0].progress.job.state != .running
         }
@@ -138,18 +139,12 @@ actor JobRunner {
         if job.kind == .backup,
             let summary = try await options.repository.summaries(of: [job.backup]).readable.first
         {
-            var finished = job.ended(nil)
+            let lack = BackupError.incomplete(job.backup, "some resources could not be read")
+            var finished = job.ended(summary.unavailable == nil ? nil : lack)
             (finished.totalBytes, finished.uploadedBytes) = (summary.bytes, summary.uploadedBytes)
             return finished
         }
-        return job.ended(
-            BackupError(
-                failure: "the job was lost",
-                cause:
-                    "node \(job.node ?? "") was restarted, is down, or cannot reach the backup store",
-                fix: "start it again; a restore resumes with --skip-existing"
-            )
-        )
+        return job.lost
     }
 
     private nonisolated func run(
@@ -196,5 +191,19 @@ actor JobRunner {
             guard polls.isMultiple(of: Self.pollsPerReport) else { continue }
             try? await store.report(running: job, at: Date().milliseconds)
         }
+    }
+}
+
+extension BackupJob {
+    /// This job after its node has failed.
+    var lost: BackupJob {
+        ended(
+            BackupError(
+                failure: "the job was lost",
+                cause:
+                    "node \(node ?? "") was restarted, is down, or cannot reach the backup store",
+                fix: "start it again"
+            )
+        )
     }
 }

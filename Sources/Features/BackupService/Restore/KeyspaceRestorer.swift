@@ -20,8 +20,8 @@ struct KeyspaceRestorer: Sendable {
     private let keyspace: BackupCatalog.Keyspace
     private let tenant: BackupCatalog.Tenant
     private let isReplacement: Bool
-    private let importID = UInt64.random(in: 1 ... .max)
 
+    private var importID: UInt64 { restorer.record.importID }
     private var cluster: ClusterAccess { restorer.cluster }
     private var name: String { tenant.qualify(keyspace.name) }
     private var item: String { tenant.item(keyspace) }
@@ -46,6 +46,7 @@ struct KeyspaceRestorer: Sendable {
     func run() async throws {
         try await restorer.report.attempt(item) {
             let image = try await cluster.metadata()
+            try restorer.checkOwnership(in: image)
             let exists = image.keyspace(named: name) != nil
             if exists { try await checkNotMirrored(in: image) }
             let changes = try await keepsAccess(in: image) ? [] : accessChanges()

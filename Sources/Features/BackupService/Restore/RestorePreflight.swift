@@ -9,14 +9,14 @@ internal import MartletModel
 ///
 /// Items that cannot be restored are reported and leave the plan, so nothing is replaced by one of them.
 struct RestorePreflight {
-    /// Conflicts that an error names.
-    private static let namedConflictsMax = 10
-
     let image: MetadataImage
     private(set) var plan: RestorePlan
 
     /// The items that exist and are to be replaced.
     private(set) var replaced: Set<String> = []
+
+    /// The items that exist and are kept, by tenant.
+    private var kept: [String: [String]] = [:]
 
     private let restorer: Restorer
     private var cluster: ClusterAccess { restorer.cluster }
@@ -42,7 +42,17 @@ struct RestorePreflight {
             let topics = TopicRestorer(restorer: restorer, tenant: tenant, replaced: replaced)
             remove(try await topics.rejectedItems(of: plan, in: image))
         }
-        restorer.job.begin("verifying")
+        try RestoreLosses(restorer: restorer, plan: plan, image: image).approve(
+            replacing: replaced,
+            keeping: kept
+        )
+        if let time = request.toMs {
+            try await plan.catalog.tenants[0].truncate(after: time, reading: restorer.reader)
+            if time > restorer.reader.manifest.summary.created {
+                restorer.job.note("the backup is older than --to, and lacks the records in between")
+            }
+        }
+        restorer.job.begin("verifying", bytes: restorer.reader.size(of: plan.chunks))
         do {
             try await verify(plan.chunks)
         } catch {
@@ -81,9 +91,12 @@ struct RestorePreflight {
     /// Fails if something exists, unless the request says to keep it or to replace it.
     private mutating func resolveConflicts() async throws {
         let used = try await usedKeyspaces()
+        if restorer.record.hasBegun { try await removeFinished() }
         var existing: [String] = []
         for tenant in plan.catalog.tenants {
-            if plan.includesAccess, image.tenancy[name: tenant.name]?.isDefault == false {
+            if plan.includesAccess, !restorer.record.hasBegun,
+                image.tenancy[name: tenant.name]?.isDefault == false
+            {
                 existing.append("tenant \(tenant.name)")
             }
             for topic in tenant.topics {
@@ -99,19 +112,47 @@ struct RestorePreflight {
         if request.replace == true {
             replaced = Set(existing)
         } else if request.skipExisting == true {
-            remove(Set(existing))
+            let all = Set(existing)
+            for tenant in plan.catalog.tenants {
+                kept[tenant.name] = tenant.items.filter(all.contains)
+            }
+            remove(all)
             plan.notes += existing.map { "\($0) exists, and was kept" }
         } else if !existing.isEmpty {
-            let more = existing.count - Self.namedConflictsMax
             throw BackupError(
                 failure: "nothing was restored, because some of the resources exist",
-                cause: existing.prefix(Self.namedConflictsMax).joined(separator: ", ")
-                    + (more > 0 ? " and \(more) more" : ""),
+                cause: existing.abridged,
                 fix:
                     "overwrite them with --replace, choose another name with --as, or keep them with "
-                    + "--skip-existing, which also resumes an interrupted restore"
+                    + "--skip-existing"
             )
         }
+    }
+
+    /// Takes what earlier attempts at this job have finished out of the plan.
+    private mutating func removeFinished() async throws {
+        var finished: [String] = []
+        for tenant in plan.catalog.tenants {
+            for topic in tenant.topics {
+                guard let found = image.topics[key: tenant.qualify(topic.name)],
+                    !found.isUnfinished,
+                    found.setting(InternalSetting.restoredBy) == restorer.record.job
+                else { continue }
+                finished.append(tenant.item(topic))
+            }
+            for keyspace in tenant.keyspaces {
+                let name = tenant.qualify(keyspace.name)
+                guard image.keyspace(named: name) != nil else { continue }
+                let isFinished = try await cluster.retrying {
+                    try await cluster.withEtcd {
+                        try await $0.hasFinishedImport(name, id: restorer.record.importID)
+                    }
+                }
+                if isFinished { finished.append(tenant.item(keyspace)) }
+            }
+        }
+        remove(Set(finished))
+        if !finished.isEmpty { plan.notes.append("restored already: \(finished.abridged)") }
     }
 
     /// The keyspaces that have writes, and those of the plan that have leases or users.

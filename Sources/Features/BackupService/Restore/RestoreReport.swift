@@ -17,7 +17,7 @@ final class RestoreReport: Sendable {
 
         /// The failures after the items that were deleted and not restored, which matter most.
         var problems: [String] {
-            let loss = "it is incomplete, and its former records may be gone: repeat its restore"
+            let loss = "it is incomplete, and its former records may be gone"
             return replaced.filter { !completed.contains($0) }.sorted().map { "\($0): \(loss)" }
                 + failures
         }
@@ -92,16 +92,12 @@ final class RestoreReport: Sendable {
         let failures = state.withLock { $0.failures }
         guard let first = failures.first else { return }
         let count = failures.count == 1 ? "1 item" : "\(failures.count) items"
-        let repetition =
-            request.replace == true
-            ? "restore those items with --topic or --keyspace, and --replace"
-            : "repeat the command with --skip-existing"
         throw BackupError(
             failure: "\(count) of backup \(request.backup) cannot be restored",
             cause: first + (failures.count > 1 ? "; and \(failures.count - 1) more" : ""),
             fix: request.dryRun == true
                 ? "remove the causes, or restore the rest without --dry-run"
-                : "remove the causes, and \(repetition)"
+                : "remove the causes"
         )
     }
 
@@ -114,13 +110,4 @@ final class RestoreReport: Sendable {
         guard text.utf8.count > textBytesMax else { return text }
         return String(decoding: text.utf8.prefix(textBytesMax), as: UTF8.self) + "..."
     }
-}
-
-// The names of items, as jobs list them.
-extension BackupCatalog.Tenant {
-    func item(_ topic: BackupCatalog.Topic) -> String { "topic \(qualify(topic.name))" }
-
-    func item(_ keyspace: BackupCatalog.Keyspace) -> String { "keyspace \(qualify(keyspace.name))" }
-
-    var items: [String] { topics.map { item($0) } + keyspaces.map { item($0) } }
 }

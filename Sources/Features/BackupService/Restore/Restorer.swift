@@ -6,16 +6,22 @@ internal import MartletModel
 
 /// Restores a backup into the running cluster; an item that fails is reported and does not stop the others.
 ///
-/// A topic stays read-only and a new keyspace unreadable until it is complete. So a restore that was
-/// interrupted can tell its unfinished resources from finished ones, and needs no state of its own.
+/// A topic stays read-only and a new keyspace unreadable until it is complete. Finished ones carry the
+/// job's ID, so a resumed job leaves them alone, with whatever clients have written to them since.
 struct Restorer: Sendable {
+    private static let marksPerRound = 256
+
     let cluster: ClusterAccess
     let reader: BackupReader
-    let request: RestoreRequest
+
+    /// As it was when this attempt began; the cluster has it only if it `isRecorded`.
+    let record: RestoreRecord
+    let isRecorded: Bool
     let job: JobProgress
     let acceptsTokens: Bool
     let report = RestoreReport()
 
+    var request: RestoreRequest { record.request }
     var isDryRun: Bool { request.dryRun == true }
 
     /// Whether unfinished resources are left for a later restore, as they are when the node stops.
@@ -28,7 +34,13 @@ struct Restorer: Sendable {
         try await preflight.run()
         let plan = preflight.plan
         for tenant in plan.catalog.tenants { job.plan(tenant.items) }
-        if !isDryRun { job.begin("restoring") }
+        if !isDryRun { job.begin("restoring", bytes: reader.size(of: plan.chunks)) }
+        if isRecorded, plan.includesAccess || !job.job.resources.isEmpty {
+            try checkOwnership(in: await cluster.metadata())
+            var begun = record
+            begun.hasBegun = true
+            try await cluster.setHidden(begun.settingName, to: begun.settingValue())
+        }
         try await pauseDeletion(for: plan, at: preflight.image.level ?? .first)
         try await SettingsRestorer(self).restore(ofCluster: plan.catalog.settings)
         for tenant in plan.catalog.tenants {
@@ -41,6 +53,42 @@ struct Restorer: Sendable {
             }
         }
         try report.check(request)
+    }
+
+    /// Stops an attempt whose node only seemed lost, before it deletes what its successor has restored.
+    func checkOwnership(in image: MetadataImage) throws(BackupError) {
+        guard isRecorded, image.restore(record.job)?.started != record.started else { return }
+        throw BackupError(
+            failure: "this attempt at the restore was stopped",
+            cause: "the job was abandoned, or resumed on another node",
+            fix: "see its state: martlet backup jobs"
+        )
+    }
+
+    /// Marks topics, by their stored names, as this job's before they are opened to producers.
+    func mark(topics names: [String]) async throws {
+        guard isRecorded else { return }
+        let mark = TopicSetting(name: InternalSetting.restoredBy, value: record.job)
+        for start in stride(from: 0, to: names.count, by: Self.marksPerRound) {
+            try await cluster.commit(mark.name) { image in
+                names[start...].prefix(Self.marksPerRound).compactMap { image.topics[key: $0] }
+                    .filter { $0.restoringBackup == request.backup && !$0.settings.contains(mark) }
+                    .map { .topicConfigured(topic: $0.name, settings: [mark], removed: []) }
+            }
+        }
+    }
+
+    /// Tells the services that their counters go back, even one that was first used after the backup.
+    private func resetIdentifiers(of tenant: BackupCatalog.Tenant, isWhole: Bool) async throws {
+        let before = try await cluster.metadata()
+        let names = SystemKeyspaceName.issuingIdentifiers.map(\.rawValue).filter { name in
+            tenant.keyspaces.contains { $0.name == name }
+                || isWhole && before.keyspace(named: tenant.qualify(name)) == nil
+        }.map(tenant.qualify)
+        guard let reset = before.resettingIdentifiers(of: names) else { return }
+        try await cluster.commit("the reset of identifiers") {
+            $0.resettingIdentifiers(of: names) == reset ? [reset] : []
+        }
     }
 
     /// The value of `import.source` that marks a topic as this backup's unfinished restore of `topic`.
@@ -57,7 +105,10 @@ struct Restorer: Sendable {
     /// Undoes part of the restore even if it was cancelled, and reports what remains otherwise.
     func cleanUp(_ item: String, _ undo: @escaping @Sendable () async throws -> Void) async {
         do {
-            try await Task { try await cluster.retrying(undo) }.value
+            try await Task {
+                try checkOwnership(in: await cluster.metadata())
+                try await cluster.retrying(undo)
+            }.value
         } catch {
             report.fail(item, "the cleanup failed: \(BackupError(error))")
         }
@@ -72,6 +123,7 @@ struct Restorer: Sendable {
         let mapsSubjects = plan.catalog.settings[ClusterConfigChange.principalRulesSetting] != nil
         let access = AccessRestorer(self, tenant, mapsSubjects: mapsSubjects)
         if withAccess { try await access.restoreRecord() }
+        if !isDryRun { try await resetIdentifiers(of: tenant, isWhole: withAccess) }
         try await QuotaHeadroom(restorer: self, tenant: tenant).during {
             // Running clients write as soon as they can log in, such as to register a schema or an
             // instance, and a keyspace that has been written to could then only be replaced.

@@ -131,6 +131,8 @@ struct TopicRestorer: Sendable {
         }
         let failed = Set(failures.joined())
         let filled = created.filter { !failed.contains($0.name) }
+        try restorer.checkOwnership(in: await cluster.metadata())
+        try await restorer.mark(topics: filled.map { tenant.qualify($0.name) })
         let waiting = try await OffsetRestorer(restorer, filled, kafka).restore(tenant)
         _ = try await succeeding(filled.filter { !waiting.contains($0.name) }) { topic in
             try await cluster.retrying {
@@ -176,7 +178,7 @@ struct TopicRestorer: Sendable {
         for topic in tenant.topics where isUnfinished(topic, in: image) {
             if !disposable.contains(topic.name) {
                 restorer.job.note(
-                    "\(tenant.item(topic)) is incomplete until the restore is repeated"
+                    "\(tenant.item(topic)) is incomplete until the restore is resumed"
                 )
             } else if isUnfinished(topic, in: try await cluster.metadata()) {
                 try await cluster.withKafka(in: id) { try await $0.deleteTopic(topic.name) }
@@ -219,6 +221,7 @@ struct TopicRestorer: Sendable {
             for _ in 0..<Self.replacementAttemptsMax {
                 try await cluster.retrying {
                     let image = try await cluster.metadata()
+                    try restorer.checkOwnership(in: image)
                     guard image.topics[key: tenant.qualify(topic.name)] != nil else { return }
                     try await kafka.deleteTopic(topic.name)
                 }
@@ -315,12 +318,16 @@ struct TopicRestorer: Sendable {
         activeFills.count.add(1, ordering: .relaxed)
         defer { activeFills.count.subtract(1, ordering: .relaxed) }
         let chunks = partition.chunks.filter { $0.end > resumed }
+        restorer.job.add(bytes: restorer.reader.size(of: partition.chunks.dropLast(chunks.count)))
         try await restorer.reader.forEach(
             chunks,
             sharesCluster: { activeFills.value == BackupLimits.parallelTransfers }
         ) { chunk, bytes in
             await importer.shareWindow(among: activeFills.value)
-            try await importer.write(try RecordBatch.all(in: bytes), upTo: chunk.end)
+            let batches = try RecordBatch.all(in: bytes).compactMap {
+                try $0.prefix(before: partition.end)
+            }
+            try await importer.write(batches, upTo: chunk.end)
             restorer.job.add(bytes: bytes.count)
         }
         try await importer.write([], upTo: partition.end)

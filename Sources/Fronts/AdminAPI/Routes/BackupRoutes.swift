@@ -6,6 +6,7 @@ internal import MartletBackupService
 internal import MartletClientCore
 internal import MartletController
 internal import MartletNodeClient
+internal import MartletResources
 internal import MartletSessions
 
 /// Lists backups, starts backups and restores on this node, and shows and cancels the jobs of any node.
@@ -17,6 +18,11 @@ enum BackupRoutes {
     }
 
     static func add(to table: inout RouteTable, jobs: BackupJobs?) {
+        addBackups(to: &table, jobs: jobs)
+        addJobs(to: &table, jobs: jobs)
+    }
+
+    private static func addBackups(to table: inout RouteTable, jobs: BackupJobs?) {
         table.add(.get, "backups", query: ["limit", "cursor"]) { request, caller in
             let jobs = try await authorize(caller, to: "ListBackups", jobs)
             let cursor = request["cursor"].flatMap { $0.isEmpty ? nil : $0 }
@@ -33,11 +39,35 @@ enum BackupRoutes {
                 try await jobs.create(isFull: body.full == true, from: caller.host)
             }
         }
-        table.add(.delete, "backups/{name}") { request, caller in
-            let jobs = try await authorize(caller, to: "DeleteBackup", jobs)
-            try await delete(request.path(), jobs, caller)
-            return .done
+        table.add(.get, "backups/{name}") { request, caller in
+            let jobs = try await authorize(caller, to: "DescribeBackup", jobs)
+            return try .json(
+                await explaining { try await BackupContents(open(request.path(), jobs)) }
+            )
         }
+        table.add(.post, "backups/{name}/verify") { request, caller in
+            let jobs = try await authorize(caller, to: "VerifyBackup", jobs)
+            return try .json(await explaining { try await jobs.verify(open(request.path(), jobs)) })
+        }
+        table.add(.delete, "backups/{name}", query: Consent.parameters) { request, caller in
+            let jobs = try await authorize(caller, to: "DeleteBackup", jobs)
+            let (id, consent) = (try request.path(), try Consent(request))
+            guard let plan = try await explaining({ try await jobs.planDeletion(of: id) }) else {
+                throw APIError(.notFound, "this cluster has no such backup in the node's store")
+            }
+            return try await consent.perform(plan) {
+                var isDeleted = false
+                defer {
+                    caller.audit("DeleteBackup", "backup \(id)", isDeleted ? .succeeded : .failed)
+                }
+                try await explaining { try await jobs.delete(id) }
+                isDeleted = true
+                return .done
+            }
+        }
+    }
+
+    private static func addJobs(to table: inout RouteTable, jobs: BackupJobs?) {
         table.add(.post, "restores") { request, caller in
             let jobs = try await authorize(caller, to: "StartRestore", jobs)
             let body = try await request.body(RestoreRequest.self)
@@ -49,7 +79,16 @@ enum BackupRoutes {
                 (body.newName.map { " as \($0)" } ?? "") + (body.dryRun == true ? " (dry run)" : "")
             let mode = body.replace == true ? " (replace)" : ""
             return try await start("StartRestore", subject + mode + suffix, caller) {
-                try await jobs.restore(body, from: caller.host)
+                try await jobs.restores.start(body, from: caller.host)
+            }
+        }
+        table.add(.post, "backup-jobs/{name}/resume") { request, caller in
+            let jobs = try await authorize(caller, to: "ResumeRestore", jobs)
+            let (id, body) = (try request.path(), try await request.body(RestoreConsent.self))
+            let job = try await find { try await jobs.job(id) }
+            let subject = "job \(job.id)" + (body.dryRun == true ? " (dry run)" : "")
+            return try await start("ResumeRestore", subject, caller) {
+                try await jobs.restores.resume(id, body, from: caller.host) ?? job
             }
         }
         table.add(.get, "backup-jobs") { _, caller in
@@ -84,15 +123,17 @@ enum BackupRoutes {
         throw APIError(.notFound, "neither this node nor its backup store has such a job")
     }
 
-    private static func delete(_ id: String, _ jobs: BackupJobs, _ caller: Caller) async throws {
+    private static func open(_ name: String, _ jobs: BackupJobs) async throws -> BackupReader {
+        if let reader = try await jobs.open(name) { return reader }
+        throw APIError(.notFound, "the node's store has no such backup")
+    }
+
+    private static func explaining<Value>(_ body: () async throws -> Value) async throws -> Value {
         do {
-            guard try await jobs.delete(id) else {
-                throw APIError(.notFound, "this cluster has no such backup in the node's store")
-            }
-            caller.audit("DeleteBackup", "backup \(id)", .succeeded)
-        } catch let error as BackupError {
-            caller.audit("DeleteBackup", "backup \(id)", .failed)
-            throw APIError(.conflict, "\(error); \(error.fix)")
+            return try await body()
+        } catch  where !(error is APIError || error is ClientError) {
+            let explained = BackupError(error)
+            throw APIError(.conflict, "\(explained); \(explained.fix)")
         }
     }
 
@@ -123,12 +164,12 @@ enum BackupRoutes {
         _ body: () async throws -> BackupJob
     ) async throws -> Response {
         do {
-            let job = try await body()
+            let job = try await explaining(body)
             caller.audit(action, "\(subject), backup \(job.backup)", .succeeded)
             return try .json(job)
-        } catch let error as BackupError {
+        } catch {
             caller.audit(action, subject, .failed)
-            throw APIError(.conflict, "\(error); \(error.fix)")
+            throw error
         }
     }
 }

@@ -3,23 +3,24 @@ import { h, patch } from "../../core/dom.js";
 import { count, plural, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
-import { path } from "../../core/url.js";
+import { href, path } from "../../core/url.js";
 import { button, createButton, iconButton } from "../../ui/buttons.js";
-import { deleteDialog, formDialog } from "../../ui/dialog.js";
+import { confirmDialog, formDialog, planDialog } from "../../ui/dialog.js";
 import { checkboxField, field, fieldRow, select, textInput } from "../../ui/fields.js";
-import { badge, pageHeader, section, timestamp } from "../../ui/layout.js";
-import { pagedList } from "../../ui/list.js";
-import { emptyState } from "../../ui/states.js";
+import { badge, link, pageHeader, section, timestamp } from "../../ui/layout.js";
+import { pagedList, slicedTable } from "../../ui/list.js";
+import { boundary, emptyState } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn } from "../../ui/table.js";
 import { healthFindings } from "../cluster/health.js";
-import { errorNotice, jobHref, jobTable } from "./jobs.js";
+import { errorNotice, jobHref, jobTable, restoreDialog } from "./jobs.js";
 
 // Each row costs a download of its manifest, so the list is short and loads only after a change.
 const ROWS = 10;
 const JOBS_REFRESH_MS = 5000;
 
 const COLUMNS = [
-  column("Backup", ({ id, error }) => [h("code", id), error && h("span.subtext", error.cause)]),
+  column("Backup", ({ id, error }) =>
+    [link(href(path`/backups/${id}`), h("code", id)), error && h("span.subtext", error.cause)]),
   column("Created", ({ details }) => details && timestamp(details.created_ms), "optional"),
   column("Kind", ({ details }) => (details ? properties(details) : badge("bad", "Unreadable"))),
   numberColumn("Topics", ({ details }) => count(details?.topics)),
@@ -61,6 +62,34 @@ export function backupsPage({ signal }) {
   ];
 }
 
+/** @param {import("../../core/router.js").Context} context */
+export function backupPage({ params: { id }, signal }) {
+  const route = path`/backups/${id}`;
+  const contents = new Resource({ signal, load: (signal) => api.get(route, {}, signal) });
+  const verify = () => confirmDialog({
+    title: "Verify backup",
+    text: "A node downloads and checks every object.",
+    action: "Verify",
+    submit: () => api.post(`${route}/verify`).then(showJob).then(() => "Started the verification"),
+  });
+  const columns = [
+    column("Name", ({ name, omitted }) => [name, omitted && h("span.subtext", `Left out: ${omitted}`)]),
+    column("Kind", (item) => item.kind),
+    numberColumn("Partitions", (item) => count(item.partitions)),
+    numberColumn("Size", (item) => size(item.bytes)),
+    controlsColumn((item) => !item.omitted && button("Restore", () => restore(contents.data.id, item),
+      { class: "small", "aria-label": `Restore ${item.kind} ${item.name}` })),
+  ];
+  const parents = [["Backups", href("/backups")]];
+  return [
+    pageHeader({ title: `Backup ${id}`, parents, actions: button("Verify", verify) }),
+    boundary(contents, () =>
+      slicedTable({ resource: contents, signal, label: "Contents", items: (data) => data.items, columns })),
+  ];
+}
+
+const showJob = (job) => navigate(jobHref(job));
+
 function watchJobs(signal, onEnded) {
   let known = "";
   async function load(signal) {
@@ -73,11 +102,12 @@ function watchJobs(signal, onEnded) {
   return new Resource({ signal, load, every: JOBS_REFRESH_MS });
 }
 
-function properties({ scheduled, encrypted, own, omitted }) {
+function properties({ scheduled, encrypted, own, omitted, unavailable }) {
   return h("span.chips",
     badge("neutral", scheduled ? "Scheduled" : "Manual"),
     encrypted && badge("info", "Encrypted"),
     !own && badge("warn", "Another cluster's"),
+    unavailable > 0 && badge("bad", "Incomplete"),
     omitted > 0 && badge("warn", `Leaves out ${plural(omitted, "resource")}`));
 }
 
@@ -98,32 +128,44 @@ function createBackup(onStarted) {
   });
 }
 
-function restore(backup) {
+function restore(backup, item = { kind: "topic", name: "" }) {
   const kind = select([["topic", "Topic"], ["keyspace", "Keyspace"], ["tenant", "Tenant"]]);
   const name = textInput({ required: true });
   const newName = textInput({ placeholder: "The same" });
+  const until = h("input", { type: "datetime-local", step: 1 });
+  const replace = h("input", { type: "checkbox" });
+  [kind.value, name.value] = [item.kind, item.name];
   formDialog({
     title: `Restore from ${backup}`,
     action: "Restore",
     fields: [
-      h("p", "This replaces no data. For that, or for a whole cluster, use ",
-        h("code", "martlet backup restore"), "."),
+      h("p", "For a whole cluster, use ", h("code", "martlet backup restore"), "."),
       fieldRow(field("Kind", kind), field("Name", name, "In a tenant, use tenant/name.")),
       field("New name", newName),
+      field("Up to", until, "Leaves out a topic's records after this local time."),
+      checkboxField("Replace what exists", replace),
     ],
     async submit() {
       const names = { [kind.value]: name.value.trim(), new_name: newName.value.trim() || undefined };
-      navigate(jobHref(await api.post("/restores", { backup, ...names })));
+      const body = { backup, ...names, to_ms: until.value ? Date.parse(until.value) : undefined };
+      if (replace.checked) {
+        replace.closest("dialog").close();
+        return restoreDialog("Replace", "/restores", { ...body, replace: true }, showJob);
+      }
+      showJob(await api.post("/restores", body));
       return "Started the restore";
     },
   });
 }
 
 function deleteBackup(name, onDeleted) {
-  deleteDialog({
-    kind: "backup",
+  planDialog({
+    title: "Delete backup",
     name,
-    consequence: "Its data is deleted, except for what other backups share.",
-    remove: () => api.delete(path`/backups/${name}`).then(onDeleted),
+    request: (consent) => api.delete(path`/backups/${name}`, consent),
+    done() {
+      onDeleted();
+      return `Deleted backup ${name}`;
+    },
   });
 }

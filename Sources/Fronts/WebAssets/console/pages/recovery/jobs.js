@@ -6,7 +6,7 @@ import { sentence, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { href, path } from "../../core/url.js";
 import { button } from "../../ui/buttons.js";
-import { confirmDialog } from "../../ui/dialog.js";
+import { confirmDialog, planDialog } from "../../ui/dialog.js";
 import { badge, link, pageHeader, stats, timestamp } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
 import { bind, boundary, emptyState, notice } from "../../ui/states.js";
@@ -14,9 +14,10 @@ import { column, numberColumn } from "../../ui/table.js";
 import { fixText } from "../cluster/health.js";
 
 const REFRESH_MS = 2000;
+const PREVIEW_POLL_MS = 500;
 const STATE_TONES = { running: "info", succeeded: "ok", failed: "bad" };
 const LISTS = {
-  failures: "Not restored",
+  failures: "Failed",
   notes: "Notes",
   resources: "Resources",
   replaced: "Replaced",
@@ -30,10 +31,37 @@ export const jobHref = ({ id }) => href(path`/backups/jobs/${id}`);
 export const errorNotice = (tone, { failure, cause, fix }) =>
   notice(tone, h("p", h("strong", `${sentence(failure)}: `), cause), fixText(fix));
 
-const kindName = (job) => sentence(job.kind ?? "job");
-const jobSize = (job) => size(job.total_bytes ?? job.bytes);
+const kindName = (job) => sentence(job.kind ?? (job.phase === "verifying" ? "verification" : "job"));
 const stateBadge = ({ state, phase }) =>
   badge(STATE_TONES[state], sentence(state === "running" ? phase : state));
+
+function jobSize({ state, bytes, total_bytes, expected_bytes, parts, expected_parts }) {
+  if (state !== "running") return size(total_bytes ?? bytes);
+  if (expected_bytes) return `${size(Math.min(bytes, expected_bytes))} of ${size(expected_bytes)}`;
+  return expected_parts ? `${size(bytes)}, ${parts} of ${expected_parts} parts` : size(bytes);
+}
+
+/**
+ * Shows the plan of a restore's dry run, and then starts the restore with that plan.
+ * @type {(title: string, route: string, body: object, onStarted: (job: any) => void) => void}
+ */
+export function restoreDialog(title, route, body, onStarted) {
+  async function request(consent, preview) {
+    let job = await api.post(route, { ...body, ...consent, plan_digest: preview?.plan_digest });
+    if (!consent.dry_run) return job;
+    while (job.state === "running") {
+      await new Promise((resolve) => setTimeout(resolve, PREVIEW_POLL_MS));
+      job = await api.get(path`/backup-jobs/${job.id}`);
+    }
+    if (job.error && !job.resources.length) throw new Error(`${job.error.failure}: ${job.error.cause}`);
+    return job;
+  }
+  function done(job) {
+    onStarted(job);
+    return "Started the restore";
+  }
+  planDialog({ title, request, done });
+}
 
 /** @type {(jobs: Resource<any>, signal: AbortSignal) => HTMLElement} */
 export function jobTable(jobs, signal) {
@@ -59,9 +87,9 @@ export function jobTable(jobs, signal) {
 export function jobPage({ params: { id }, signal }) {
   const route = path`/backup-jobs/${id}`;
   let latest;
-  // A job that has ended does not change.
-  const load = async (signal) =>
-    (latest = latest && latest.state !== "running" ? latest : await api.get(route, {}, signal));
+  // A job that has ended changes only if it is resumed.
+  const isFinal = () => latest && latest.state !== "running" && !latest.resumable;
+  const load = async (signal) => (latest = isFinal() ? latest : await api.get(route, {}, signal));
   const job = new Resource({ signal, load, every: REFRESH_MS });
   const cancel = () => confirmDialog({
     title: "Cancel job",
@@ -69,7 +97,9 @@ export function jobPage({ params: { id }, signal }) {
     action: "Cancel job",
     submit: () => api.delete(route).then(() => "Cancelling the job"),
   });
-  const actions = bind(job, ({ state }) => state === "running" && button("Cancel job", cancel));
+  const resume = () => restoreDialog("Resume", `${route}/resume`, {}, job.refresh);
+  const actions = bind(job, ({ state, resumable }) =>
+    (state === "running" ? button("Cancel job", cancel) : resumable && button("Resume", resume)));
   return [
     pageHeader({ title: `Job ${id}`, parents: [["Backups", href("/backups")]], actions }),
     boundary(job, () => [

@@ -1,0 +1,85 @@
+/// The tenants, topics and keyspaces of a backup, as the admin API shows them.
+public struct BackupContents: Codable, Sendable {
+    public struct Item: Codable, Sendable {
+        public let kind: String
+        public let name: String
+        public var bytes: Int?
+        public var partitions: Int?
+
+        /// The groups that have offsets in a topic.
+        public var groups: Int?
+
+        /// Why it is not in the backup.
+        public var omitted: String?
+    }
+
+    public let id: String
+    public let createdMs: Int64
+    public private(set) var items: [Item] = []
+
+    public init(_ reader: BackupReader) async throws {
+        (id, createdMs) = (reader.manifest.summary.id, reader.manifest.summary.created)
+        for tenant in try await reader.catalog().tenants {
+            items.append(Item(kind: "tenant", name: tenant.name))
+            items += tenant.keyspaces.map {
+                Item(
+                    kind: "keyspace",
+                    name: tenant.qualify($0.name),
+                    bytes: reader.size(of: $0.chunks)
+                )
+            }
+            var groups: [String: Int] = [:]
+            for group in tenant.groups + (tenant.shareGroups ?? []) {
+                for topic in Set(group.offsets.map(\.topic)) { groups[topic, default: 0] += 1 }
+            }
+            items += tenant.topics.map {
+                Item(
+                    kind: "topic",
+                    name: tenant.qualify($0.name),
+                    bytes: reader.size(of: $0.partitions.flatMap(\.chunks)),
+                    partitions: $0.partitions.count,
+                    groups: groups[$0.name] ?? 0
+                )
+            }
+            items += (tenant.omitted ?? []).map {
+                let kind = String($0.prefix { $0 != " " })
+                return Item(
+                    kind: kind,
+                    name: String($0.dropFirst(kind.count + 1)),
+                    omitted: tenant.reason(forOmitting: $0)
+                )
+            }
+        }
+    }
+}
+
+// The names of items, as jobs list them.
+extension BackupCatalog.Tenant {
+    public func item(_ topic: BackupCatalog.Topic) -> String { "topic \(qualify(topic.name))" }
+
+    public func item(_ keyspace: BackupCatalog.Keyspace) -> String {
+        "keyspace \(qualify(keyspace.name))"
+    }
+
+    public var items: [String] { topics.map { item($0) } + keyspaces.map { item($0) } }
+
+    public func reason(forOmitting item: String) -> String {
+        unavailable?[item].map { "it could not be read: \($0)" }
+            ?? "its restore or import was unfinished"
+    }
+
+    /// A sentence about each resource that is left out.
+    public var omissions: [String] {
+        (omitted ?? []).map { "\($0) is left out, because \(reason(forOmitting: $0))" }
+    }
+}
+
+extension BackupCatalog {
+    /// Each tenant, followed by its keyspaces and topics.
+    public var resources: [String] {
+        tenants.flatMap { (tenant) -> [String] in
+            let keyspaces: [String] = tenant.keyspaces.map { tenant.item($0) }
+            return ["tenant \(tenant.name)"] + keyspaces + tenant.topics.map { tenant.item($0) }
+        }
+    }
+}

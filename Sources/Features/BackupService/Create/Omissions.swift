@@ -1,0 +1,62 @@
+internal import MartletBackup
+internal import MartletClientCore
+internal import MartletController
+internal import MartletModel
+internal import Synchronization
+
+/// The topics and keyspaces that a backup has given up on, so that it can save the others.
+///
+/// A topic is known by the group of its first partition.
+final class Omissions: Sendable {
+    /// Thrown instead of the error with which a resource was given up.
+    struct Omitted: Error {}
+
+    static let retryPause = Duration.milliseconds(200)
+
+    private let reasons = Mutex<[GroupID: String]>([:])
+
+    /// How long a resource may keep failing: at first enough for elections, but not again for each of many.
+    var patience: Duration { reasons.withLock { $0.isEmpty } ? .seconds(10) : .seconds(2) }
+
+    subscript(group: GroupID) -> String? { reasons.withLock { $0[group] } }
+
+    func add(_ group: GroupID, _ reason: String) {
+        reasons.withLock { $0[group] = $0[group] ?? reason }
+    }
+
+    /// The tenant's topics that are neither unfinished nor given up.
+    func remainingTopics(of tenant: TenantRecord, in image: MetadataImage) -> [TopicRecord] {
+        image.topics(of: tenant).filter { !$0.isUnfinished && self[$0.firstGroup] == nil }
+    }
+
+    /// Repeats a read from the cluster until it succeeds, or throws `Omitted`; the store's errors pass.
+    func read<Value>(_ group: GroupID, _ body: () async throws -> Value) async throws -> Value {
+        var firstFailure: ContinuousClock.Instant?
+        while self[group] == nil {
+            do {
+                return try await body()
+            } catch  where error is ClientError || error is KafkaClientError {
+                try await Task.sleep(for: Self.retryPause)
+                let since = firstFailure ?? .now
+                firstFailure = since
+                if since.duration(to: .now) > patience(with: error) {
+                    add(group, BackupError(error).cause)
+                }
+            }
+        }
+        throw Omitted()
+    }
+
+    /// Overload and slow reads from tiered storage are not faults of the resource.
+    private func patience(with error: any Error) -> Duration {
+        switch error {
+        case ClientError.refused(_, "etcdserver: too many requests"), KafkaClientError.timedOut:
+            patience * 6
+        default: patience
+        }
+    }
+}
+
+extension TopicRecord {
+    var firstGroup: GroupID { partitions[0].group }
+}

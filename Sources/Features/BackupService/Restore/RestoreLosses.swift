@@ -1,0 +1,96 @@
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletController
+internal import MartletResources
+
+/// Builds the `LossPlan` of a restore, which a dry run and the restore itself do in the same way.
+struct RestoreLosses {
+    let restorer: Restorer
+    let plan: RestorePlan
+    let image: MetadataImage
+
+    private var request: RestoreRequest { restorer.request }
+
+    /// Publishes the plan in the job, and throws unless the request agrees to it; `kept` is by tenant.
+    func approve(
+        replacing existing: Set<String>,
+        keeping kept: [String: [String]]
+    ) throws(BackupError) {
+        let replaced = plan.catalog.tenants.flatMap(\.items).filter(existing.contains)
+        var losses = LossPlan(
+            "restore backup \(request.backup)",
+            effects: effects(ofReplacing: replaced)
+        )
+        addRisks(keeping: kept, to: &losses)
+        losses.accept(request.accept ?? [])
+        let digest = ByteSlice(([request.backup] + replaced).joined(separator: "\n")).sha256Text
+        restorer.job.update { ($0.plan, $0.planDigest) = (losses, digest) }
+        noteRevisions(besides: existing)
+        guard !restorer.isDryRun else { return }
+        guard losses.unaccepted.isEmpty else {
+            let flags = losses.namesToAccept.map { "--accept \($0)" }.joined(separator: " ")
+            throw BackupError(
+                failure: "refusing to \(losses.action)",
+                cause: losses.refusalCause,
+                fix: "\(losses.refusalFix); or add \(flags)"
+            )
+        }
+        guard request.planDigest ?? digest == digest else {
+            throw BackupError(
+                failure: "nothing was restored",
+                cause:
+                    "the latest backup, or what it would replace, has changed since the plan was shown",
+                fix: "repeat the command"
+            )
+        }
+    }
+
+    private func effects(ofReplacing items: [String]) -> [String] {
+        let point = request.toMs == nil ? "the backup" : "the backup, or after the given time"
+        let listed = items.prefix(BackupJob.listedMax).map { item in
+            let isRegistry =
+                item.hasPrefix("keyspace ") && item.hasSuffix(SystemKeyspaceName.schemas.rawValue)
+            return "\(item) loses everything written since \(point)"
+                + (isRegistry ? ", so records with newer schemas cannot be decoded" : "")
+        }
+        return listed
+            + (items.count > listed.count ? ["so do \(items.count - listed.count) more"] : [])
+    }
+
+    private func addRisks(keeping kept: [String: [String]], to losses: inout LossPlan) {
+        let lacking = plan.catalog.tenants.flatMap { $0.unavailable?.keys.sorted() ?? [] }
+        if !lacking.isEmpty {
+            losses.add(
+                .loss,
+                "incomplete-backup",
+                "backup \(request.backup) lacks \(lacking.abridged)",
+                fix: "choose a complete backup from 'martlet backup list'"
+            )
+        }
+        for other in RestoreRecord.all(in: image.clusterSettings) {
+            let items = kept.flatMap { tenant, items in
+                items.filter { other.replaces($0, of: tenant) }
+            }
+            guard !items.isEmpty else { continue }
+            losses.add(
+                .unknown,
+                "unfinished-replace",
+                "job \(other.job) is unfinished, and may not have replaced \(items.sorted().abridged)",
+                fix: "finish it with 'martlet backup resume \(other.job)'"
+            )
+        }
+    }
+
+    /// A keyspace that is replaced continues above its own revision.
+    private func noteRevisions(besides replaced: Set<String>) {
+        let rewound = plan.catalog.tenants.flatMap { tenant in
+            tenant.keyspaces.filter { SystemKeyspaceName(rawValue: $0.name) == nil }.map {
+                tenant.item($0)
+            }
+        }.filter { !replaced.contains($0) }
+        guard request.bumpRevision == nil, request.newName == nil, !rewound.isEmpty else { return }
+        restorer.job.note(
+            "without --bump-revision, the revisions and fencing tokens since the backup are issued again in \(rewound.abridged)"
+        )
+    }
+}
