@@ -1476,7 +1476,8 @@ paths:
                             own: {type: boolean, description: Whether this cluster took it.}
                             keyspaces: {type: integer}
                             topics: {type: integer}
-                            omitted: {type: integer, description: Unfinished resources that it leaves out.}
+                            omitted: {type: integer, description: Resources that it leaves out.}
+                            unavailable: {type: integer, description: "Those of them that could not be read, which make it incomplete."}
                             bytes: {type: integer}
                             uploaded_bytes: {type: integer}
         default: {$ref: "#/components/responses/Error"}
@@ -1496,14 +1497,57 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
         default: {$ref: "#/components/responses/Error"}
+  /backups/{name}/verify:
+    post:
+      operationId: verifyBackup
+      summary: Starts to download and check every object of a backup. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The backup's ID, or `latest`.", schema: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
   /backups/{name}:
+    get:
+      operationId: getBackup
+      summary: Lists the tenants, topics and keyspaces in a backup, and those that it lacks. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The backup's ID, or `latest`.", schema: {type: string}}
+      responses:
+        "200":
+          description: The contents.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [id, created_ms, items]
+                properties:
+                  id: {type: string}
+                  created_ms: {type: integer}
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, name]
+                      properties:
+                        kind: {enum: [tenant, topic, keyspace]}
+                        name: {type: string}
+                        bytes: {type: integer}
+                        partitions: {type: integer}
+                        groups: {type: integer, description: The groups that have offsets in a topic.}
+                        omitted: {type: string, description: Why it is not in the backup.}
+        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteBackup
       summary: Deletes one of this cluster's backups, and the data that no other backup shares. For cluster admins.
       tags: [backups]
       parameters:
         - {name: name, in: path, required: true, description: "The backup's ID.", schema: {type: string}}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/accept"}
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
 
@@ -1521,7 +1565,7 @@ paths:
               additionalProperties: false
               required: [backup]
               properties:
-                backup: {type: string}
+                backup: {type: string, description: "An ID, or `latest` for the newest backup that has the selection."}
                 tenant: {type: string}
                 topic: {type: string, description: "NAME or TENANT/NAME."}
                 keyspace: {type: string, description: "NAME or TENANT/NAME."}
@@ -1533,6 +1577,9 @@ paths:
                 skip_verify: {type: boolean}
                 replace: {type: boolean}
                 keep_partial: {type: boolean}
+                to_ms: {type: integer, format: int64, description: Ends each partition of the topic before its first later record.}
+                accept: {type: array, items: {type: string}, description: The names of the plan's risks to accept.}
+                plan_digest: {type: string, description: That of a dry run. The job fails if it would replace anything else.}
                 topic_settings: {type: object, additionalProperties: {type: string}}
                 dry_run: {type: boolean}
       responses:
@@ -1557,10 +1604,32 @@ paths:
                   total: {type: integer}
         default: {$ref: "#/components/responses/Error"}
 
+  /backup-jobs/{name}/resume:
+    post:
+      operationId: resumeRestore
+      summary: Continues a failed restore under its ID, and returns any other job as it is. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                dry_run: {type: boolean}
+                accept: {type: array, items: {type: string}, description: The names of the plan's risks to accept.}
+                plan_digest: {type: string, description: That of a dry run. The job fails if it would replace anything else.}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
+
   /backup-jobs/{name}:
     delete:
       operationId: cancelBackupJob
-      summary: Asks a job to stop; it fails once it has cleaned up. For cluster admins.
+      summary: Asks a job to stop; it fails once it has cleaned up. A failed restore is abandoned. For cluster admins.
       tags: [backups]
       parameters:
         - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
@@ -1878,6 +1947,12 @@ components:
         state: {enum: [running, succeeded, failed]}
         phase: {enum: [copying, checking, verifying, restoring]}
         bytes: {type: integer, description: "Transferred in this phase."}
+        expected_bytes: {type: integer, description: "The total of this phase, except in a backup."}
+        parts: {type: integer, description: The partitions and keyspaces that a backup has copied.}
+        expected_parts: {type: integer}
+        plan: {$ref: "#/components/schemas/LossPlan"}
+        plan_digest: {type: string}
+        resumable: {type: boolean}
         backup: {type: string}
         resources: {type: array, items: {type: string}}
         notes: {type: array, items: {type: string}}

@@ -21,7 +21,7 @@ import { keyspacesPage } from "./pages/keys/keyspaces.js";
 import { queryPage } from "./pages/query/query.js";
 import { queuePage } from "./pages/queues/queue.js";
 import { queuesPage } from "./pages/queues/queues.js";
-import { backupsPage } from "./pages/recovery/backups.js";
+import { backupPage, backupsPage } from "./pages/recovery/backups.js";
 import { jobPage } from "./pages/recovery/jobs.js";
 import { mirrorsPage } from "./pages/recovery/mirrors.js";
 import { servicePage } from "./pages/services/service.js";
@@ -68,6 +68,7 @@ export const pages = [
     menu: menu("Cluster", "Backups", "archive", clusterAdmins),
   },
   { path: "/backups/jobs/:id", render: jobPage },
+  { path: "/backups/:id", render: backupPage },
   { path: "/mirrors", render: mirrorsPage, menu: menu("Cluster", "Mirrors", "copy", admins) },
   { path: "/topics", render: topicsPage, menu: data("Topics", "log") },
   { path: "/topics/:name", render: topicPage },
