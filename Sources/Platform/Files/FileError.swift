@@ -33,7 +33,11 @@ public struct FileError: Error, Sendable, Equatable, CustomStringConvertible {
     public var isTooLarge: Bool { code == EFBIG }
 
     /// The system's text for `code`.
-    public var reason: String { String(cString: strerror(code)) }
+    public var reason: String {
+        let text = String(cString: strerror(code))
+        guard code == ELOOP || code == EMLINK, geteuid() == 0 else { return text }
+        return text + " (root does not write through a link that another user could have made)"
+    }
 
     public var description: String { "cannot \(operation) \(path): \(reason)" }
 

@@ -23,6 +23,7 @@ public struct FileStatus: Sendable, Equatable {
     public let owner: UInt32
     public let group: UInt32
     public let permissions: UInt32
+    let linkCount: Int
 
     /// When the contents were last written, in milliseconds since 1970.
     public let modifiedMilliseconds: Int64
@@ -45,6 +46,7 @@ public struct FileStatus: Sendable, Equatable {
         byteCount = Int(status.st_size)
         device = UInt64(truncatingIfNeeded: status.st_dev)
         inode = UInt64(status.st_ino)
+        linkCount = Int(status.st_nlink)
         owner = status.st_uid
         group = status.st_gid
         permissions = UInt32(status.st_mode & 0o7777)

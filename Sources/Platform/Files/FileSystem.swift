@@ -116,7 +116,12 @@ public enum FileSystem {
         _ path: String,
         permissions: UInt32
     ) throws(FileError) -> Bool {
-        try attempt("create", path, tolerating: [EEXIST]) { mkdir(path, mode_t(permissions)) }
+        if let entry = try ServiceFiles.entry(at: path, for: "create") {
+            return try entry.createDirectory(permissions: permissions)
+        }
+        return try attempt("create", path, tolerating: [EEXIST]) {
+            mkdir(path, mode_t(permissions))
+        }
     }
 
     /// Creates a directory and its parents, unless they exist; none of them is synced.
@@ -140,36 +145,72 @@ public enum FileSystem {
 
     /// Replaces `target` if it exists.
     public static func move(_ source: String, to target: String) throws(FileError) {
-        try FileError.check("rename", source) { rename(source, target) }
+        let from = try ServiceFiles.entry(at: source, for: "rename")
+        let to = try ServiceFiles.entry(at: target, for: "rename")
+        defer { withExtendedLifetime((from, to)) {} }
+        try FileError.check("rename", source) {
+            guard from != nil || to != nil else { return rename(source, target) }
+            return renameat(
+                from?.folder.descriptor ?? AT_FDCWD,
+                from?.name ?? source,
+                to?.folder.descriptor ?? AT_FDCWD,
+                to?.name ?? target
+            )
+        }
     }
 
     /// Returns false if there is no such file.
     @discardableResult
     public static func removeFile(_ path: String) throws(FileError) -> Bool {
-        try attempt("delete", path, tolerating: [ENOENT]) { unlink(path) }
+        try delete(path, isDirectory: false, tolerating: [ENOENT])
     }
 
     /// Does nothing if the directory has entries or does not exist.
     public static func removeDirectoryIfEmpty(_ path: String) throws(FileError) {
-        try attempt("delete", path, tolerating: [ENOENT, ENOTEMPTY]) { rmdir(path) }
+        _ = try delete(path, isDirectory: true, tolerating: [ENOENT, ENOTEMPTY])
+    }
+
+    private static func delete(
+        _ path: String,
+        isDirectory: Bool,
+        tolerating tolerated: [Int32]
+    ) throws(FileError) -> Bool {
+        do throws(FileError) {
+            let entry = try ServiceFiles.entry(at: path, for: "delete")
+            defer { withExtendedLifetime(entry) {} }
+            try FileError.check("delete", path) {
+                guard let entry else { return isDirectory ? rmdir(path) : unlink(path) }
+                return unlinkat(entry.folder.descriptor, entry.name, isDirectory ? AT_REMOVEDIR : 0)
+            }
+            return true
+        } catch {
+            guard tolerated.contains(error.code) else { throw error }
+            return false
+        }
     }
 
     /// Tidies up a temporary file, which stays if that fails.
-    public static func discard(_ path: String) { unlink(path) }
+    public static func discard(_ path: String) { _ = try? removeFile(path) }
 
     /// Tidies up a temporary directory without following links; what cannot be deleted stays.
     public static func discardTree(_ path: String) {
-        if (try? status(of: path, followsLinks: false))?.kind == .directory {
-            for name in (try? list(path)) ?? [] { discardTree("\(path)/\(name)") }
+        guard (try? status(of: path, followsLinks: false))?.kind == .directory else {
+            return discard(path)
         }
-        remove(path)
+        for name in (try? list(path)) ?? [] { discardTree("\(path)/\(name)") }
+        try? removeDirectoryIfEmpty(path)
     }
 
     /// Returns nil if the entry is missing or is not a symbolic link.
     public static func target(ofLink path: String) throws(FileError) -> String? {
+        try target(ofLink: path, in: AT_FDCWD)
+    }
+
+    static func target(ofLink path: String, in folder: Int32) throws(FileError) -> String? {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX) + 1)
         let isLink = try attempt("read", path, tolerating: [ENOENT, EINVAL]) {
-            Int32(readlink(path, &buffer, Int(PATH_MAX)))
+            if folder == AT_FDCWD { return Int32(readlink(path, &buffer, Int(PATH_MAX))) }
+            return Int32(readlinkat(folder, path, &buffer, Int(PATH_MAX)))
         }
         return isLink ? text(of: buffer) : nil
     }

@@ -11,7 +11,7 @@ internal import Darwin
 /// Reads and writes continue after short transfers and interruptions. A write counts only after `sync`,
 /// which reports every error that closing could, so the result of close(2) is not needed.
 public final class OpenFile: Sendable {
-    public enum Mode: Sendable {
+    public enum Mode: Sendable, Equatable {
         case read
         case directory
         case readWrite
@@ -22,7 +22,7 @@ public final class OpenFile: Sendable {
         /// For reading and writing; fails with EEXIST if the name is taken.
         case create(permissions: UInt32)
 
-        fileprivate var arguments: (flags: Int32, permissions: mode_t) {
+        var arguments: (flags: Int32, permissions: mode_t) {
             switch self {
             case .read: (O_RDONLY, 0)
             case .directory: (O_RDONLY | O_DIRECTORY, 0)
@@ -32,6 +32,9 @@ public final class OpenFile: Sendable {
             }
         }
     }
+
+    /// The errors of a file system that does not let root change owners or modes.
+    private static let refusals = [EPERM, EACCES, EINVAL, ENOTSUP, ENOSYS]
 
     public let descriptor: Int32
     public let path: String
@@ -47,9 +50,29 @@ public final class OpenFile: Sendable {
     }
 
     public convenience init(_ path: String, _ mode: Mode) throws(FileError) {
+        if mode != .read, let entry = try ServiceFiles.entry(at: path, for: "open") {
+            let file = try entry.open(mode)
+            file.needsClosing.store(false, ordering: .relaxed)
+            self.init(descriptor: file.descriptor, path: path, isOwned: true)
+            return
+        }
         let (flags, permissions) = mode.arguments
         let descriptor = try FileError.check("open", path) {
             open(path, flags | O_CLOEXEC, permissions)
+        }
+        self.init(descriptor: descriptor, path: path, isOwned: true)
+    }
+
+    /// Calls openat(2); `path` is for messages.
+    convenience init(
+        _ name: String,
+        in folder: Int32,
+        flags: Int32,
+        permissions: mode_t = 0,
+        path: String
+    ) throws(FileError) {
+        let descriptor = try FileError.check("open", path) {
+            openat(folder, name, flags | O_CLOEXEC, permissions)
         }
         self.init(descriptor: descriptor, path: path, isOwned: true)
     }
@@ -179,14 +202,23 @@ public final class OpenFile: Sendable {
 
     /// If the process is root, gives the file the owner and group of `folder`.
     ///
-    /// It does nothing where root may not change owners, as on NFS with root squashing.
+    /// In a folder that root shares with a group, it also lets that group write, whatever the umask.
     public func inheritOwner(from folder: OpenFile) throws(FileError) {
         guard geteuid() == 0 else { return }
         let (own, wanted) = (try status(), try folder.status())
+        if wanted.owner == 0, wanted.group != 0, wanted.permissions & 0o020 != 0 {
+            try FileSystem.attempt("change the mode of", path, tolerating: Self.refusals) {
+                fchmod(descriptor, mode_t(own.permissions | (own.permissions & 0o700) >> 3))
+            }
+        }
         guard own.owner != wanted.owner || own.group != wanted.group else { return }
-        let refusals = [EPERM, EACCES, EINVAL, ENOTSUP, ENOSYS]
-        try FileSystem.attempt("change the owner of", path, tolerating: refusals) {
-            fchown(descriptor, wanted.owner, wanted.group)
+        try give(to: wanted.owner, group: wanted.group)
+    }
+
+    /// Does nothing where root may not change owners, as on NFS with root squashing.
+    func give(to user: UInt32, group: UInt32) throws(FileError) {
+        try FileSystem.attempt("change the owner of", path, tolerating: Self.refusals) {
+            fchown(descriptor, user, group)
         }
     }
 
@@ -206,12 +238,15 @@ public final class OpenFile: Sendable {
 // The entries of a directory. No call follows a symbolic link, so nothing outside it is reachable.
 extension OpenFile {
     public func openEntry(_ name: String, _ mode: Mode) throws(FileError) -> OpenFile {
-        let ((flags, permissions), entry) = (mode.arguments, "\(path)/\(name)")
-        let opened = try FileError.check("open", entry) {
-            // Without O_NONBLOCK, opening a named pipe would wait forever.
-            openat(descriptor, name, flags | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK, permissions)
-        }
-        return OpenFile(descriptor: opened, path: entry, isOwned: true)
+        let (flags, permissions) = mode.arguments
+        // Without O_NONBLOCK, opening a named pipe would wait forever.
+        return try OpenFile(
+            name,
+            in: descriptor,
+            flags: flags | O_NOFOLLOW | O_NONBLOCK,
+            permissions: permissions,
+            path: "\(path)/\(name)"
+        )
     }
 
     /// Returns nil if there is no such entry.

@@ -8,11 +8,12 @@ public final class KeyringLock: Sendable {
     private let path: String
     private let directory: OpenFile
 
-    /// The keyring's owner if that is another user, who could not read a replacement.
+    /// The keyring's owner if that is another user, who could not read a replacement; nil for root.
     public let otherOwner: UInt32?
 
     public init(in path: String) throws(DataDirectoryError) {
         let keyring = DirectoryKeys.keyringPath(in: path)
+        ServiceFiles.protect(path, ownedLike: keyring)
         let (directory, isLocked, owner) = try DataDirectory.checked(in: path) {
             () throws(FileError) -> (OpenFile, Bool, UInt32?) in
             let directory = try OpenFile(path, .directory)
@@ -22,7 +23,7 @@ public final class KeyringLock: Sendable {
         guard isLocked else { throw .locked(keyring) }
         self.path = path
         self.directory = directory
-        otherOwner = owner == geteuid() ? nil : owner
+        otherOwner = owner == geteuid() || geteuid() == 0 ? nil : owner
     }
 
     /// Replaces the keyring atomically, and waits for the disk.

@@ -12,14 +12,22 @@ public struct MarkerFile: Sendable {
         folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
     }
 
-    /// Throws if that cannot be told.
+    /// Throws if that cannot be told, as when the path leads through a link to a missing volume.
     public func exists() throws(DataDirectoryError) -> Bool {
-        try DataDirectory.read(path, in: folder) != nil
+        if try DataDirectory.read(path, in: folder) != nil { return true }
+        for prefix in PathProblem.prefixes(of: path) {
+            let target = try DataDirectory.checked(in: folder) { () throws(FileError) in
+                try FileSystem.status(of: prefix) == nil ? FileSystem.target(ofLink: prefix) : nil
+            }
+            if let target { throw .inaccessible(folder, .danglingLink(prefix, target: target)) }
+        }
+        return false
     }
 
-    /// Creates the file and its folder durably, unless it exists.
-    public func create(text: String) throws(DataDirectoryError) {
+    /// Creates the file and its folder durably, unless it exists; they get the data directory's user.
+    public func create(text: String, for dataDirectory: String) throws(DataDirectoryError) {
         guard try !exists() else { return }
+        ServiceFiles.protect(folder, ownedLike: "\(dataDirectory)/lock")
         try DataDirectory.make(folder)
         try DataDirectory.write(text, to: path, in: folder)
         FileSystem.discard("\(path).next")

@@ -10,7 +10,10 @@ internal import MartletFiles
 public struct DirectoryStore: ObjectStore {
     private let root: String
 
-    public init(root: String) { self.root = root }
+    public init(root: String) {
+        self.root = root
+        ServiceFiles.protect(root)
+    }
 
     public var location: String { root }
 

@@ -45,7 +45,7 @@ extension NodeConfiguration {
             "Martlet node \(name) has run with the data directory \(dataDirectory).\n"
             + "While this file exists, the node founds no cluster on an empty directory.\n"
         do throws(DataDirectoryError) {
-            try MarkerFile(markerFile).create(text: text)
+            try MarkerFile(markerFile).create(text: text, for: dataDirectory)
         } catch {
             throw Self.unusable(markerFile, error)
         }
