@@ -183,14 +183,22 @@ struct ClusterJoin {
                 MemberRoster.Member(id: NodeID(member.id), name: member.name, peerURL: $0)
             }
         }
-        return try admission(to: ClusterID(response.header?.clusterID ?? 0), members: members)
+        return try admission(
+            to: ClusterID(response.header?.clusterID ?? 0),
+            members: members,
+            clientEndpoints: endpoints
+        )
     }
 
     /// This node is the member that has its advertised peer address.
+    ///
+    /// `clientEndpoints` is nil if peer ports have answered, which no command can connect to.
     private func admission(
         to cluster: ClusterID,
-        members: [MemberRoster.Member]
+        members: [MemberRoster.Member],
+        clientEndpoints: String? = nil
     ) throws(CLIError) -> JoinedMembership {
+        let options = clientEndpoints.map { " --endpoints \($0)" } ?? ""
         let entries = members.compactMap { member in
             PeerURL(member.peerURL).map {
                 PeerEntry(node: member.id, address: Address(host: $0.host, port: $0.port))
@@ -198,7 +206,7 @@ struct ClusterJoin {
         }
         let address = node.peerAdvertised ?? node.peer
         guard let own = entries.first(where: { $0.address == address }) else {
-            throw notAdded(address?.description ?? "HOST:PORT")
+            throw notAdded(address?.description ?? "HOST:PORT", options: options)
         }
         let id = own.node.hex
         let name = members.first { $0.id == own.node }?.name ?? ""
@@ -209,21 +217,22 @@ struct ClusterJoin {
                 cause:
                     "\(node.dataDirectory) does not hold its data, and it must not vote without it",
                 fix:
-                    "correct --data-dir, or run 'martlet cluster remove \(id)' and add the node again"
+                    "correct --data-dir, or run 'martlet cluster remove \(id)\(options)' and add the node again"
             )
         }
         let peers = entries.filter { $0.node != own.node }
         return JoinedMembership(cluster: cluster, node: own.node, peers: peers)
     }
 
-    private func notAdded(_ address: String) -> CLIError {
+    private func notAdded(_ address: String, options: String) -> CLIError {
         let scheme = tls == nil ? "http" : "https"
         return CLIError(
             failure: "the cluster has no member at \(address)",
             cause: "a node must be added with its peer address before it can join",
             fix: node.join.isEmpty
                 ? "etcdctl member add \(node.name) --peer-urls \(scheme)://\(address)"
-                : "martlet cluster add \(address) --endpoints \(endpoints)"
+                : (options.isEmpty ? "with your context for the cluster: " : "")
+                    + "martlet cluster add \(address)\(options)"
         )
     }
 }
