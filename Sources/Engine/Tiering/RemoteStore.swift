@@ -1,4 +1,5 @@
 public import MartletBytes
+public import MartletGroups
 
 /// The object store as shards use it: a request is an effect, and its result a later input.
 ///
@@ -58,8 +59,8 @@ public enum TieringError: Error, Sendable, Equatable {
     /// The store is unreachable or rejected the request.
     case unavailable(String)
 
-    /// An object is missing, or its content is not what was written.
-    case damaged(String)
+    /// An object is missing, or its content is not what was written; `records` are its segment's.
+    case damaged(String, records: DamagedRecords? = nil)
 
     /// The store lacks the cluster's ID; the payload is what `object-store adopt` takes.
     case wrongStore(String)

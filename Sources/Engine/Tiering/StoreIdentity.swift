@@ -16,7 +16,7 @@ final class StoreIdentity {
         case assigned(String)
     }
 
-    private static let unusedValue = "none"
+    private static let unusedValue = InternalSetting.noRemoteStore
 
     private unowned let context: TieringContext
     private var isProposing = false

@@ -76,7 +76,7 @@ final class TieringContext {
     var history: String { environment.cluster.hex }
 
     func setting(_ name: String) -> String? {
-        shard.metadata?.clusterSettings.first { $0.name == name }?.value
+        shard.metadata?.clusterSetting(name)
     }
 
     /// Nil until the cluster has chosen its namespace, which never changes.
@@ -99,9 +99,9 @@ final class TieringContext {
         case .unavailable(let reason):
             counters.storeErrors += 1
             warn("a request to the object store failed: \(reason)")
-        case .damaged(let reason):
+        case .damaged(let reason, let records):
             counters.damagedObjects += 1
-            settings.noteDamage(reason)
+            settings.noteDamage(reason, records)
             warn("a tiered object is missing or damaged: \(reason)")
         case .wrongStore(let arguments):
             counters.storeErrors += 1
@@ -224,6 +224,15 @@ final class TieringContext {
         }
     }
 
+    /// A segment's records, as operators know them.
+    func records(of segment: RemoteSegment, in group: GroupID) -> DamagedRecords? {
+        guard let (topic, index) = shard.metadata?.partition(of: group),
+            let start = shard.partition(group)?.logStartOffset, start < segment.endOffset
+        else { return nil }
+        let offsets = max(start, segment.baseOffset)..<segment.endOffset
+        return DamagedRecords(topic: topic.name, partition: index, offsets: offsets)
+    }
+
     func resume(_ id: UInt64, with value: any Sendable) {
         continuations.removeValue(forKey: id)?(value)
     }
@@ -239,12 +248,19 @@ final class TieringContext {
             preconditionFailure("a download was started before the namespace was known")
         }
         let located: Then<Value> = { [unowned self] result in
-            guard case .failure(.damaged(let reason)) = result,
+            guard case .failure(.damaged(let reason, _)) = result,
                 let (topic, index) = shard.metadata?.partition(of: group)
             else { return then(result) }
             let end = block?.endOffset ?? segment.endOffset
             let place = "offset \(end) of partition \(index) of topic \(topic.name)"
-            then(.failure(.damaged("\(reason) (the damage ends before \(place))")))
+            then(
+                .failure(
+                    .damaged(
+                        "\(reason) (the damage ends before \(place))",
+                        records: records(of: segment, in: group)
+                    )
+                )
+            )
         }
         download(key, range: block?.range, then: located, decode: decode)
     }

@@ -43,6 +43,9 @@ public final class TieringService {
         /// Whether that was the previous job; constant changes must not starve the other jobs.
         var hasJustPublished = false
 
+        /// The permission to give up records at the last look; only a change since then counts.
+        var acceptedLoss: AcceptedLoss?
+
         init(term: Term, sweeps: SweepSchedule) {
             self.term = term
             self.sweeps = sweeps
@@ -104,6 +107,7 @@ public final class TieringService {
                 term: term,
                 sweeps: SweepSchedule(context.settings.sweepNanoseconds)
             )
+            led[group]?.acceptedLoss = context.shard.metadata?.acceptedLoss(in: group)
             queue.removeAll { $0 == group }
         }
         guard let state = led[group] else { return }
@@ -211,6 +215,7 @@ public final class TieringService {
         guard let partition = scope.partition, let policy = scope.policy else { return false }
         measure(partition, of: scope.group, state, isTiered: policy.mode == .copy)
         let done: Then<Void> = { [unowned self] in finishJob($0, in: scope, state) }
+        if startSalvage(in: scope, state, then: done) { return true }
         if startManifest(of: partition, in: scope, state, then: done) { return true }
         if startSweep(of: partition, in: scope, state, then: done) { return true }
         switch policy.mode {
@@ -233,6 +238,22 @@ public final class TieringService {
             )
             return startCopying(planner, in: scope, state, then: done)
         }
+    }
+
+    /// `topic accept-loss` keeps renewing its permission, so one that it left behind starts nothing.
+    private func startSalvage(
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        let current = context.shard.metadata?.acceptedLoss(in: scope.group)
+        guard exchange(&state.acceptedLoss, with: current) != current, probe.isShared,
+            let offsets = current?.offsets,
+            let first = scope.partition?.remote.segments(from: offsets.lowerBound).first,
+            first.baseOffset < offsets.upperBound
+        else { return false }
+        SalvageJob.run(scope, accepted: offsets, from: offsets.lowerBound, then: done)
+        return true
     }
 
     private func startManifest(

@@ -1,3 +1,4 @@
+public import MartletGroups
 public import MartletStreams
 
 /// A node's object store and its limits for tiering.
@@ -48,7 +49,10 @@ public struct TieringSettings: Sendable {
     public var warn: @Sendable (String) -> Void = { _ in }
 
     /// Called for every read of a missing or damaged object, while warnings are rate-limited.
-    public var noteDamage: @Sendable (_ reason: String) -> Void = { _ in }
+    public var noteDamage: @Sendable (_ reason: String, DamagedRecords?) -> Void = { _, _ in }
+
+    /// Called when a damaged segment has been replaced.
+    public var noteRepair: @Sendable () -> Void = {}
 
     public init(store: any RemoteStore) { self.store = store }
 }

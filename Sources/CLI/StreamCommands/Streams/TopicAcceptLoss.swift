@@ -3,17 +3,18 @@ import MartletCLISupport
 import MartletClientCore
 import MartletController
 import MartletModel
+import MartletResources
 import MartletUserInput
 
 extension Topics {
     struct AcceptLoss: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "accept-loss",
-            abstract: "Give up damaged records of which no replica has an intact copy.",
+            abstract: "Give up damaged records of which there is no intact copy.",
             discussion: """
                 Consumers then skip them, and backups, tiering and compaction go on. 'martlet doctor' \
                 names the offsets. Every replica must be up, and a record that can be read or \
-                repaired is never deleted.
+                repaired is never deleted. A damaged tiered object is replaced too.
 
                 Example:
                   martlet topic accept-loss orders --partition 3 --offsets 1200-1263
@@ -21,8 +22,6 @@ extension Topics {
         )
 
         private static let pollMilliseconds = 1_000
-        private static let tieringPage =
-            "see docs/operations/tiered-storage.md#an-object-is-damaged"
 
         @Argument(help: "The topic's name.")
         var name: String
@@ -46,12 +45,11 @@ extension Topics {
             let loss = try loss()
             let records = "offsets \(offsets) of partition \(partition) of topic \(name)"
             try await kafka.withClient { client in
-                try await checkIsUnreadable(loss, client)
-                let isTiered = try await checkTiers(loss, client)
+                let (effect, isTiered) = try await examine(loss, client)
                 let setting = [(name: AcceptedLoss.setting, value: Optional(loss.description))]
                 try await client.setTopic(name, setting, isDryRun: true)
-                if !confirmation.dryRun {
-                    try confirmation.ask("Permanently give up the lost records at \(records)?")
+                let plan = LossPlan("give up the lost records at \(records)", effects: [effect])
+                if try confirmation.approve(plan) {
                     try await awaitMarkers(for: loss, client)
                 }
                 let value: OutputValue = [
@@ -62,14 +60,8 @@ extension Topics {
                 ]
                 value.show(as: output.format) {
                     let verb = confirmation.dryRun ? "would give" : "gave"
-                    let scope = isTiered ? ", on the disks only" : ""
-                    Output.message("\(verb) up the lost records at \(records)\(scope)")
+                    Output.message("\(verb) up the lost records at \(records)")
                 }
-                guard isTiered else { return }
-                Output.warn(
-                    "their tiered object is not repaired, so consumers will stop there again after "
-                        + "local retention; \(Self.tieringPage)"
-                )
             }
         }
 
@@ -82,35 +74,41 @@ extension Topics {
             return loss
         }
 
-        /// The permission must not reach beyond the loss.
-        private func checkIsUnreadable(_ loss: AcceptedLoss, _ client: KafkaClient) async throws {
-            for end in [loss.offsets.lowerBound.number, loss.offsets.upperBound.number - 1]
-            where try await firstUnreadable(in: end..<end + 1, client) == nil {
-                throw CommandFailure(
-                    failure: "offset \(end) of partition \(partition) is not lost",
-                    cause: "the partition's leader reads it without an error",
-                    fix: "give the offsets that 'martlet doctor' names"
-                )
-            }
-        }
-
-        /// Returns whether the records were uploaded, and throws if they have also left the disks.
-        private func checkTiers(_ loss: AcceptedLoss, _ client: KafkaClient) async throws -> Bool {
+        /// Says what would be given up, and whether the records were uploaded; throws if nothing is lost.
+        private func examine(
+            _ loss: AcceptedLoss,
+            _ client: KafkaClient
+        ) async throws -> (effect: String, isTiered: Bool) {
             func offset(_ query: OffsetQuery) async throws -> Int64 {
                 try await client.offsets(of: query, in: name, partitions: [partition])[partition]
                     ?? -1
             }
-            let first = loss.offsets.lowerBound.number
-            guard try await offset(.localStart) <= first else {
-                throw CommandFailure(
-                    failure:
-                        "offset \(first) of partition \(partition) is only in the object store",
-                    cause:
-                        "this command gives up records on the disks, and changes no tiered object",
-                    fix: "run 'martlet doctor'; if it names a damaged object, \(Self.tieringPage)"
-                )
+            let (first, end) = (loss.offsets.lowerBound.number, loss.offsets.upperBound.number)
+            guard try await offset(.lastTiered) >= first else {
+                // The permission must not reach beyond the loss.
+                for edge in [first, end - 1]
+                where try await firstUnreadable(in: edge..<edge + 1, client) == nil {
+                    throw notLost("offset \(edge)")
+                }
+                return ("consumers will skip the unreadable records at offsets \(offsets)", false)
             }
-            return try await offset(.lastTiered) >= first
+            if let start = try await firstUnreadable(in: first..<end, client) {
+                let effect =
+                    "consumers will skip the records at offsets \(start)-\(end - 1) that are "
+                return (effect + "intact neither on a disk nor in the object store", true)
+            }
+            guard try await offset(.localStart) < end else { throw notLost("the range \(offsets)") }
+            return (
+                "no record is lost; a damaged tiered object is uploaded again from the disk", true
+            )
+        }
+
+        private func notLost(_ subject: String) -> CommandFailure {
+            CommandFailure(
+                failure: "\(subject) of partition \(partition) is not lost",
+                cause: "the partition's leader reads it without an error",
+                fix: "give the offsets that 'martlet doctor' names"
+            )
         }
 
         /// Renews the permission until the leader reads the whole range, and withdraws it in any case.

@@ -6,9 +6,15 @@ extension Partition {
     ///
     /// Consumers skip markers. They need the abort markers of the range, or they would also drop those
     /// producers' later records, and a batch at its last offset, or they would not reach the log's end.
-    public func markers(replacing offsets: Range<Offset>, timestamp: Int64) -> [StoredBatch] {
+    /// `aborted` is for records that have left the disks, whose transactions the partition has forgotten.
+    public func markers(
+        replacing offsets: Range<Offset>,
+        timestamp: Int64,
+        aborted: [AbortedTransaction]? = nil
+    ) -> [StoredBatch] {
         precondition(!offsets.isEmpty, "no records are lost")
-        var markers = abortedTransactions(in: offsets).filter { offsets.contains($0.lastOffset) }
+        var markers = (aborted ?? abortedTransactions(in: offsets))
+            .filter { offsets.contains($0.lastOffset) }
             .map {
                 (offset: $0.lastOffset, producer: $0.producerID, verdict: TransactionVerdict.abort)
             }

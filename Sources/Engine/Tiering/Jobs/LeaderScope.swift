@@ -39,7 +39,10 @@ struct LeaderScope {
                 key,
                 then: onSuccess(else: done) { object in
                     guard object == nil else { return find(rest.dropFirst()) }
-                    done(.failure(.damaged("\(key) does not exist, so newer records stay on disk")))
+                    let reason = "\(key) does not exist, so newer records stay on disk"
+                    done(
+                        .failure(.damaged(reason, records: context.records(of: segment, in: group)))
+                    )
                 }
             )
         }

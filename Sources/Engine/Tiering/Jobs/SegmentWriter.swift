@@ -23,6 +23,7 @@ final class SegmentWriter {
     }
 
     var byteCount: Int { builder.segment.byteCount }
+    var endOffset: Offset { builder.segment.endOffset }
 
     func add(aborted: [AbortedTransaction]) { builder.add(aborted: aborted) }
 

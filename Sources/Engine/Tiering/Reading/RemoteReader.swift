@@ -72,7 +72,10 @@ final class RemoteReader {
         guard let partition = context.shard.partition(read.group) else {
             return read.completion(.refused(.unknownGroup))
         }
-        guard max(read.query.start, partition.logStartOffset) < partition.localStartOffset else {
+        guard
+            max(read.query.start, partition.logStartOffset) < partition.localStartOffset
+                || isBeingSalvaged(read, of: partition)
+        else {
             return readLocal(read, of: partition, best: nil)
         }
         guard context.keys != nil else { return read.completion(Self.failure) }
@@ -88,6 +91,16 @@ final class RemoteReader {
                 readAhead(query, from: read.query.start, of: partition, in: read.group)
             }
         }
+    }
+
+    /// While a loss is being accepted, its offsets are fetched from the store even if the disk has them.
+    ///
+    /// That is how `topic accept-loss` learns that consumers will also get past them after local retention.
+    private func isBeingSalvaged(_ read: Read, of partition: Partition) -> Bool {
+        read.isFetch && read.query.start < partition.uploadStartOffset
+            && context.shard.metadata?.acceptedLoss(in: read.group)?.offsets.contains(
+                read.query.start
+            ) == true
     }
 
     private func answer(
