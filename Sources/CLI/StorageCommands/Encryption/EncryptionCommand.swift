@@ -2,7 +2,9 @@ import MartletCLISupport
 import MartletNode
 import ArgumentParser
 import MartletEncryption
+import MartletFiles
 import MartletNodeSettings
+import MartletResources
 import MartletSystemEnvironment
 
 struct EncryptionCommand: AsyncParsableCommand {
@@ -70,8 +72,9 @@ struct EncryptionCommand: AsyncParsableCommand {
 
         func run() async throws {
             guard let source = try key.source() else { throw EncryptionCommand.noKey }
-            let keys = try await EncryptionCommand.update(dataDir, from: source, addsKey: true)
-            let id = keys.keyring.activeID
+            let update = try await EncryptionCommand.prepare(dataDir, from: source, addsKey: true)
+            try update.commit()
+            let id = update.keys.keyring.activeID
             output.show(
                 ["data_key": .text(id)],
                 message: "added data key \(id); restart the node to use it"
@@ -91,26 +94,53 @@ struct EncryptionCommand: AsyncParsableCommand {
         @Option(help: "The node's data directory.")
         var dataDir: String
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup var keys: RewrapOptions
 
         func run() async throws {
             let (old, new) = try keys.sources()
-            let file = try await EncryptionCommand.update(dataDir, from: old, to: new).file
+            let update = try await EncryptionCommand.prepare(dataDir, from: old, to: new)
+            let file = update.keys.file
+            var plan = LossPlan(
+                "rewrap the keyring of \(dataDir)",
+                effects: ["the node needs \(file.wrappingKeyDescription) from its next start on"]
+            )
+            if case .file(let path)? = new, let user = try userWhoCannotRead(path) {
+                plan.add(
+                    .unknown,
+                    "unreadable-key",
+                    "only root can read \(path), and the node runs as user \(user)",
+                    fix: "give the file to that user with chown"
+                )
+            }
+            let isApproved = try confirmation.approve(plan)
+            if isApproved { try update.commit() }
+            let verb = isApproved ? "are now" : "would be"
             output.show(
                 [
                     "wrapper": .text(file.wrapper.rawValue),
                     "wrapping_key": .text(file.wrappingKey),
                     "wrapping_key_version": .integer(file.vaultKeyVersion),
                 ],
-                message: "the data keys are now wrapped by \(file.wrappingKeyDescription)"
+                message: "the data keys \(verb) wrapped by \(file.wrappingKeyDescription)"
             )
+            guard isApproved else { return }
             if let new, new != old {
                 Output.note("put the new key in the node's settings before it is next started")
             }
             Output.note(
                 "keep the old key until 'martlet backup rewrap' has rewrapped the existing backups"
             )
+        }
+
+        /// The keyring's owner, if the key file is private to root, as one made under sudo is.
+        private func userWhoCannotRead(_ keyFile: String) throws -> UInt32? {
+            guard let key = try FileSystem.status(of: keyFile), key.kind == .regular,
+                key.owner == 0, key.permissions & 0o044 == 0,
+                let keyring = try FileSystem.status(of: DirectoryKeys.keyringPath(in: dataDir))
+            else { return nil }
+            return keyring.owner == 0 ? nil : keyring.owner
         }
     }
 
@@ -130,13 +160,31 @@ struct EncryptionCommand: AsyncParsableCommand {
         )
     }
 
-    /// Replaces the keyring file; a failure leaves the old one or the new one in place.
-    private static func update(
+    /// A new keyring, and the lock that keeps the old one unchanged until it is replaced.
+    private struct Update {
+        let keys: UnlockedKeys
+        let lock: KeyringLock
+        let changesWrappingKey: Bool
+
+        /// A failure leaves the old keyring file or the new one in place.
+        func commit() throws(CommandFailure) {
+            do throws(DataDirectoryError) {
+                try lock.replace(with: keys.file.text)
+            } catch {
+                var failure = error.complaint
+                failure.fix +=
+                    "; keep both keys until 'martlet encryption status' shows which applies"
+                throw CommandFailure(changesWrappingKey ? failure : error.complaint)
+            }
+        }
+    }
+
+    private static func prepare(
         _ directory: String,
         from old: WrappingKeySource,
         to new: WrappingKeySource? = nil,
         addsKey: Bool = false
-    ) async throws(CommandFailure) -> UnlockedKeys {
+    ) async throws(CommandFailure) -> Update {
         do throws(CLIError) {
             let used = try usedKey(in: directory)
             let lock = try lock(directory)
@@ -154,15 +202,8 @@ struct EncryptionCommand: AsyncParsableCommand {
             }
             var file = try await newKey.wrap(keyring, listed: current.file.dataKeys)
             try await newKey.remember(oldKey, of: current.file, in: &file)
-            do throws(DataDirectoryError) {
-                try lock.replace(with: file.text)
-            } catch {
-                var failure = error.complaint
-                failure.fix +=
-                    "; keep both keys until 'martlet encryption status' shows which applies"
-                throw new == nil ? error.complaint : failure
-            }
-            return UnlockedKeys(keyring: keyring, file: file)
+            let keys = UnlockedKeys(keyring: keyring, file: file)
+            return Update(keys: keys, lock: lock, changesWrappingKey: new != nil)
         } catch {
             throw CommandFailure(error)
         }

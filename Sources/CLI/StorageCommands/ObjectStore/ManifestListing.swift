@@ -25,7 +25,7 @@ struct ManifestListing {
     /// The keys of the inventories that cannot be decoded.
     let damagedInventories: [String]
     private let inventories: [[ManifestName]]
-    private let timesKey: String
+    let timesKey: String
 
     /// Throws if the listing omits a manifest that exists.
     init(_ keys: RemoteKeys, in store: any ObjectStore) async throws {

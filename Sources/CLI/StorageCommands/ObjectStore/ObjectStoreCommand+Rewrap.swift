@@ -4,6 +4,7 @@ import MartletCLISupport
 import MartletNode
 import MartletNodeSettings
 import MartletObjectStorage
+import MartletResources
 import MartletTiering
 
 extension ObjectStoreCommand {
@@ -21,6 +22,7 @@ extension ObjectStoreCommand {
         @Argument(help: "The clusters' namespaces; by default all in the store.")
         var namespaces: [String] = []
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Object store") var store: ObjectStoreOptions
         @OptionGroup var keys: RewrapOptions
@@ -34,13 +36,20 @@ extension ObjectStoreCommand {
                 key: try await new.makeManifestKey()
             )
             try await store.use { store in
-                for namespace in try await select(in: store) {
+                let selected = try await select(in: store)
+                let plan = LossPlan(
+                    "rewrap the manifests in \(store.location)",
+                    effects: selected.map { "the old key no longer opens the manifests of \($0)" }
+                )
+                rewrapper.isDryRun = try !confirmation.approve(plan)
+                for namespace in selected {
                     try await rewrapper.run(RemoteKeys(namespace: namespace), in: store)
                 }
             }
             output.show(
                 ["rewrapped": .integer(rewrapper.count), "problems": .texts(rewrapper.problems)],
-                message: "rewrapped \(Count.of(rewrapper.count, "manifest"))"
+                message: (rewrapper.isDryRun ? "would rewrap " : "rewrapped ")
+                    + Count.of(rewrapper.count, "manifest")
             )
             guard !rewrapper.problems.isEmpty else { return }
             for problem in rewrapper.problems { Output.warn(problem) }
@@ -75,6 +84,7 @@ private struct ManifestRewrapper {
     let wrappingKeys: [WrappingKey]
     let key: ManifestKey
     var secrets: [ByteSlice: ByteSlice] = [:]
+    var isDryRun = false
     var count = 0
     var problems: [String] = []
 
@@ -84,7 +94,7 @@ private struct ManifestRewrapper {
         problems += listing.damagedInventories.map {
             "\($0) is damaged, so manifests may be missing: check the store's mounts, then delete it"
         }
-        try await listing.saveTimes(in: store)
+        if !isDryRun { try await listing.saveTimes(in: store) }
         for entry in listing.entries {
             do {
                 try await rewrap(entry.key, in: store)
@@ -107,7 +117,9 @@ private struct ManifestRewrapper {
         }
         let salt: [UInt8] = (0..<16).map { _ in .random(in: 0...255) }
         let manifest = try stored.open(secret: secrets[wrapped])
-        try await store.put(name, manifest.encoded(key: key, salt: ByteSlice(salt)))
+        if !isDryRun {
+            try await store.put(name, manifest.encoded(key: key, salt: ByteSlice(salt)))
+        }
         count += 1
     }
 }

@@ -1,10 +1,12 @@
 import ArgumentParser
+import MartletBackup
 import MartletCLISupport
 import MartletController
 import MartletModel
 import MartletNode
 import MartletNodeSettings
 import MartletObjectStorage
+import MartletResources
 import MartletTiering
 
 extension ObjectStoreCommand {
@@ -202,9 +204,23 @@ extension ObjectStoreCommand {
                         fix: "list the sources: martlet object-store status"
                     )
                 }
-                let isDryRun = confirmation.dryRun
+                var plan = LossPlan(
+                    "release \(history)",
+                    effects: [
+                        "the tiered records that only \(history) has are deleted after the grace period"
+                    ]
+                )
+                let missing = listing.missing.filter { keys.manifestName($0)?.history != parts[1] }
+                if let key = (missing + listing.damagedInventories).first {
+                    plan.add(
+                        .unknown,
+                        "incomplete-store",
+                        "\(key) is missing or damaged, so \(history) may be the only history left",
+                        fix: "check the store and its mounts"
+                    )
+                }
+                let isDryRun = try !confirmation.approve(plan)
                 if !isDryRun {
-                    try confirmation.ask("Records that only \(history) has will be lost. Continue?")
                     let marker = keys.releaseMarker(of: parts[1])
                     try await store.put(marker, RemoteKeys.markerContent)
                     for key in released { try await store.delete(key) }
@@ -229,6 +245,7 @@ extension ObjectStoreCommand {
         @Argument(help: "The ID of the lost store, if it had one.")
         var id: String?
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Object store") var store: ObjectStoreOptions
 
@@ -243,10 +260,24 @@ extension ObjectStoreCommand {
             let keys = RemoteKeys(namespace: namespace)
             let key = id.map(keys.identity) ?? keys.marker(of: NodeID(0))
             try await store.use { store in
-                try await store.put(key, RemoteKeys.markerContent)
+                var plan = LossPlan(
+                    "adopt \(store.location)",
+                    effects: ["tiered records that \(store.location) lacks stay unreadable"]
+                )
+                if case .missing(let point) = try MountTable.verdict(at: store.location) {
+                    plan.add(
+                        .unknown,
+                        "incomplete-store",
+                        "nothing is mounted at \(point), so the store may not be lost",
+                        fix: "mount it"
+                    )
+                }
+                let isApproved = try confirmation.approve(plan)
+                if isApproved { try await store.put(key, RemoteKeys.markerContent) }
                 output.show(
                     ["location": .text(store.location), "namespace": .text(namespace)],
-                    message: "the cluster now accepts \(store.location)"
+                    message:
+                        "the cluster \(isApproved ? "now accepts" : "would accept") \(store.location)"
                 )
             }
         }

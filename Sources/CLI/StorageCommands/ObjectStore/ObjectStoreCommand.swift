@@ -7,7 +7,9 @@ struct ObjectStoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "object-store",
         abstract: "Test an object store, and inspect or recover its tiered topics.",
-        subcommands: [Check.self, Status.self, Recover.self, Release.self, Adopt.self, Rewrap.self]
+        subcommands: [
+            Check.self, Status.self, Recover.self, Release.self, Adopt.self, Rewrap.self, Copy.self,
+        ]
     )
 
     struct Check: AsyncParsableCommand {
