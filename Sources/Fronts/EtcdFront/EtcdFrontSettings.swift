@@ -42,6 +42,9 @@ public struct EtcdFrontSettings: Sendable {
     /// Serves `CollectReports`; without it the response lists no members.
     public var reportCollector: ReportCollector?
 
+    /// Without it, a removal assumes that no member has objects of its own.
+    public var storeInspector: StoreInspector?
+
     public init() { http2.concurrentStreams = Limits.streamsPerConnectionMax }
 
     /// The response bytes that a call may have on their way to, or waiting on, another shard.

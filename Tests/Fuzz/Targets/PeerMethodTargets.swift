@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletEtcdFront
 import MartletKafkaWire
 import MartletModel
 import MartletSessions
@@ -10,6 +11,7 @@ extension FuzzTarget {
     static let peerMethodTargets: [FuzzTarget] = [
         FuzzTarget("peer-methods", bytesPerByte: 128, samples: peerMethodSamples) { input, run in
             roundTrip(PeerCall<ImportQuery>.self, input, run)
+            _ = run.decoding { try? PeerCall<StoreInventoryRequest>(decoding: input) }
             _ = run.decoding { try? PeerCall<QuorumQuery>(decoding: input) }
             _ = run.decoding { try? PeerCall<ConnectionQuery>(decoding: input) }
         }
@@ -31,6 +33,9 @@ extension FuzzTarget {
         let quorums: [PeerCall<QuorumQuery>] = [
             .request(id: 7, QuorumQuery()), .response(id: 7, .init(quorum: .init())),
         ]
-        return imports.map(\.encoded) + quorums.map(\.encoded)
+        let stores: [PeerCall<StoreInventoryRequest>] = [
+            .request(id: 7, .held), .response(id: 7, StoreInventory()),
+        ]
+        return stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
     }
 }

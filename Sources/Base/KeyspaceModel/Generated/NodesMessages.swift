@@ -73,15 +73,56 @@ public struct ListNodesResponse: Sendable, Equatable {
     }
 }
 
+public struct RemovalRisk: Sendable, Equatable {
+    /// The word that accepts it in RemoveNodeRequest.
+    public var name: String
+    /// A check did not finish; otherwise the loss is certain.
+    public var isUnknown: Bool
+    public var finding: String
+    public var fix: String
+
+    public init(
+        name: String = "",
+        isUnknown: Bool = false,
+        finding: String = "",
+        fix: String = ""
+    ) {
+        self.name = name
+        self.isUnknown = isUnknown
+        self.finding = finding
+        self.fix = fix
+    }
+}
+
+public struct PlanRemovalRequest: Sendable, Equatable {
+    public var id: UInt64
+
+    public init(id: UInt64 = 0) {
+        self.id = id
+    }
+}
+
+public struct PlanRemovalResponse: Sendable, Equatable {
+    /// What would make the cluster refuse the removal now.
+    public var risks: [RemovalRisk]
+
+    public init(risks: [RemovalRisk] = []) {
+        self.risks = risks
+    }
+}
+
 public struct RemoveNodeRequest: Sendable, Equatable {
     /// The call returns once the removal has begun.
     public var id: UInt64
     /// Accept the loss of partitions that have no live majority.
     public var force: Bool
+    /// The names of the risks to accept.
+    public var accept: [String]
 
-    public init(id: UInt64 = 0, force: Bool = false) {
+    public init(id: UInt64 = 0, force: Bool = false, accept: [String] = []) {
         self.id = id
         self.force = force
+        self.accept = accept
     }
 }
 

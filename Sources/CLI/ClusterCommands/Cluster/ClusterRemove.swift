@@ -4,6 +4,7 @@ import MartletClientCore
 import MartletUserInput
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 extension Cluster {
     struct Remove: AsyncParsableCommand {
@@ -11,7 +12,8 @@ extension Cluster {
             abstract: "Move a member's replicas to other nodes, then remove it; its node stops.",
             discussion: """
                 Waits and shows progress. The removal continues in the cluster if this command is \
-                interrupted. A removal that would lose a partition is rejected.
+                interrupted. It is refused if the member has, or may have, the only copy of a \
+                partition, of tiered records or of a backup.
                 """
         )
 
@@ -45,12 +47,18 @@ extension Cluster {
             try await etcd.withClient(.cluster) { client, target in
                 let found = try await client.member(member)
                 if cancel { return try await cancelRemoval(of: found, client) }
-                if confirmation.dryRun { return try await preview(found, client) }
-                let loss = force ? ", losing partitions that have no live majority" : ""
-                try confirmation.ask("Permanently remove \(found.label) from the cluster\(loss)?")
+                var plan = try await client.removalPlan(
+                    of: found.id,
+                    action: "remove \(found.label)"
+                )
+                if force { plan.accept(NodeRemoval.forcedRisks) }
+                guard try confirmation.approve(plan) else {
+                    return try await preview(found, client)
+                }
                 let removal = NodeRemoval(
                     member: found,
                     force: force,
+                    accepted: confirmation.acceptedRisks,
                     waitSeconds: wait,
                     target: target,
                     output: output
@@ -82,10 +90,6 @@ extension Cluster {
             }
             var message = "would remove \(member.label)"
             if let node { message += " and move \(Count.of(Int(node.replicas), "replica"))" }
-            if let node, node.offline > 0 {
-                message += "; \(node.offline) without a live majority would "
-                message += force ? "stay offline" : "block the removal without --force"
-            }
             let value = member.result("removed", false).appending([
                 OutputValue.Field(name: "replicas", value: .integer(node?.replicas)),
                 OutputValue.Field(name: "offline_replicas", value: .integer(node?.offline)),

@@ -5,6 +5,7 @@ import MartletUserInput
 import MartletController
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 extension Cluster {
     /// Each step checks whether it is already done, so an interrupted command can be run again.
@@ -53,10 +54,17 @@ extension Cluster {
                 let plan = try Replacement(of: member, at: url, among: members)
                 let successor = plan.new.map { "the existing \($0.label)" } ?? "the node"
                 let action = "replace \(plan.old?.label ?? member) with \(successor) at \(url)"
-                guard !confirmation.dryRun else {
+                var losses = LossPlan(action)
+                if let old = plan.old {
+                    losses = try await client.removalPlan(of: old.id, action: action)
+                }
+                if force { losses.accept(NodeRemoval.forcedRisks) }
+                if members.count == 1 || plan.new?.name.isEmpty == true && members.count == 2 {
+                    losses = losses.deferringStores
+                }
+                guard try confirmation.approve(losses) else {
                     return output.show(result(plan.old, plan.new, url), message: "would \(action)")
                 }
-                try confirmation.ask("Permanently \(action)?")
                 let new =
                     if let present = plan.new { present } else {
                         try await add(newMember, client, target)
@@ -73,6 +81,7 @@ extension Cluster {
                 let removal = NodeRemoval(
                     member: old,
                     force: force,
+                    accepted: confirmation.acceptedRisks,
                     waitSeconds: wait,
                     target: target,
                     output: output
@@ -175,5 +184,17 @@ struct Replacement {
                     + "cluster add HOST:PORT --learner, start the node, and martlet cluster promote NAME"
             )
         }
+    }
+}
+
+extension LossPlan {
+    /// The plan for an only node, whose stores no other can confirm before the new one has started.
+    ///
+    /// The cluster checks them when the old member is removed.
+    fileprivate var deferringStores: LossPlan {
+        let conditions = risks.map {
+            "\($0.description), so its removal needs the new node to share its store, or --accept \($0.name)"
+        }
+        return LossPlan(action, effects: effects + conditions)
     }
 }

@@ -10,6 +10,9 @@ struct NodeRemoval {
     let member: Member
     let force: Bool
 
+    /// The risks that the user has named.
+    let accepted: [String]
+
     /// Nil waits without a limit.
     let waitSeconds: Int?
     let target: EtcdTarget
@@ -27,6 +30,12 @@ struct NodeRemoval {
         "this server is too old to move replicas before a removal: the member is removed at once, "
         + "and partitions without a majority on the other nodes can lose records"
 
+    /// What `--force` accepts: the losses that it has always stood for.
+    static let forcedRisks = ["offline-partitions", "damaged-replicas", "unchecked"]
+
+    /// Whether partitions may be left behind.
+    private var abandonsPartitions: Bool { force || accepted.contains("offline-partitions") }
+
     func run(_ client: EtcdClient) async throws {
         let members = try await client.memberList().members
         guard try await begin(client) else { return }
@@ -40,7 +49,11 @@ struct NodeRemoval {
         do throws(ClientError) {
             let _: RemoveNodeResponse = try await client.call(
                 .removeNode,
-                RemoveNodeRequest(id: member.id, force: force)
+                RemoveNodeRequest(
+                    id: member.id,
+                    force: force,
+                    accept: accepted + (force ? Self.forcedRisks : [])
+                )
             )
             return true
         } catch {
@@ -54,7 +67,7 @@ struct NodeRemoval {
                 return false
             }
             let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
-            guard message.hasSuffix("--force"), parts.count == 2 else { throw error }
+            guard message.contains("martlet cluster remove"), parts.count == 2 else { throw error }
             throw fail(
                 "was not removed",
                 cause: String(parts[0].trimmingPrefix("martlet: ")),
@@ -78,7 +91,9 @@ struct NodeRemoval {
                 )
             }
             let isVoteNeeded = node.votes > 0 && !node.isDown && !force
-            if node.isRemoved, node.replicas == (force ? node.offline : 0), !isVoteNeeded {
+            if node.isRemoved, node.replicas == (abandonsPartitions ? node.offline : 0),
+                !isVoteNeeded
+            {
                 if node.votes == 0 || lastBusy.duration(to: .now) > Self.voteWaitMax {
                     if node.offline > 0 { output.step("partitions left offline: \(node.offline)") }
                     return

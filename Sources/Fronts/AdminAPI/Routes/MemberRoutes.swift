@@ -8,6 +8,7 @@ internal import MartletDoctor
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
+internal import MartletResources
 
 /// The members, their changes and the feature level; no route waits for replicas to move.
 enum MemberRoutes {
@@ -37,12 +38,9 @@ enum MemberRoutes {
             try await caller.client.withEtcd { try await update(id, body, $0) }
             return .done
         }
-        table.add(.delete, "nodes/{id}") { request, caller in
-            let removal = RemoveNodeRequest(id: try nodeID(in: request), force: false)
-            let _: RemoveNodeResponse = try await caller.client.withEtcd {
-                try await $0.call(.removeNode, removal)
-            }
-            return .done
+        table.add(.delete, "nodes/{id}", query: Consent.parameters) { request, caller in
+            let (id, consent) = try (nodeID(in: request), Consent(request))
+            return try await remove(id, consent, caller.client)
         }
         table.add(.get, "upgrade") { _, caller in
             try .json(UpgradeView(await caller.client.perform(DescribeUpgradeRequest())))
@@ -61,6 +59,31 @@ enum MemberRoutes {
             throw APIError(.invalidRequest, "id must be a node's ID in hexadecimal")
         }
         return id
+    }
+
+    /// The cluster checks and audits the removal itself, so the plan is needed only if it refuses.
+    private static func remove(
+        _ id: UInt64,
+        _ consent: Consent,
+        _ client: NodeClient
+    ) async throws -> Response {
+        func begin(accepting risks: [String]) async throws -> Response {
+            let _: RemoveNodeResponse = try await client.withEtcd {
+                try await $0.call(.removeNode, RemoveNodeRequest(id: id, accept: risks))
+            }
+            return .done
+        }
+        do {
+            if !consent.isDryRun { return try await begin(accepting: []) }
+        } catch {
+            guard APIError(error).message.contains("--accept") else { throw error }
+        }
+        let plan = try await client.withEtcd {
+            try await $0.removalPlan(of: id, action: "remove member \(id.hex)")
+        }
+        return try await consent.perform(plan) {
+            try await begin(accepting: plan.risks.map(\.name))
+        }
     }
 
     private static func update(_ id: UInt64, _ update: Update, _ client: EtcdClient) async throws {

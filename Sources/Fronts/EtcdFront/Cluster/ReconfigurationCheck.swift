@@ -17,6 +17,13 @@ struct ReconfigurationCheck {
     private var node: NodeID { shard.node }
     private var image: MetadataImage { shard.metadata ?? MetadataImage() }
 
+    /// A closed connection reveals a killed node seconds before its missing heartbeats do.
+    var downMembers: [NodeID] {
+        image.members.map(\.id).filter {
+            $0 != node && (shard.isDown($0) || !context.isConnected(to: $0))
+        }
+    }
+
     /// This node counts as started even before it has registered, because it already serves.
     private func startedCount(of members: [NodeID]) -> Int {
         members.count { $0 == node || image.hasStarted($0) }
@@ -88,11 +95,7 @@ struct ReconfigurationCheck {
     /// A cluster with older nodes cannot track a handover. It removes a member that holds replicas only
     /// if the member is down and they all survive, or by force.
     func record(removing id: NodeID, force: Bool) -> Result<ClusterRecord, GRPCStatus> {
-        let image = image
-        // A closed connection reveals a killed node seconds before its missing heartbeats do.
-        let down = image.members.map(\.id).filter {
-            $0 != node && (shard.isDown($0) || !context.isConnected(to: $0))
-        }
+        let (image, down) = (image, downMembers)
         if shard.supportsHandover {
             return .success(.withLiveness(down: down, .memberRemoval(id, force ? .force : .begin)))
         }

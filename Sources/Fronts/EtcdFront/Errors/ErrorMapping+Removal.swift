@@ -1,16 +1,26 @@
 internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 // Errors of a member's removal that etcd does not have.
 extension ErrorMapping {
     static func removalLoses(_ groups: [String]) -> GRPCStatus {
-        let unnamed = groups.count - Limits.lostGroupsNamedMax
-        let list =
-            groups.prefix(Limits.lostGroupsNamedMax).joined(separator: ", ")
-            + (unnamed > 0 ? " and \(unnamed) more" : "")
+        GRPCStatus(
+            .failedPrecondition,
+            "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged); "
+                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME"
+        )
+    }
+
+    /// etcd's MemberRemove cannot accept a risk, so the message names the command that can.
+    static func removalRefused(of member: NodeID, _ risks: [RemovalRisk]) -> GRPCStatus {
+        let flags = risks.map { " --accept \($0.name)" }.joined()
         return GRPCStatus(
             .failedPrecondition,
-            "martlet: removing the member would lose partitions that have no live majority: \(list); "
-                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME"
+            "martlet: refusing to remove the member: "
+                + risks.map(\.finding).joined(separator: ", and ") + "; "
+                + Set(risks.map(\.fix)).sorted().joined(separator: "; ")
+                + "; or accept that: martlet cluster remove \(member.hex)\(flags)"
         )
     }
 
@@ -24,4 +34,13 @@ extension ErrorMapping {
         .failedPrecondition,
         "martlet: the removal was cancelled"
     )
+}
+
+extension [String] {
+    /// The first few names, and the number of the others.
+    var abridged: String {
+        let unnamed = count - Limits.lostGroupsNamedMax
+        return prefix(Limits.lostGroupsNamedMax).joined(separator: ", ")
+            + (unnamed > 0 ? " and \(unnamed) more" : "")
+    }
 }

@@ -25,11 +25,15 @@ final class ClusterHandler: CallHandler {
     private let calls: ActiveCalls
     private let context: ShardContext
     private let check: ReconfigurationCheck
+    private let survey: RemovalSurvey
     private let operations: OperationsHandler
 
     /// The member that each proposed change is about.
     private var changedMembers = SlotMap<NodeID>()
     private var voteWaits = SlotMap<VoteWait>()
+
+    /// How the calls continue that wait for current metadata.
+    private var afterRead = SlotMap<() -> Void>()
 
     /// The host name by which a call selected its keyspace.
     private var hosts = SlotMap<KeyspaceHost>()
@@ -38,6 +42,7 @@ final class ClusterHandler: CallHandler {
         self.calls = calls
         context = calls.context
         check = ReconfigurationCheck(context)
+        survey = RemovalSurvey(context)
         operations = OperationsHandler(calls)
     }
 
@@ -70,10 +75,13 @@ final class ClusterHandler: CallHandler {
             if let request: MemberAddRequest = calls.decode(call, message) { add(call, request) }
         case .memberRemove:
             guard let request: MemberRemoveRequest = calls.decode(call, message) else { return }
-            remove(NodeID(request.id), force: false, call)
+            remove(RemoveNodeRequest(id: request.id), call)
+        case .planRemoval:
+            guard let request: PlanRemovalRequest = calls.decode(call, message) else { return }
+            planRemoval(of: NodeID(request.id), call)
         case .removeNode:
             guard let request: RemoveNodeRequest = calls.decode(call, message) else { return }
-            remove(NodeID(request.id), force: request.force, call)
+            remove(request, call)
         case .cancelRemoval:
             guard let request: CancelRemovalRequest = calls.decode(call, message) else { return }
             propose(call, .memberRemoval(NodeID(request.id), .cancel), about: NodeID(request.id))
@@ -97,7 +105,7 @@ final class ClusterHandler: CallHandler {
     func complete(_ call: Call, _ result: CompletionResult) {
         guard !call.method.isOperation else { return operations.complete(call, result) }
         switch result {
-        case .readable: reply(call)
+        case .readable: if let next = afterRead.remove(call.id) { next() } else { reply(call) }
         case .metadataChanged(.refused), .refused: calls.fail(call, ifFailed: result)
         case .metadataChanged:
             guard let member = changedMembers[call.id] else { return }
@@ -116,6 +124,7 @@ final class ClusterHandler: CallHandler {
         operations.release(call)
         changedMembers.remove(call.id)
         voteWaits.remove(call.id)
+        afterRead.remove(call.id)
         hosts.remove(call.id)
     }
 
@@ -140,7 +149,49 @@ final class ClusterHandler: CallHandler {
         propose(call, .memberAdded(member), about: id)
     }
 
-    private func remove(_ id: NodeID, force: Bool, _ call: Call) {
+    private func planRemoval(of id: NodeID, _ call: Call) {
+        findRisks(ofRemoving: id, call) { [calls] in
+            calls.reply(call, PlanRemovalResponse(risks: $0))
+        }
+    }
+
+    private func findRisks(
+        ofRemoving id: NodeID,
+        _ call: Call,
+        then: @escaping ([RemovalRisk]) -> Void
+    ) {
+        let begin = { [calls, context, survey] in
+            guard context.shard.metadata?.member(id) != nil else {
+                return calls.fail(call, ErrorMapping.status(of: MetadataRefusal.memberNotFound(id)))
+            }
+            survey.run(for: id) { if calls.isActive(call) { then($0) } }
+        }
+        // This node may not have applied the member's addition or registration yet.
+        guard context.shard.metadata?.hasStarted(id) != true else { return begin() }
+        afterRead.insert(begin, for: call.id)
+        calls.requestRead(call, of: .control)
+    }
+
+    private func remove(_ request: RemoveNodeRequest, _ call: Call) {
+        let (id, offline) = (NodeID(request.id), RemovalEvidence.offlineRisk)
+        calls.audit(call, changing: "member \(id.hex)")
+        if let error = check.error(removing: id) { return calls.fail(call, error) }
+        findRisks(ofRemoving: id, call) { [unowned self] risks in
+            let accepted = request.accept + (request.force ? [offline] : [])
+            let refused = risks.filter { !accepted.contains($0.name) }
+            guard refused.isEmpty else {
+                return calls.fail(call, ErrorMapping.removalRefused(of: id, refused))
+            }
+            beginRemoval(
+                of: id,
+                force: request.force || risks.contains { $0.name == offline },
+                call
+            )
+        }
+    }
+
+    /// Nodes may have failed during the survey, so the quorum is checked again.
+    private func beginRemoval(of id: NodeID, force: Bool, _ call: Call) {
         if let error = check.error(removing: id) { return calls.fail(call, error) }
         switch check.record(removing: id, force: force) {
         case .success(let record): propose(call, record, about: id)

@@ -15,6 +15,7 @@ extension NodeConfiguration {
         settings.requestBudgetBytes = memory.etcdRequestBytes
         settings.responseBudgetBytes = memory.etcdResponseBytes
         settings.reportCollector = { diagnostics.collect($0, for: $1, reply: $2) }
+        settings.storeInspector = NodeStores.inspector(of: self)
         return EtcdFront.factory(settings)
     }
 }

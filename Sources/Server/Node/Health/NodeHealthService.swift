@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletDiagnostics
 internal import MartletGroups
@@ -21,11 +22,17 @@ final class NodeHealthService: Sendable {
         let (monitor, board) = (HealthMonitor(diagnostics, log: log), board)
         // The shards keep the metrics' writers, and the monitor refers to the home shard.
         metrics.add { [weak monitor] in monitor?.writeMetrics(into: &$0) }
+        let backups = LocalBackupWatch(
+            configuration: configuration,
+            node: jobs.node,
+            runtime: jobs.runtime
+        )
         let started: [Task<Void, Never>?] = [
             Task { await monitor.run() },
             Task { await jobs.run(reportingTo: board) },
             Task { await KeyWatch(node: configuration).run(reportingTo: board) },
             Task { await AddressWatch(node: configuration).run(reportingTo: board) },
+            Task { await backups.run() },
             VaultTokenRenewal.start(for: configuration.wrappingKey, log: log, board: board),
         ]
         tasks.withLock { $0 = started }
@@ -43,14 +50,20 @@ final class NodeHealthService: Sendable {
             let fix = "check --object-store and its credentials; \(page)"
             board.raise(.tiering, Condition(.tiering, .warning, problem, fix: fix), forMinutes: 3)
         }
-        settings.noteDamage = { [board] reason in
+        settings.noteDamage = { [board] reason, records in
             let finding = "an object was missing or damaged in the last hour: \(reason)"
-            let fix =
-                "restore it from the store's versions, or delete all records up to the end of "
-                + "the damage with the command 'topic trim'; \(page)"
+            var fix = "restore it from the store's versions"
+            if let records {
+                let tenant = TenantName.split(records.topic).map { " as a user of \($0.tenant)" }
+                fix +=
+                    ", or run 'martlet topic accept-loss \(TenantName.localName(of: records.topic)) "
+                    + "--partition \(records.partition) --offsets \(records.span)'\(tenant ?? "")"
+            }
+            fix += "; \(page)"
             let condition = Condition(.tiering, .critical, finding, fix: fix)
             board.raise(.tieredDamage, condition, forMinutes: 60)
         }
+        settings.noteRepair = { [board] in board.set(.tieredDamage, to: []) }
         return settings
     }
 }
