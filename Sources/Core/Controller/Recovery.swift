@@ -14,10 +14,18 @@ public enum InternalSetting {
     /// On a topic: the ID of the restore job that filled it.
     public static let restoredBy = "restored.by"
 
+    /// The value of `remoteStoreID` until the cluster has chosen a store.
+    public static let noRemoteStore = "none"
+
+    /// The hexadecimal ID of the node whose data directory has backups that no other store has.
+    public static let localBackupsNode = "backup.local.node"
+
+    /// See `StoreGuard` in the backup service.
+    public static let backupStoreIDs = "backup.store.ids"
+
     public static let names = [
         identity, deletionPause, remoteStoreID, ClusterConfigChange.remoteNamespaceSetting,
-        // See `StoreGuard` in the backup service.
-        "backup.store.ids", restoredBy,
+        localBackupsNode, backupStoreIDs, restoredBy,
         // The only ones that a client sets; see `RetentionHandover` in the Kafka front.
         "import.trimmed.by", AcceptedLoss.setting,
     ]
@@ -47,6 +55,12 @@ extension MetadataImage {
         identity.map { "\($0)/\(keyspace.group.number)" }
     }
 
+    /// Whether the cluster may have uploaded tiered records.
+    public var hasTieredStore: Bool {
+        clusterSetting(ClusterConfigChange.remoteNamespaceSetting) != nil
+            && clusterSetting(InternalSetting.remoteStoreID) != InternalSetting.noRemoteStore
+    }
+
     /// Why automatic deletion is paused in the whole cluster; nil if it is not.
     public var deletionPause: String? { clusterSetting(InternalSetting.deletionPause) }
 
@@ -70,7 +84,7 @@ extension MetadataImage {
         }
     }
 
-    private func clusterSetting(_ name: String) -> String? {
+    public func clusterSetting(_ name: String) -> String? {
         clusterSettings.first { $0.name == name }?.value
     }
 }

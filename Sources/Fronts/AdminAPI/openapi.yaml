@@ -108,9 +108,12 @@ paths:
       summary: Starts to move a member's replicas to other nodes, after which the cluster removes it.
       description: >-
         Keep the node running until `/cluster` lists it neither in `nodes` nor, with replicas or votes, in
-        `removed_nodes`. A removal that would lose a partition fails with 409.
+        `removed_nodes`. It fails with 409 if the member has, or may have, the only copy of a partition, of
+        tiered records or of a backup, unless `accept` names that risk.
       tags: [cluster]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: The removal has started.}
         default: {$ref: "#/components/responses/Error"}
   /upgrade:

@@ -237,6 +237,7 @@ public final class DataDirectory: Sendable {
     ///
     /// The target of a dangling link is not created: it may be on a volume that is not mounted.
     static func make(_ path: String) throws(DataDirectoryError) {
+        ServiceFiles.protect(path)
         // Arguments that are not UTF-8 arrive with replacement characters and name another directory.
         if path.unicodeScalars.contains("\u{FFFD}") {
             let found = try checked(in: path) { () throws(FileError) in
@@ -267,6 +268,7 @@ public final class DataDirectory: Sendable {
 
     /// The lock ends when the file is closed, or with the process, however that ends.
     static func take(_ file: String, in path: String) throws(DataDirectoryError) -> OpenFile {
+        ServiceFiles.protect(path, ownedLike: file)
         let lock = try checked(in: path) { () throws(FileError) -> OpenFile? in
             let lock = try OpenFile(file, .openOrCreate(permissions: 0o600))
             return try lock.lock(waits: false) ? lock : nil

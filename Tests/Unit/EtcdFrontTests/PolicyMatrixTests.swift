@@ -58,6 +58,7 @@ import Testing
             admins
         case .listUsers, .listTenants, .collectReports: admins.union([.otherTenant])
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
+            .planRemoval,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
             .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion,
             .describeSecurity, .setSecurity,

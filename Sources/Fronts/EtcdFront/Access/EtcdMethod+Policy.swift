@@ -68,7 +68,7 @@ extension EtcdMethod {
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
             .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion,
             .setSecurity, .createTenant,
-            .suspendTenant, .deleteTenant:
+            .suspendTenant, .deleteTenant, .planRemoval:
             .cluster
         }
     }

@@ -40,7 +40,7 @@ extension EtcdMethod {
         // `rootOfCluster` needs a quorum. The handler accepts only the default keyspace instead.
         case .describeHealth, .collectReports: .root
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
-            .cancelRemoval, .listMoves, .setRebalancing, .drainNode, .describeDrain,
+            .cancelRemoval, .planRemoval, .listMoves, .setRebalancing, .drainNode, .describeDrain,
             .finalizeUpgrade, .describeDeletion, .setDeletion,
             .createPlacedKeyspace, .setKeyspacePolicy,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:

@@ -18,7 +18,8 @@ extension EtcdMethod {
             .auth
         case .memberList, .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .listNodes,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
-            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion:
+            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion,
+            .planRemoval:
             .cluster
         case .alarm, .status, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .downgrade:
             .maintenance

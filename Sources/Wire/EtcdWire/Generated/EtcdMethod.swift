@@ -64,6 +64,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case listUsers
     case deleteUser
     case listNodes
+    case planRemoval
     case removeNode
     case cancelRemoval
     case describeHealth
@@ -177,6 +178,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .listUsers: "/martlet.v1.Users/ListUsers"
         case .deleteUser: "/martlet.v1.Users/DeleteUser"
         case .listNodes: "/martlet.v1.Nodes/ListNodes"
+        case .planRemoval: "/martlet.v1.Nodes/PlanRemoval"
         case .removeNode: "/martlet.v1.Nodes/RemoveNode"
         case .cancelRemoval: "/martlet.v1.Nodes/CancelRemoval"
         case .describeHealth: "/martlet.v1.Nodes/DescribeHealth"

@@ -111,6 +111,96 @@ extension ListNodesResponse: WireMessage, MergingMessage {
     }
 }
 
+extension RemovalRisk: WireMessage, MergingMessage {
+    static var blank: RemovalRisk { RemovalRisk() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&name)
+            case 16: try reader.read(&isUnknown)
+            case 26: try reader.read(&finding)
+            case 34: try reader.read(&fix)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, name)
+        length += WireLength.field(1, isUnknown)
+        length += WireLength.field(1, finding)
+        length += WireLength.field(1, fix)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, name)
+        writer.field(16, isUnknown)
+        writer.field(26, finding)
+        writer.field(34, fix)
+    }
+}
+
+extension PlanRemovalRequest: WireMessage, MergingMessage {
+    static var blank: PlanRemovalRequest { PlanRemovalRequest() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 8: try reader.read(&id)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, id)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(8, id)
+    }
+}
+
+extension PlanRemovalResponse: WireMessage, MergingMessage {
+    static var blank: PlanRemovalResponse { PlanRemovalResponse() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&risks)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, risks)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, risks)
+    }
+}
+
 extension RemoveNodeRequest: WireMessage, MergingMessage {
     static var blank: RemoveNodeRequest { RemoveNodeRequest() }
 
@@ -123,6 +213,7 @@ extension RemoveNodeRequest: WireMessage, MergingMessage {
             switch tag {
             case 8: try reader.read(&id)
             case 16: try reader.read(&force)
+            case 26: try reader.read(&accept)
             default: try reader.skip(tag)
             }
         }
@@ -132,12 +223,14 @@ extension RemoveNodeRequest: WireMessage, MergingMessage {
         var length = 0
         length += WireLength.field(1, id)
         length += WireLength.field(1, force)
+        length += WireLength.field(1, accept)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(8, id)
         writer.field(16, force)
+        writer.field(26, accept)
     }
 }
 

@@ -670,11 +670,12 @@ extension ProtoFile {
             package: "martlet.v1",
             imports: [],
             symbols: """
-                Nodes Nodes.ListNodes Nodes.RemoveNode Nodes.CancelRemoval \
+                Nodes Nodes.ListNodes Nodes.PlanRemoval Nodes.RemoveNode Nodes.CancelRemoval \
                 Nodes.DescribeHealth Nodes.ListMoves Nodes.SetRebalancing Nodes.DrainNode \
                 Nodes.DescribeDrain Nodes.DescribeUpgrade Nodes.FinalizeUpgrade \
                 Nodes.DescribeDeletion Nodes.SetDeletion NodeSummary ListNodesRequest \
-                ListNodesResponse RemoveNodeRequest RemoveNodeResponse CancelRemovalRequest \
+                ListNodesResponse RemovalRisk PlanRemovalRequest PlanRemovalResponse \
+                RemoveNodeRequest RemoveNodeResponse CancelRemovalRequest \
                 CancelRemovalResponse UnhealthyGroupSummary ViolationSummary \
                 StopSafetySummary DescribeHealthRequest DescribeHealthResponse MoveSummary \
                 ListMovesRequest ListMovesResponse SetRebalancingRequest \
@@ -696,76 +697,84 @@ extension ProtoFile {
                 \u{c}\n\u{4}rack\u{18}\u{b}\u{20}\u{1}(\u{9}\u{12}\u{12}\n\nis_drained\u{18}\
                 \u{c}\u{20}\u{1}(\u{8}\"\u{12}\n\u{10}ListNodesRequest\"W\n\u{11}ListNodesRe\
                 sponse\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Node\
-                Summary\u{12}\u{1a}\n\u{12}is_deletion_paused\u{18}\u{2}\u{20}\u{1}(\u{8}\".\
-                \n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\
-                \u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}RemoveNodeRespo\
-                nse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
-                \u{4}\"\u{17}\n\u{15}CancelRemovalResponse\"~\n\u{15}UnhealthyGroupSummary\
-                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
-                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}is_leaderless\u{18}\u{3}\
-                \u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\
-                \u{f}\n\u{7}desired\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}missing\
-                \u{18}\u{6}\u{20}\u{3}(\u{4}\"1\n\u{10}ViolationSummary\u{12}\u{c}\n\u{4}nam\
-                e\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}problem\u{18}\u{2}\u{20}\u{1}\
-                (\u{9}\"Z\n\u{11}StopSafetySummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
-                \u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{16}\n\
-                \u{e}groups_at_risk\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}examples\
-                \u{18}\u{4}\u{20}\u{3}(\u{9}\"\u{17}\n\u{15}DescribeHealthRequest\"\u{95}\
-                \u{2}\n\u{16}DescribeHealthResponse\u{12}\u{e}\n\u{6}source\u{18}\u{1}\u{20}\
-                \u{1}(\u{4}\u{12}\u{e}\n\u{6}groups\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{12}\
-                \n\nleaderless\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}under_replicat\
-                ed\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}4\n\u{9}unhealthy\u{18}\u{5}\u{20}\u{3}(\
-                \u{b}2!.martlet.v1.UnhealthyGroupSummary\u{12}\u{17}\n\u{f}violation_count\
-                \u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}0\n\nviolations\u{18}\u{7}\u{20}\u{3}(\
-                \u{b}2\u{1c}.martlet.v1.ViolationSummary\u{12},\n\u{5}nodes\u{18}\u{8}\u{20}\
-                \u{3}(\u{b}2\u{1d}.martlet.v1.StopSafetySummary\"\u{95}\u{1}\n\u{b}MoveSumma\
-                ry\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
-                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}source\u{18}\u{3}\u{20}\u{3}(\
-                \u{4}\u{12}\u{e}\n\u{6}target\u{18}\u{4}\u{20}\u{3}(\u{4}\u{12}\u{d}\n\u{5}b\
-                ytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{16}\n\u{e}percent_copied\u{18}\u{6}\
-                \u{20}\u{1}(\u{3}\u{12}\u{12}\n\nstalled_by\u{18}\u{7}\u{20}\u{3}(\u{4}\
-                \u{12}\u{e}\n\u{6}reason\u{18}\u{8}\u{20}\u{1}(\u{9}\"+\n\u{10}ListMovesRequ\
-                est\u{12}\u{17}\n\u{f}include_planned\u{18}\u{1}\u{20}\u{1}(\u{8}\"\u{e3}\
-                \u{1}\n\u{11}ListMovesResponse\u{12}\u{11}\n\u{9}is_paused\u{18}\u{1}\u{20}\
-                \u{1}(\u{8}\u{12}\u{14}\n\u{c}active_count\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\
-                \u{15}\n\u{d}stalled_count\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}'\n\u{6}active\
-                \u{18}\u{4}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.MoveSummary\u{12}\u{15}\n\
-                \u{d}planned_count\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}(\n\u{7}planned\u{18}\
-                \u{6}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.MoveSummary\u{12}\u{13}\n\u{b}is_se\
-                ttling\u{18}\u{7}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}awaited\u{18}\u{8}\u{20}\
-                \u{3}(\u{4}\"+\n\u{15}SetRebalancingRequest\u{12}\u{12}\n\nis_enabled\u{18}\
-                \u{1}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}SetRebalancingResponse\"\u{19}\n\u{17}\
-                DescribeDeletionRequest\"+\n\u{b}PausedTopic\u{12}\u{c}\n\u{4}name\u{18}\
-                \u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reason\u{18}\u{2}\u{20}\u{1}(\u{9}\"\
-                e\n\u{18}DescribeDeletionResponse\u{12}\u{10}\n\u{8}identity\u{18}\u{1}\
-                \u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reason\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}'\
-                \n\u{6}topics\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.PausedTopic\"6\n\
-                \u{12}SetDeletionRequest\u{12}\u{11}\n\u{9}is_paused\u{18}\u{1}\u{20}\u{1}(\
-                \u{8}\u{12}\u{d}\n\u{5}topic\u{18}\u{2}\u{20}\u{1}(\u{9}\"\u{15}\n\u{13}SetD\
-                eletionResponse\"2\n\u{10}DrainNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
-                \u{1}(\u{4}\u{12}\u{12}\n\nis_drained\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{13}\n\
-                \u{11}DrainNodeResponse\"B\n\u{f}StayingReplicas\u{12}\u{e}\n\u{6}reason\
-                \u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}count\u{18}\u{2}\u{20}\u{1}(\
-                \u{3}\u{12}\u{10}\n\u{8}examples\u{18}\u{3}\u{20}\u{3}(\u{9}\"\"\n\u{14}Desc\
-                ribeDrainRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{b3}\u{1}\n\
-                \u{15}DescribeDrainResponse\u{12}\u{12}\n\nis_drained\u{18}\u{1}\u{20}\u{1}(\
-                \u{8}\u{12}\u{11}\n\u{9}is_paused\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\
-                \u{6}moving\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}stalled\u{18}\u{4}\
-                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}planned\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\
-                ,\n\u{7}staying\u{18}\u{6}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.StayingReplica\
-                s\u{12}\u{13}\n\u{b}leaderships\u{18}\u{7}\u{20}\u{1}(\u{3}\"W\n\u{10}NodeLe\
-                velSummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}lev\
-                el\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}supported_level\u{18}\u{3}\
-                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}is_down\u{18}\u{4}\u{20}\u{1}(\u{8}\"\
-                \u{18}\n\u{16}DescribeUpgradeRequest\"k\n\u{17}DescribeUpgradeResponse\u{12}\
-                \u{d}\n\u{5}level\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}newest_level\
-                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}+\n\u{5}nodes\u{18}\u{3}\u{20}\u{3}(\u{b}2\
-                \u{1c}.martlet.v1.NodeLevelSummary\",\n\u{16}FinalizeUpgradeRequest\u{12}\
-                \u{12}\n\nis_dry_run\u{18}\u{1}\u{20}\u{1}(\u{8}\"(\n\u{17}FinalizeUpgradeRe\
-                sponse\u{12}\u{d}\n\u{5}level\u{18}\u{1}\u{20}\u{1}(\u{3}2\u{f7}\u{7}\n\u{5}\
-                Nodes\u{12}H\n\u{9}ListNodes\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\
-                \u{1d}.martlet.v1.ListNodesResponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet\
-                .v1.RemoveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\
+                Summary\u{12}\u{1a}\n\u{12}is_deletion_paused\u{18}\u{2}\u{20}\u{1}(\u{8}\"M\
+                \n\u{b}RemovalRisk\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\
+                \u{12}\n\nis_unknown\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}finding\
+                \u{18}\u{3}\u{20}\u{1}(\u{9}\u{12}\u{b}\n\u{3}fix\u{18}\u{4}\u{20}\u{1}(\
+                \u{9}\"\u{20}\n\u{12}PlanRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\"=\n\u{13}PlanRemovalResponse\u{12}&\n\u{5}risks\u{18}\u{1}\
+                \u{20}\u{3}(\u{b}2\u{17}.martlet.v1.RemovalRisk\">\n\u{11}RemoveNodeRequest\
+                \u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}force\u{18}\
+                \u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}accept\u{18}\u{3}\u{20}\u{3}(\u{9}\"\
+                \u{14}\n\u{12}RemoveNodeResponse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\
+                \u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalResponse\"~\
+                \n\u{15}UnhealthyGroupSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\
+                \u{9}\u{12}\u{d}\n\u{5}group\u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}i\
+                s_leaderless\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{4}\
+                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}desired\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\
+                \u{f}\n\u{7}missing\u{18}\u{6}\u{20}\u{3}(\u{4}\"1\n\u{10}ViolationSummary\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}problem\
+                \u{18}\u{2}\u{20}\u{1}(\u{9}\"Z\n\u{11}StopSafetySummary\u{12}\n\n\u{2}ID\
+                \u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\u{20}\u{1}(\
+                \u{8}\u{12}\u{16}\n\u{e}groups_at_risk\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\
+                \u{10}\n\u{8}examples\u{18}\u{4}\u{20}\u{3}(\u{9}\"\u{17}\n\u{15}DescribeHea\
+                lthRequest\"\u{95}\u{2}\n\u{16}DescribeHealthResponse\u{12}\u{e}\n\u{6}sourc\
+                e\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}groups\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{12}\n\nleaderless\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\
+                \u{10}under_replicated\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}4\n\u{9}unhealthy\
+                \u{18}\u{5}\u{20}\u{3}(\u{b}2!.martlet.v1.UnhealthyGroupSummary\u{12}\u{17}\
+                \n\u{f}violation_count\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}0\n\nviolations\
+                \u{18}\u{7}\u{20}\u{3}(\u{b}2\u{1c}.martlet.v1.ViolationSummary\u{12},\n\
+                \u{5}nodes\u{18}\u{8}\u{20}\u{3}(\u{b}2\u{1d}.martlet.v1.StopSafetySummary\"\
+                \u{95}\u{1}\n\u{b}MoveSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\
+                \u{9}\u{12}\u{d}\n\u{5}group\u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}so\
+                urce\u{18}\u{3}\u{20}\u{3}(\u{4}\u{12}\u{e}\n\u{6}target\u{18}\u{4}\u{20}\
+                \u{3}(\u{4}\u{12}\u{d}\n\u{5}bytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{16}\n\
+                \u{e}percent_copied\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\nstalled_by\
+                \u{18}\u{7}\u{20}\u{3}(\u{4}\u{12}\u{e}\n\u{6}reason\u{18}\u{8}\u{20}\u{1}(\
+                \u{9}\"+\n\u{10}ListMovesRequest\u{12}\u{17}\n\u{f}include_planned\u{18}\
+                \u{1}\u{20}\u{1}(\u{8}\"\u{e3}\u{1}\n\u{11}ListMovesResponse\u{12}\u{11}\n\
+                \u{9}is_paused\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{14}\n\u{c}active_count\
+                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{15}\n\u{d}stalled_count\u{18}\u{3}\
+                \u{20}\u{1}(\u{3}\u{12}'\n\u{6}active\u{18}\u{4}\u{20}\u{3}(\u{b}2\u{17}.mar\
+                tlet.v1.MoveSummary\u{12}\u{15}\n\u{d}planned_count\u{18}\u{5}\u{20}\u{1}(\
+                \u{3}\u{12}(\n\u{7}planned\u{18}\u{6}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Mov\
+                eSummary\u{12}\u{13}\n\u{b}is_settling\u{18}\u{7}\u{20}\u{1}(\u{8}\u{12}\
+                \u{f}\n\u{7}awaited\u{18}\u{8}\u{20}\u{3}(\u{4}\"+\n\u{15}SetRebalancingRequ\
+                est\u{12}\u{12}\n\nis_enabled\u{18}\u{1}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}Set\
+                RebalancingResponse\"\u{19}\n\u{17}DescribeDeletionRequest\"+\n\u{b}PausedTo\
+                pic\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reaso\
+                n\u{18}\u{2}\u{20}\u{1}(\u{9}\"e\n\u{18}DescribeDeletionResponse\u{12}\u{10}\
+                \n\u{8}identity\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reason\u{18}\
+                \u{2}\u{20}\u{1}(\u{9}\u{12}'\n\u{6}topics\u{18}\u{3}\u{20}\u{3}(\u{b}2\
+                \u{17}.martlet.v1.PausedTopic\"6\n\u{12}SetDeletionRequest\u{12}\u{11}\n\
+                \u{9}is_paused\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{d}\n\u{5}topic\u{18}\u{2}\
+                \u{20}\u{1}(\u{9}\"\u{15}\n\u{13}SetDeletionResponse\"2\n\u{10}DrainNodeRequ\
+                est\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{12}\n\nis_drained\
+                \u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{13}\n\u{11}DrainNodeResponse\"B\n\u{f}Stayi\
+                ngReplicas\u{12}\u{e}\n\u{6}reason\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\
+                \u{5}count\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}examples\u{18}\u{3}\
+                \u{20}\u{3}(\u{9}\"\"\n\u{14}DescribeDrainRequest\u{12}\n\n\u{2}ID\u{18}\
+                \u{1}\u{20}\u{1}(\u{4}\"\u{b3}\u{1}\n\u{15}DescribeDrainResponse\u{12}\u{12}\
+                \n\nis_drained\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{11}\n\u{9}is_paused\u{18}\
+                \u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}moving\u{18}\u{3}\u{20}\u{1}(\u{3}\
+                \u{12}\u{f}\n\u{7}stalled\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}plann\
+                ed\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12},\n\u{7}staying\u{18}\u{6}\u{20}\u{3}(\
+                \u{b}2\u{1b}.martlet.v1.StayingReplicas\u{12}\u{13}\n\u{b}leaderships\u{18}\
+                \u{7}\u{20}\u{1}(\u{3}\"W\n\u{10}NodeLevelSummary\u{12}\n\n\u{2}ID\u{18}\
+                \u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}level\u{18}\u{2}\u{20}\u{1}(\u{3}\
+                \u{12}\u{17}\n\u{f}supported_level\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\
+                \u{7}is_down\u{18}\u{4}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}DescribeUpgradeReque\
+                st\"k\n\u{17}DescribeUpgradeResponse\u{12}\u{d}\n\u{5}level\u{18}\u{1}\u{20}\
+                \u{1}(\u{3}\u{12}\u{14}\n\u{c}newest_level\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\
+                +\n\u{5}nodes\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{1c}.martlet.v1.NodeLevelSummary\
+                \",\n\u{16}FinalizeUpgradeRequest\u{12}\u{12}\n\nis_dry_run\u{18}\u{1}\u{20}\
+                \u{1}(\u{8}\"(\n\u{17}FinalizeUpgradeResponse\u{12}\u{d}\n\u{5}level\u{18}\
+                \u{1}\u{20}\u{1}(\u{3}2\u{c7}\u{8}\n\u{5}Nodes\u{12}H\n\u{9}ListNodes\u{12}\
+                \u{1c}.martlet.v1.ListNodesRequest\u{1a}\u{1d}.martlet.v1.ListNodesResponse\
+                \u{12}N\n\u{b}PlanRemoval\u{12}\u{1e}.martlet.v1.PlanRemovalRequest\u{1a}\
+                \u{1f}.martlet.v1.PlanRemovalResponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martl\
+                et.v1.RemoveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\
                 \u{d}CancelRemoval\u{12}\u{20}.martlet.v1.CancelRemovalRequest\u{1a}!.martle\
                 t.v1.CancelRemovalResponse\u{12}W\n\u{e}DescribeHealth\u{12}!.martlet.v1.Des\
                 cribeHealthRequest\u{1a}\".martlet.v1.DescribeHealthResponse\u{12}H\n\u{9}Li\
