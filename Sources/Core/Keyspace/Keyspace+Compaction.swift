@@ -17,6 +17,7 @@ extension Keyspace {
         // Revisit the tombstones that the previous compaction kept for watches.
         sweepPosition = min(sweepPosition, ChangePosition(revision: compactRevision))
         compactRevision = Revision(request.revision)
+        timeline.compact(to: compactRevision)
         sweep(limit: Limits.changesSweptByCompactionMax)
         return CompactionResponse(header: header)
     }

@@ -46,6 +46,9 @@ public struct Keyspace: Sendable {
     /// Nil unless a mirror that keeps revisions has written the keyspace.
     public internal(set) var revisionMirror: RevisionMirror?
 
+    /// When the revisions were written; an import starts a new one.
+    public internal(set) var timeline = RevisionTimeline()
+
     var history = KeyHistory()
     var leaseTable = LeaseTable()
 

@@ -67,6 +67,25 @@ enum Limits {
     /// The maximum capacity reserved for a range result, since the read may stop early.
     static let versionsReservedMax = 8_192
 
+    /// The keys that a page of history visits, about a millisecond of work.
+    static let historyStepsMax = 8_192
+
+    /// The further steps that a key costs if its earlier versions are read.
+    static let historyStepsPerItem = 15
+
+    /// The keys and values after which a page of history ends.
+    static let historyPageBytes = 512 << 10
+
+    /// The writes within this time share a span of the timeline.
+    static let timeSpanMilliseconds: Int64 = 100
+
+    /// A time is rounded down by at most a second, or a hundredth of its age if that is more.
+    static let timePrecisionMilliseconds: Int64 = 1_000
+    static let agePerTimePrecision: Int64 = 100
+
+    /// The spans of a timeline, 96 KiB; at that precision they cover decades of constant writes.
+    static let timeSpansMax = 4_096
+
     /// Bytes of encoded versions that are gathered before they are hashed.
     static let hashedAtOnceBytes = 64 << 10
 }

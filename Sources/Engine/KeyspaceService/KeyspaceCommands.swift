@@ -47,6 +47,9 @@ extension CommandKind {
 
     /// A change by a mirror that keeps its source's revisions.
     public static let mirrorImport = CommandKind(25)
+
+    /// Proposed by the leader: `advanceTime` with a `ClockReading`.
+    public static let recordClock = CommandKind(26)
 }
 
 extension KeyspaceCommand {
@@ -64,7 +67,7 @@ extension KeyspaceCommand {
         case .leaseKeepAlive: self = .leaseKeepAlive(try LeaseKeepAliveRequest(decoding: body))
         case .expireHistory: self = .expireHistory(try CompactionRequest(decoding: body))
         case .expireLeases: self = .expireLeases(try LeaseListCodec.decode(body))
-        case .advanceTime: self = .advanceTime
+        case .advanceTime, .recordClock: self = .advanceTime
         case .alarm: self = .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))

@@ -3,6 +3,7 @@ public import MartletBytes
 internal import MartletEtcdWire
 public import MartletKeyspace
 internal import MartletKeyspaceModel
+internal import MartletKeyspaceWire
 public import MartletModel
 internal import MartletRaftCore
 public import MartletReplication
@@ -19,6 +20,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     private var leases = LeaseExpiry()
     private var quota = QuotaWatch()
     private var history = RevisionAges()
+    private var clock = ClockRecorder()
 
     /// Nil if the node has no budget for keys.
     private var account: MemoryAccount?
@@ -91,6 +93,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             watches.reset(to: keyspace)
             account?.view?.reset()
         }
+        date(committed, after: revision, isImported: isImported, in: replica)
         if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes, inspect({ $0.byteCount }) > limit {
@@ -101,6 +104,29 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             leases.didApplyExpiry(of: keyspace, in: replica, service.engine)
         }
         if let waiter = committed.waiter { service.output.complete(waiter, with: result) }
+    }
+
+    /// Updates the timeline for a command that was applied at revision `previous`.
+    private func date(
+        _ committed: CommittedCommand,
+        after previous: Revision,
+        isImported: Bool,
+        in replica: Replica
+    ) {
+        let (revision, term) = (inspect { $0.revision }, committed.term)
+        if revision != previous {
+            keyspace.dateRevision(in: term)
+            guard service.wallClock != nil else { return }
+            // Imported revisions were written elsewhere, at unknown times.
+            if isImported { clock = ClockRecorder() }
+            let now = service.engine.context.now
+            clock.noteWrite(after: isImported ? revision : previous, in: term, of: replica, at: now)
+        } else if committed.header.kind == .recordClock,
+            let reading = try? TimelineCodec.reading(from: committed.body)
+        {
+            keyspace.apply(reading, in: term)
+            clock.didApply(reading)
+        }
     }
 
     /// Lends the keyspace to `body`, which must not use this machine.
@@ -122,6 +148,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? Keyspace else { return false }
         keyspace = restored
+        clock = ClockRecorder()
         watches.reset(to: restored)
         hasChanges = true
         account?.measureAccess(of: restored)
@@ -133,7 +160,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func isIdle(in replica: Replica) -> Bool {
         !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
             && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
-            && watches.retained.isEmpty
+            && watches.retained.isEmpty && clock.isIdle
     }
 
     public func didOpen(_ replica: Replica) {
@@ -177,6 +204,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         if keyspace.isCompacting { keyspace.sweep(limit: Self.changesSweptPerTick) }
         if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
+        clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
         account?.tick(keyspace)
     }
 

@@ -1,5 +1,6 @@
 public import MartletControlPlane
 internal import MartletController
+public import MartletEnvironment
 public import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
@@ -38,7 +39,10 @@ public final class KeyspaceService {
     let output: any KeyspaceOutput
     private var machines = ReplicaStates<KeyspaceMachine>()
     private(set) var count = 0
-    private let plane: ControlPlane
+    let plane: ControlPlane
+
+    /// Without one, revisions are not dated.
+    public var wallClock: (any WallClock)?
 
     /// The node's budget for keys; without one, neither keys nor logs are limited.
     public let memory: KeyMemory?

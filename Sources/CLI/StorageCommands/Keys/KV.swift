@@ -2,15 +2,19 @@ import ArgumentParser
 import MartletBytes
 import MartletCLISupport
 import MartletClientCore
+import MartletController
 import MartletNodeSettings
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 struct KV: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "kv",
-        abstract: "Read, write and watch keys.",
-        subcommands: [Get.self, Put.self, Delete.self, Watch.self]
+        abstract: "Read, write, watch and revert keys.",
+        subcommands: [
+            Get.self, Put.self, Delete.self, Watch.self, History.self, Deleted.self, Revert.self,
+        ]
     )
 
     struct Get: AsyncParsableCommand {
@@ -38,8 +42,8 @@ struct KV: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, _ in
                 let request = RangeRequest(
-                    key: keys.start,
-                    rangeEnd: keys.end,
+                    key: keys.scope.start,
+                    rangeEnd: keys.scope.end,
                     limit: limit,
                     revision: revision,
                     keysOnly: keysOnly
@@ -131,51 +135,47 @@ struct KV: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            // An unset shell variable must not empty a keyspace.
-            if keys.isEverything, !confirmation.dryRun, !confirmation.yes,
-                !confirmation.isInteractive
-            {
-                throw CLIError(
-                    failure: "the empty prefix matches every key",
-                    cause: "deleting all keys requires confirmation, and there is no terminal",
-                    fix: "add --yes, or preview it with --dry-run"
-                )
-            }
+            try keys.requireConsent(to: "deleting", confirmation)
             try await etcd.withClient(.keyspace) { client, target in
-                guard !confirmation.dryRun else {
-                    let count = try await count(client)
+                let keyspace = target.keyspace ?? KeyspaceName.ofDefault
+                let count = try await count(client)
+                guard try confirmation.approve(keys.scope.deletionPlan(in: keyspace, count: count))
+                else {
                     return output.show(
-                        ["deleted": .number(0), "matched": .number(count)],
-                        message: "would delete \(Count.of(Int(count), "key"))"
+                        ["deleted": .number(0), "matched": .integer(count)],
+                        message: "would delete \(Count.of(Int(count ?? 0), "key"))"
                     )
                 }
-                if confirmation.isInteractive { try await confirm(client, target) }
-                let request = DeleteRangeRequest(key: keys.start, rangeEnd: keys.end)
+                let request = DeleteRangeRequest(key: keys.scope.start, rangeEnd: keys.scope.end)
                 let response: DeleteRangeResponse = try await client.call(.deleteRange, request)
                 let value: OutputValue = [
                     "deleted": .number(response.deleted), "matched": .number(response.deleted),
                     "revision": .integer(response.header?.revision),
                 ]
                 output.show(value, message: "\(response.deleted)")
+                if response.deleted > 0, !KeyspaceName.isSystem(keyspace),
+                    let revision = response.header?.revision
+                {
+                    keys.suggestRevert("to undo this", to: revision - 1, from: revision)
+                }
             }
         }
 
-        private func confirm(_ client: EtcdClient, _ target: EtcdTarget) async throws {
-            var subject = "key '\(keys.key)'"
-            if keys.prefix {
-                // A user may have permission to write keys but not to count them.
-                let count = try? await count(client)
-                let matches = count.map { Count.of(Int($0), "key") } ?? "all keys"
-                subject = "\(matches) with prefix '\(keys.key)'"
+        /// Outside a dry run, nil for a single key and for a user who may write the keys but not read them.
+        private func count(_ client: EtcdClient) async throws(ClientError) -> Int64? {
+            guard keys.prefix || confirmation.dryRun else { return nil }
+            let request = RangeRequest(
+                key: keys.scope.start,
+                rangeEnd: keys.scope.end,
+                countOnly: true
+            )
+            do {
+                let response: RangeResponse = try await client.call(.range, request)
+                return response.count
+            } catch {
+                guard error.isDenial, !confirmation.dryRun else { throw error }
+                return nil
             }
-            let keyspace = target.keyspace.map { " from keyspace \($0)" } ?? ""
-            try confirmation.ask("Delete \(subject)\(keyspace)?")
-        }
-
-        private func count(_ client: EtcdClient) async throws(ClientError) -> Int64 {
-            let request = RangeRequest(key: keys.start, rangeEnd: keys.end, countOnly: true)
-            let response: RangeResponse = try await client.call(.range, request)
-            return response.count
         }
     }
 
@@ -202,8 +202,8 @@ struct KV: AsyncParsableCommand {
 
         func run() async throws {
             let request = WatchCreateRequest(
-                key: keys.start,
-                rangeEnd: keys.end,
+                key: keys.scope.start,
+                rangeEnd: keys.scope.end,
                 startRevision: max(revision, -1)
             )
             try await etcd.target(.keyspace).watch(request) { update in
@@ -245,7 +245,7 @@ struct KV: AsyncParsableCommand {
 }
 
 extension KeyValue {
-    fileprivate func fields(withValue: Bool) -> [OutputValue.Field] {
+    func fields(withValue: Bool) -> [OutputValue.Field] {
         let data =
             [RecordText.field("key", key)] + (withValue ? [RecordText.field("value", value)] : [])
         return data + [

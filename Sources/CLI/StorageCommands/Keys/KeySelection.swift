@@ -1,8 +1,10 @@
 import ArgumentParser
 import MartletBytes
 import MartletCLISupport
+import MartletResources
+import MartletUserInput
 
-/// A key or a prefix, as a range in etcd's notation.
+/// A key or a prefix.
 struct KeySelection: ParsableArguments {
     @Argument(help: "The key.")
     var key: ByteArgument
@@ -10,16 +12,38 @@ struct KeySelection: ParsableArguments {
     @Flag(help: "Match every key that starts with <key>. The empty prefix matches all keys.")
     var prefix = false
 
-    var isEverything: Bool { prefix && key.bytes.isEmpty }
+    var scope: KeyScope { KeyScope(key.slice, isPrefix: prefix) }
 
-    /// etcd rejects an empty key, and reads the range from NUL to NUL as all keys.
-    var start: ByteSlice { isEverything ? ByteSlice([0]) : key.slice }
+    /// Keeps an unset shell variable from changing a whole keyspace.
+    func requireConsent(to activity: String, _ confirmation: Confirmation) throws(CLIError) {
+        guard scope.isEverything, !confirmation.dryRun, !confirmation.yes,
+            !confirmation.isInteractive
+        else { return }
+        throw CLIError(
+            failure: "the empty prefix matches every key",
+            cause: "\(activity) all keys requires confirmation, and there is no terminal",
+            fix: "add --yes, or preview it with --dry-run"
+        )
+    }
 
-    /// The exclusive end, or empty for a single key.
-    var end: ByteSlice {
-        guard prefix else { return .empty }
-        let bytes = key.bytes
-        guard let last = bytes.lastIndex(where: { $0 < 0xff }) else { return ByteSlice([0]) }
-        return ByteSlice(Array(bytes[..<last]) + [bytes[last] + 1])
+    /// Prints a `kv revert` of these keys on standard error.
+    func suggestRevert(_ purpose: String, to: Int64, from: Int64, options: [String] = []) {
+        let words = ["martlet kv revert --to \(to) --from \(from)"] + (prefix ? ["--prefix"] : [])
+        // The key is added last, so that nothing in it is taken for a part of the command.
+        let command = TerminalText.escape(Hints.completed((words + options).joined(separator: " ")))
+        let separator = key.bytes.first == UInt8(ascii: "-") ? " -- " : " "
+        Output.writeError("note: \(purpose): \(command)\(separator)\(quotedKey)\n")
+    }
+
+    /// The key as one word of a shell, without control characters.
+    private var quotedKey: String {
+        if key.isText, key.description == key.escaped, !key.bytes.contains(UInt8(ascii: "'")) {
+            return "'\(key.escaped)'"
+        }
+        let escaped = key.bytes.map { byte in
+            (0x20..<0x7f).contains(byte) && !"'\\!".utf8.contains(byte)
+                ? String(Unicode.Scalar(byte)) : "\\\(byte >> 6)\(byte >> 3 & 7)\(byte & 7)"
+        }
+        return "$'\(escaped.joined())'"
     }
 }

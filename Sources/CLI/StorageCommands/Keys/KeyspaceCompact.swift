@@ -5,6 +5,7 @@ import MartletClientCore
 import MartletController
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 extension Keyspaces {
     struct Compact: AsyncParsableCommand {
@@ -68,8 +69,10 @@ extension Keyspaces {
             if try await hasHistory(before: oldest, client) {
                 message =
                     "would delete the \(history); its size is \(NumberText.size(before.dbSizeInUse))"
-                if !confirmation.dryRun {
-                    try confirmation.ask("Permanently delete the \(history)?")
+                let effect =
+                    "no key can be read at, or reverted to, a revision before \(oldest) afterwards"
+                let plan = LossPlan("permanently delete the \(history)", effects: [effect])
+                if try confirmation.approve(plan) {
                     after = try await compact(to: oldest, client)
                     message =
                         "deleted the \(history); its size went from "

@@ -3,6 +3,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletResources
 
 /// A key in a response.
 struct KeyView: Encodable, Sendable {
@@ -14,6 +15,16 @@ struct KeyView: Encodable, Sendable {
     let modRevision: Int64
     let version: Int64
     let lease: String?
+    private var time: Int64?
+    private var deletedRevision: Int64?
+    private var deletedTime: Int64?
+
+    init(_ past: PastVersion) {
+        self.init(past.kv ?? KeyValue())
+        time = past.time == 0 ? nil : past.time
+        deletedRevision = past.deletedRevision == 0 ? nil : past.deletedRevision
+        deletedTime = past.deletedTime == 0 ? nil : past.deletedTime
+    }
 
     init(_ pair: KeyValue, isPreview: Bool = true) {
         key = BytesField(pair.key)
@@ -65,10 +76,10 @@ struct KeyBrowser: Sendable {
         from cursor: ByteSlice?,
         limit: Int
     ) async throws -> List {
-        let (start, end) = Self.bounds(of: prefix)
+        let scope = KeyScope(prefix, isPrefix: true)
         var request = RangeRequest(
-            key: max(start, cursor ?? start),
-            rangeEnd: end,
+            key: max(scope.start, cursor ?? .empty),
+            rangeEnd: scope.end,
             limit: Int64(limit + 1),
             keysOnly: true
         )
@@ -90,7 +101,7 @@ struct KeyBrowser: Sendable {
                 if let folder = Self.folder(of: key, after: prefix, delimiter) {
                     list.prefixes.append(BytesField(folder))
                     runs.append([])
-                    (last, request.key) = (folder, Self.bounds(of: folder).end)
+                    (last, request.key) = (folder, KeyScope(folder, isPrefix: true).end)
                     guard request.key > folder else { break scan }
                 } else {
                     if runs[runs.count - 1].count == Limits.valuesPerRead { runs.append([]) }
@@ -124,12 +135,51 @@ struct KeyBrowser: Sendable {
         }
     }
 
-    /// Each version names the revision before which to look for the previous one.
+    func deleted(prefix: ByteSlice, from cursor: ByteSlice?, limit: Int) async throws -> History {
+        var request = KeyScope(prefix, isPrefix: true).request(.deleted(DeletedQuery()))
+        request.key = max(request.key, cursor ?? .empty)
+        let found = try await client.versions(
+            request,
+            limit: limit,
+            pagesMax: Limits.historyReadsMax
+        )
+        return History(
+            items: found.versions.map { KeyView($0) },
+            compacted: found.oldestRevision > 1,
+            nextCursor: found.hasMore ? Cursor.text(of: found.nextKey) : nil
+        )
+    }
+
     func history(of key: ByteSlice, from cursor: ByteSlice?, limit: Int) async throws -> History {
-        guard var revision = cursor.map({ Int64($0.text) }) ?? 0, revision >= 0 else {
+        guard let revision = cursor.map({ Int64($0.text) }) ?? 0, revision >= 0 else {
             throw Cursor.invalid
         }
-        var history = History()
+        let request = HistoryRequest(key: key, query: .versions(VersionsQuery(revision: revision)))
+        do {
+            let found = try await client.versions(
+                request,
+                limit: limit,
+                pagesMax: Limits.historyReadsMax
+            )
+            let reachesCreation = found.versions.last?.kv?.version == 1
+            return History(
+                items: found.versions.map { KeyView($0) },
+                compacted: !found.hasMore && !reachesCreation && found.oldestRevision > 1,
+                nextCursor: found.hasMore
+                    ? Cursor.text(of: ByteSlice("\(found.nextRevision)")) : nil
+            )
+        } catch let error as ClientError where error.isUnimplemented {
+            return try await historyByRanges(of: key, from: revision, limit: limit)
+        }
+    }
+
+    /// The versions since the key's creation, for a keyspace on a node that has not been upgraded.
+    private func historyByRanges(
+        of key: ByteSlice,
+        from revision: Int64,
+        limit: Int
+    ) async throws -> History {
+        var (history, revision) = (History(), revision)
         do {
             while let version = try await read(key, at: revision) {
                 guard history.items.count < limit else {
@@ -172,8 +222,12 @@ struct KeyBrowser: Sendable {
         prefix: ByteSlice,
         waits: Bool
     ) async throws -> Changes {
-        let (start, end) = Self.bounds(of: prefix)
-        let create = WatchCreateRequest(key: start, rangeEnd: end, startRevision: revision + 1)
+        let scope = KeyScope(prefix, isPrefix: true)
+        let create = WatchCreateRequest(
+            key: scope.start,
+            rangeEnd: scope.end,
+            startRevision: revision + 1
+        )
         var changes = Changes(revision: revision)
         do {
             try await client.stream(
@@ -207,13 +261,5 @@ struct KeyBrowser: Sendable {
 
     private func range(_ request: RangeRequest) async throws(ClientError) -> RangeResponse {
         try await client.call(.range, request)
-    }
-
-    /// The range of the keys with a prefix; in etcd's API, an end of one zero byte means no end.
-    private static func bounds(of prefix: ByteSlice) -> (start: ByteSlice, end: ByteSlice) {
-        var end = prefix.array
-        while end.last == 0xff { end.removeLast() }
-        if let last = end.popLast() { end.append(last + 1) }
-        return (prefix.isEmpty ? ByteSlice([0]) : prefix, ByteSlice(end.isEmpty ? [0] : end))
     }
 }

@@ -8,6 +8,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
+internal import MartletResources
 
 /// Reading, changing and watching keys.
 enum KeyRoutes {
@@ -41,15 +42,17 @@ enum KeyRoutes {
                 "revision": await put(request.key, value, if: request.expectation, keys.client)
             ])
         }
-        add(&table, .delete, "key", key + ["if_revision"]) { request, keys in
-            let delete = RequestOp(
-                request: .requestDeleteRange(DeleteRangeRequest(key: try request.key))
+        add(&table, .delete, "key", key + ["if_revision"] + Consent.parameters) { request, keys in
+            try await delete(request, keys.client)
+        }
+        add(&table, .post, "revert", []) { request, keys in
+            try await KeyRevertRoute.respond(to: request, keys.client)
+        }
+        add(&table, .get, "deleted", ["prefix", "encoding", "limit", "cursor"]) { request, keys in
+            let prefix = try request.bytes("prefix")
+            return try .json(
+                await keys.deleted(prefix: prefix, from: request.cursor, limit: request.limit)
             )
-            let response = try await commit(delete, if: request.expectation, keys.client)
-            guard case .responseDeleteRange(let result) = response.responses.first?.response,
-                result.deleted > 0
-            else { throw missing }
-            return .done
         }
         add(&table, .get, "history", key + ["limit", "cursor"]) { request, keys in
             try .json(
@@ -123,17 +126,31 @@ enum KeyRoutes {
         throw changed
     }
 
-    private static func commit(
-        _ operation: RequestOp,
-        if expected: Compare?,
-        _ client: EtcdClient
-    ) async throws -> TxnResponse {
-        let request = TxnRequest(compare: expected.map { [$0] } ?? [], success: [operation])
-        let response: TxnResponse = try await client.call(.txn, request)
-        guard response.succeeded else {
-            throw changed
+    private static func delete(_ request: APIRequest, _ client: EtcdClient) async throws -> Response
+    {
+        let (key, consent) = (try request.key, try Consent(request))
+        var plan = KeyScope(key, isPrefix: false).deletionPlan(in: try request.path(), count: nil)
+        var operation = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
+        if try !consent.approve(&plan) {
+            // Both branches are authorized, and without a comparison the second never runs.
+            let count = RequestOp(request: .requestRange(RangeRequest(key: key, countOnly: true)))
+            operation.request = .requestTxn(TxnRequest(success: [count], failure: [operation]))
         }
-        return response
+        let txn = TxnRequest(
+            compare: try request.expectation.map { [$0] } ?? [],
+            success: [operation]
+        )
+        let response: TxnResponse = try await client.call(.txn, txn)
+        guard response.succeeded else { throw changed }
+        switch response.responses.first?.response {
+        case .responseDeleteRange(let result) where result.deleted > 0: return .done
+        case .responseTxn(let preview):
+            guard case .responseRange(let found) = preview.responses.first?.response,
+                found.count > 0
+            else { throw missing }
+            return try .json(["plan": plan])
+        default: throw missing
+        }
     }
 }
 

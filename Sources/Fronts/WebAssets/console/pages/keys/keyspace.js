@@ -4,7 +4,7 @@ import { count, size } from "../../core/format.js";
 import { latestOnly } from "../../core/polling.js";
 import { currentQuery } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
-import { createButton } from "../../ui/buttons.js";
+import { button, createButton } from "../../ui/buttons.js";
 import { searchFilter, selectFilter } from "../../ui/filters.js";
 import { icon } from "../../ui/icons.js";
 import { badge, link, pageHeader } from "../../ui/layout.js";
@@ -14,7 +14,9 @@ import { column, numberColumn } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { keyText, preview } from "../../ui/value.js";
 import { createKeyDialog } from "./edit-key.js";
+import { deletedAt } from "./history.js";
 import { ancestors, keyHref, prefixHref, SEPARATOR } from "./links.js";
+import { revertDialog } from "./revert.js";
 import { watchView } from "./watch.js";
 
 const LAYOUTS = [["", "Folders"], ["flat", "Flat list"]];
@@ -28,14 +30,17 @@ function currentPrefix() {
 /** @param {import("../../core/router.js").Context} context */
 export function keyspacePage({ params: { name }, signal }) {
   const create = () => createKeyDialog(name, currentQuery().encoding ? "" : currentPrefix().data);
+  const revert = () => revertDialog({ keyspace: name, prefix: currentPrefix() });
   return [
     pageHeader({
       title: name,
       parents: [["Keyspaces", href("/keyspaces")]],
-      actions: createButton("Create key", create),
+      actions: h("div.actions",
+        button("Revert", revert, { icon: "refresh" }), createButton("Create key", create)),
     }),
     tabs(signal, [
       { label: "Keys", render: (signal) => keyList(name, signal) },
+      { label: "Deleted", render: (signal) => deletedList(name, signal) },
       { label: "Watch", render: (signal) => watchPrefix(name, signal) },
     ], ["prefix", "encoding"]),
   ];
@@ -101,6 +106,31 @@ function keyList(keyspace, signal) {
       ? emptyState("No keys start with this prefix", undefined, "search")
       : emptyState("No keys yet", "Create one here, or with any etcd client.", "key"),
   }).element;
+}
+
+function deletedList(keyspace, signal) {
+  const restore = ({ key, deleted_revision: deleted }) =>
+    revertDialog({ keyspace, key, revision: deleted - 1, onReverted: list.refresh });
+  const list = pagedList({
+    signal,
+    label: "Deleted keys",
+    load({ limit, cursor }, signal) {
+      const { data: prefix, encoding } = currentPrefix();
+      const query = { prefix, encoding, limit, cursor };
+      return api.get(path`/keyspaces/${keyspace}/deleted`, query, signal);
+    },
+    key: ({ key }) => `${key.encoding} ${key.data}`,
+    search: false,
+    filters: (onChange) => prefixFilter(onChange, signal),
+    columns: [
+      column("Key", (item) => keyCell(keyspace, item), "key"),
+      column("Last value", (item) => preview(item.value), "clipped wide"),
+      column("Deleted", deletedAt),
+      column("Actions", (item) => button("Restore", () => restore(item))),
+    ],
+    empty: () => emptyState("No deleted keys", "They are listed until a compaction.", "key"),
+  });
+  return list.element;
 }
 
 function keyCell(keyspace, { key, isFolder, lease }) {

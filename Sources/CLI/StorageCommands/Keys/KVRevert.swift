@@ -1,0 +1,166 @@
+import ArgumentParser
+import MartletBytes
+import MartletCLISupport
+import MartletClientCore
+import MartletController
+import MartletResources
+import MartletUserInput
+
+extension KV {
+    struct Revert: AsyncParsableCommand, TakesBytes {
+        static let configuration = CommandConfiguration(
+            abstract: "Return keys to the values that they had at a revision or a time.",
+            discussion: """
+                Deleted keys return, and newer keys are deleted. The revert writes new revisions, so it \
+                can be undone. A key that changes meanwhile is skipped, and the exit code is then 1. \
+                The empty prefix reverts the whole keyspace.
+                """
+        )
+
+        @OptionGroup var keys: KeySelection
+
+        @Option(
+            help: ArgumentHelp(
+                "A revision, an age such as 10m, or a time such as 2027-01-31T09:30:00Z.",
+                valueName: "point"
+            ),
+            transform: Self.target
+        )
+        var to: KeyRevert.Target
+
+        @Option(
+            help: ArgumentHelp(
+                "Undo only the changes up to this revision. (default: the current one)",
+                valueName: "revision"
+            )
+        )
+        var from: Int64?
+
+        @Flag(help: "Also restore keys whose lease has ended. They then never expire.")
+        var dropEndedLeases = false
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        var data: [ByteArgument?] { [keys.key] }
+
+        private static func target(_ text: String) throws -> KeyRevert.Target {
+            if let revision = Int64(text), revision > 0 { return .revision(revision) }
+            if let time = UTCTime.milliseconds(text) { return .time(milliseconds: time) }
+            guard let age = Interval.nanoseconds(in: text) else {
+                throw ValidationError(
+                    "expected a revision from 1, an age such as 10m, or an RFC 3339 time"
+                )
+            }
+            return .age(milliseconds: Int64(age / 1_000_000))
+        }
+
+        func run() async throws {
+            if from == nil { try keys.requireConsent(to: "reverting", confirmation) }
+            do {
+                try await etcd.withClient(.keyspace) { client, target in
+                    try await revert(in: target.keyspace ?? KeyspaceName.ofDefault, client)
+                }
+            } catch let error as RevertError {
+                throw CommandFailure(
+                    error == .denied ? .denied : .failure,
+                    failure: "cannot revert \(keys.scope)",
+                    cause: error.cause,
+                    fix: error.fix
+                )
+            }
+        }
+
+        private func revert(in keyspace: String, _ client: EtcdClient) async throws {
+            let revert = try await Progress.during("comparing revisions") {
+                try await KeyRevert(
+                    keys.scope,
+                    in: keyspace,
+                    to: to,
+                    from: from,
+                    dropsEndedLeases: dropEndedLeases,
+                    reading: client
+                )
+            }
+            if let time = revert.time {
+                Output.note("revision \(revert.toRevision) was current at \(UTCTime.text(time))")
+            }
+            var run = RevertRun(revert)
+            guard try confirmation.approve(revert.plan) else {
+                return show(revert.expected, of: run)
+            }
+            try await write(&run, client)
+            show(run.done, of: run)
+            guard run.missedCount > 0 else { return }
+            throw CommandFailure(
+                failure: "skipped \(Count.of(run.missedCount, "key"))",
+                cause: "they changed, or their lease ended, after revision \(revert.fromRevision)",
+                fix: "check their history; to overwrite them too, repeat the command with "
+                    + "--to \(revert.toRevision) and without --from"
+            )
+        }
+
+        private func write(_ run: inout RevertRun, _ client: EtcdClient) async throws {
+            let (revert, total) = (run.revert, run.revert.expected.writeCount)
+            let accepted = revert.plan.risks.map { "--accept \($0.name)" }
+            if total > 1 {
+                keys.suggestRevert(
+                    "if this is interrupted, continue with",
+                    to: revert.toRevision,
+                    from: revert.fromRevision,
+                    options: accepted + (dropEndedLeases ? ["--drop-ended-leases"] : [])
+                )
+            }
+            do {
+                try await Progress.during("reverting") {
+                    try await run.run(in: client) {
+                        Progress.update("reverted \($0) of \(total) keys")
+                    }
+                }
+            } catch {
+                Output.warn(
+                    "stopped after \(run.done.writeCount) of \(Count.of(total, "key")); a compaction "
+                        + "beyond revision \(revert.toRevision) would lose the others"
+                )
+                throw error
+            }
+            if let undo = run.undoRevisions {
+                keys.suggestRevert("to undo this", to: undo.to, from: undo.from, options: accepted)
+            }
+        }
+
+        private func show(_ tally: RevertTally, of run: RevertRun) {
+            let counts = RevertAction.allCases.map {
+                OutputValue.Field(name: $0.rawValue, value: .integer(tally[$0]))
+            }
+            let examples = tally.examples.map { key, action in
+                (["action": .text(action.rawValue)] as OutputValue).appending([
+                    RecordText.field("key", key)
+                ])
+            }
+            let undo: OutputValue? = run.undoRevisions.map {
+                ["to_revision": .number($0.to), "from_revision": .number($0.from)]
+            }
+            let value: OutputValue = [
+                "to_revision": .number(run.revert.toRevision),
+                "from_revision": .number(run.revert.fromRevision),
+                "time": .integer(run.revert.time), "undo": undo ?? .null,
+                "counts": .fields(counts), "examples": .list(examples),
+            ]
+            value.show(as: output.format) {
+                let rows = tally.examples.map {
+                    [$1.rawValue, TerminalText.escape(bytes: $0.array)]
+                }
+                if !rows.isEmpty { Table.show([["ACTION", "KEY"]] + rows) }
+                if tally.count > rows.count {
+                    Output.message("and \(tally.count - rows.count) more")
+                }
+                Output.message(
+                    "\(confirmation.dryRun ? "would revert" : "reverted") "
+                        + "\(Count.of(tally.writeCount, "key")) to revision \(run.revert.toRevision)"
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+internal import MartletAccess
+internal import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
+
+extension Keyspace {
+    /// Serves one page of history with bounded work; `now` is in milliseconds since 1970.
+    public func read(
+        _ request: HistoryRequest,
+        by login: Login,
+        now: Int64
+    ) throws(KeyspaceError) -> HistoryResponse {
+        let range = RangeRequest(key: request.key, rangeEnd: request.rangeEnd)
+        try Self.check(range)
+        try authorize(range, by: login)
+        var page = HistoryPage(request, of: self, now: now)
+        switch request.query {
+        case .versions(let query):
+            // A range that ends before its key does not contain it.
+            try authorize(RangeRequest(key: request.key), by: login)
+            page.listVersions(query)
+        case .deleted: page.listDeleted()
+        case .differences(let query): try page.listDifferences(query, try permit(for: login))
+        case .time(let query): page.findRevision(query)
+        case nil: break
+        }
+        return page.response
+    }
+}
+
+/// Builds a response from readable revisions only, so that it does not depend on a replica's sweep.
+private struct HistoryPage {
+    private(set) var response: HistoryResponse
+    private let request: HistoryRequest
+    private let keyspace: Keyspace
+    private let oldest: Revision
+    private let now: Int64
+    private var stepCount = 0
+
+    /// The bytes that were returned or compared.
+    private var byteCount = 0
+
+    init(_ request: HistoryRequest, of keyspace: Keyspace, now: Int64) {
+        self.request = request
+        self.keyspace = keyspace
+        self.now = now
+        oldest = max(keyspace.compactRevision, .initial)
+        response = HistoryResponse(
+            revision: keyspace.revision.number,
+            oldestRevision: oldest.number,
+            isMirror: keyspace.isMirror
+        )
+    }
+
+    private var isFull: Bool {
+        let count = response.versions.count + response.differences.count
+        return request.limit > 0 && count >= request.limit || stepCount >= Limits.historyStepsMax
+            || byteCount >= Limits.historyPageBytes
+    }
+
+    mutating func findRevision(_ query: TimeQuery) {
+        let given = max(0, query.milliseconds)
+        let time = query.isAge ? now - min(given, now) : given
+        guard time <= now else { return }
+        response.dated = keyspace.timeline.revision(at: time, now: now, current: keyspace.revision)
+    }
+
+    mutating func listVersions(_ query: VersionsQuery) {
+        var revision = query.revision > 0 ? Revision(query.revision) : keyspace.revision
+        while revision >= oldest,
+            let version = keyspace.history.version(of: request.key, at: revision)
+        {
+            if !version.isTombstone {
+                guard !isFull else { return response.nextRevision = revision.number }
+                add(version, followedBy: keyspace.history.successor(of: version))
+            }
+            revision = Revision(version.position.revision.number - 1)
+        }
+    }
+
+    mutating func listDeleted() {
+        visitKeys { page, newest in
+            let before = newest.position.revision.number - 1
+            guard newest.isTombstone, before >= page.oldest.number,
+                let last = page.liveVersion(newest, at: before)
+            else { return }
+            page.add(last, followedBy: newest)
+        }
+    }
+
+    mutating func listDifferences(_ query: DifferencesQuery, _ permit: Permit) throws(KeyspaceError)
+    {
+        guard min(query.earlier, query.later) >= oldest.number else { throw .compacted }
+        guard max(query.earlier, query.later) <= response.revision else { throw .futureRevision }
+        visitKeys { page, newest in
+            guard newest.position.revision.number > query.earlier else { return }
+            page.compare(newest, query)
+        }
+        response.isWriteDenied = response.differences.contains {
+            (try? permit.checkWrite($0.key)) == nil
+        }
+    }
+
+    private mutating func compare(_ newest: KeyVersion, _ query: DifferencesQuery) {
+        let earlier = liveVersion(newest, at: query.earlier)
+        let later = liveVersion(newest, at: query.later)
+        let current = newest.isTombstone ? nil : newest
+        stepCount += Limits.historyStepsPerItem
+        byteCount += newest.key.count + (earlier?.value.count ?? 0)
+        guard earlier?.value != later?.value || earlier?.lease != later?.lease else { return }
+        let lease = earlier?.lease ?? LeaseID.none
+        response.differences.append(
+            KeyDifference(
+                key: newest.key,
+                existed: earlier != nil,
+                value: request.keysOnly ? .empty : earlier?.value ?? .empty,
+                lease: lease.number,
+                hasLeaseEnded: lease != .none && !keyspace.leaseTable.contains(lease),
+                currentRevision: current?.position.revision.number ?? 0,
+                currentLease: current?.lease.number ?? 0,
+                hasSameValue: earlier?.value == current?.value,
+                hasChangedSince: newest.position.revision.number > query.later
+            )
+        )
+    }
+
+    /// Visits each key's newest version until the page is full.
+    private mutating func visitKeys(_ body: (inout HistoryPage, KeyVersion) -> Void) {
+        let keys = keyspace.history.newest
+        keys.visit(KeyRange(key: request.key, rangeEnd: request.rangeEnd)) { newest in
+            guard !isFull else {
+                response.nextKey = newest.key
+                return false
+            }
+            stepCount += 1
+            body(&self, newest)
+            return true
+        }
+    }
+
+    private func liveVersion(_ newest: KeyVersion, at revision: Int64) -> KeyVersion? {
+        keyspace.history.version(newest, at: Revision(revision)).flatMap { $0.isLive ? $0 : nil }
+    }
+
+    private mutating func add(_ version: KeyVersion, followedBy next: KeyVersion?) {
+        let pair = request.keysOnly ? version.keyValueWithoutValue : version.keyValue
+        var item = PastVersion(kv: pair, time: time(of: version))
+        if let next, next.isTombstone {
+            item.deletedRevision = next.position.revision.number
+            item.deletedTime = time(of: next)
+        }
+        response.versions.append(item)
+        stepCount += Limits.historyStepsPerItem
+        byteCount += pair.key.count + pair.value.count
+    }
+
+    private func time(of version: KeyVersion) -> Int64 {
+        keyspace.timeline.time(of: version.position.revision, now: now) ?? 0
+    }
+}
