@@ -23,6 +23,7 @@ struct Generator {
         "kv.proto", "auth.proto", "rpc.proto", "v3lock.proto", "v3election.proto", "health.proto",
         "reflection.proto", "reflection_v1alpha.proto", "keyspaces.proto", "users.proto",
         "access.proto", "nodes.proto", "tenants.proto", "diagnostics.proto", "imports.proto",
+        "history.proto",
     ]
     static let modelFolder = "Sources/Base/KeyspaceModel/Generated"
     static let codecFolder = "Sources/Wire/EtcdWire/Generated"

@@ -34,6 +34,7 @@ struct MachineFactory {
         catalog.add([.importHighRecords, .changeHighShare, .restoreKeyspace], since: .fencing)
         catalog.add([.replaceKeyspace], since: .recovery)
         catalog.add([.mirrorImport], since: .isolation)
+        catalog.add([.recordClock], since: .integrity)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -61,6 +61,7 @@ public final class ShardRuntime {
         host = ShardFrontHost(shard, of: node, turns: turns)
         metrics = ShardMetrics(of: .defaultKeyspace, peers: shard.peers)
         quotas = QuotaEnforcer(shard: shard, ledger: node.quotas, clock: environment.clock)
+        shard.keyspaces.wallClock = environment.wallClock
         let context = FrontContext(
             shard: shard,
             cluster: node.settings.cluster,

@@ -22,6 +22,9 @@ enum Limits {
     /// The keys whose values are read at once, which bounds a list's memory whatever their sizes.
     static let valuesPerRead = 16
 
+    /// The reads for one page of versions or deleted keys, which bounds its time and memory.
+    static let historyReadsMax = 16
+
     /// How often a put is tried while other clients create and delete its key.
     static let putAttempts = 5
 

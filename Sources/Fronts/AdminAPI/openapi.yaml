@@ -771,15 +771,16 @@ paths:
       operationId: deleteKey
       summary: Deletes a key.
       tags: [keys]
-      parameters: [{$ref: "#/components/parameters/ifRevision"}]
+      parameters: [{$ref: "#/components/parameters/ifRevision"}, {$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/history:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
       operationId: getKeyHistory
-      summary: Lists a key's versions, newest first, back to its creation or the last compaction.
+      summary: Lists a key's versions, newest first, back to the last compaction, even if it was deleted.
       tags: [keys]
       parameters:
         - {$ref: "#/components/parameters/key"}
@@ -787,16 +788,65 @@ paths:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
       responses:
+        "200": {description: "A page of versions, with truncated values.", content: {application/json: {schema: {$ref: "#/components/schemas/PastVersions"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /keyspaces/{name}/deleted:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: listDeletedKeys
+      summary: Lists the deleted keys that are still in the history, each with its last version.
+      tags: [keys]
+      parameters:
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200": {description: "A page, which may be empty before the last one.", content: {application/json: {schema: {$ref: "#/components/schemas/PastVersions"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /keyspaces/{name}/revert:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: revertKeys
+      summary: Returns a key or a prefix to a revision or a time; keys that changed meanwhile are skipped, with status 409.
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              description: Give `key` or `prefix`, and one target. To carry out a dry run or continue after a failure, send its `to_revision` and `from_revision`.
+              properties:
+                key: {$ref: "#/components/schemas/BytesInput"}
+                prefix: {$ref: "#/components/schemas/BytesInput"}
+                to_revision: {type: integer, minimum: 1}
+                to_time: {type: integer, minimum: 1, description: Milliseconds since 1970.}
+                to_age_ms: {type: integer, minimum: 1}
+                from_revision: {type: integer, minimum: 1, description: The last revision to undo; the current one by default.}
+                drop_ended_leases: {type: boolean, description: Keys whose lease has ended return without one.}
+                dry_run: {type: boolean}
+                accept: {type: array, items: {type: string}}
+      responses:
         "200":
-          description: A page of versions, with truncated values.
+          description: What was done, or what a dry run would do.
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/Page"
-                required: [compacted]
+                type: object
+                required: [plan, to_revision, from_revision, counts, examples]
                 properties:
-                  compacted: {type: boolean, description: Older versions were removed by compaction.}
-                  items: {type: array, items: {$ref: "#/components/schemas/KeyValue"}}
+                  plan: {$ref: "#/components/schemas/LossPlan"}
+                  to_revision: {type: integer}
+                  from_revision: {type: integer}
+                  time: {type: integer, description: The time that the target was rounded down to.}
+                  undo: {type: object, description: The revisions that undo this request's writes., properties: {to_revision: {type: integer}, from_revision: {type: integer}}}
+                  counts: {type: object, description: The number of keys for each action., additionalProperties: {type: integer}}
+                  examples:
+                    type: array
+                    description: The first 20 keys of each action.
+                    items: {type: object, required: [key, action], properties: {key: {$ref: "#/components/schemas/Bytes"}, action: {type: string, enum: [recreate, overwrite, delete, conflict, lease_ended]}}}
         default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/changes:
     parameters: [{$ref: "#/components/parameters/name"}]
@@ -2379,6 +2429,19 @@ components:
         replicas: {type: integer}
         regions: {type: array, items: {type: string}}
         leader_region: {type: string}
+    PastVersions:
+      $ref: "#/components/schemas/Page"
+      required: [compacted]
+      properties:
+        compacted: {type: boolean, description: Older versions were removed by compaction.}
+        items:
+          type: array
+          items:
+            $ref: "#/components/schemas/KeyValue"
+            properties:
+              time: {type: integer, description: "When it was written, in milliseconds since 1970; absent if unknown."}
+              deleted_revision: {type: integer, description: The revision that deleted this version.}
+              deleted_time: {type: integer}
     KeyValue:
       type: object
       required: [key, value, create_revision, mod_revision, version]

@@ -15,7 +15,8 @@ SERVICES = [
     "etcdserverpb.Auth", "etcdserverpb.Cluster", "etcdserverpb.KV", "etcdserverpb.Lease",
     "etcdserverpb.Maintenance", "etcdserverpb.Watch", "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
-    "grpc.reflection.v1alpha.ServerReflection", "martlet.v1.Diagnostics", "martlet.v1.Imports",
+    "grpc.reflection.v1alpha.ServerReflection", "martlet.v1.Diagnostics", "martlet.v1.History",
+    "martlet.v1.Imports",
     "martlet.v1.Keyspaces", "martlet.v1.Nodes", "martlet.v1.Tenants", "martlet.v1.Users",
     "v3electionpb.Election", "v3lockpb.Lock",
 ]

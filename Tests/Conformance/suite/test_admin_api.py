@@ -138,6 +138,7 @@ def test_every_route_needs_a_login_and_rights(tenants):
         "PUT /services/{name}/instances/{id}": {"address": "127.0.0.1", "port": 1},
         "PATCH /services/{name}/instances/{id}": {"draining": True},
         "PUT /services/{name}/policy": {},
+        "POST /keyspaces/{name}/revert": {"key": {"data": "guarded"}, "to_revision": 1},
     }
     names = {"keyspaces": "default", "tenants": "acme", "users": "admin"}
     # A list shows what the caller may see.

@@ -44,7 +44,7 @@ import Testing
             identities.subtracting([.otherTenant])
         case .listKeyspaces: identities
         case .txn, .leaseTimeToLive, .status, .alarm: readers.union(writers)
-        case .range, .rangeStream, .watch, .leaseLeases, .leader, .observe: readers
+        case .range, .rangeStream, .readHistory, .watch, .leaseLeases, .leader, .observe: readers
         case .put, .deleteRange, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .unlock: writers
         case .lock, .campaign, .proclaim, .resign: editors
         case .compact, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .authEnable,

@@ -18,6 +18,7 @@ struct KeyspaceChunks: Sendable {
     private var access: ArraySlice<AccessRecord>
     private var leases: ArraySlice<LeaseRecord>
     private var isMirrorFlagDue: Bool
+    private var isTimelineDue: Bool
     private var revisionMirror: RevisionMirror?
     private var stage = Stage.header
 
@@ -39,6 +40,7 @@ struct KeyspaceChunks: Sendable {
         importState = forThisCluster ? keyspace.importState : nil
         formerImportID = forThisCluster ? keyspace.formerImportID : nil
         isMirrorFlagDue = forThisCluster && keyspace.isMirror
+        isTimelineDue = forThisCluster && keyspace.timeline.clock != nil
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
         leases = keyspace.leaseRecords[...]
@@ -55,6 +57,10 @@ struct KeyspaceChunks: Sendable {
         case .alarms where isMirrorFlagDue:
             isMirrorFlagDue = false
             chunk.byte(SnapshotChunkKind.keyspaceMirror.rawValue)
+        case .alarms where isTimelineDue:
+            isTimelineDue = false
+            chunk.byte(SnapshotChunkKind.keyspaceTimeline.rawValue)
+            TimelineCodec.encode(keyspace.timeline, into: &chunk)
         case .alarms:
             if let mirror = revisionMirror.take() {
                 chunk.byte(SnapshotChunkKind.keyspaceMirror.rawValue)
@@ -155,6 +161,9 @@ enum SnapshotChunkKind: UInt8 {
     /// An empty one marks a mirror's read-only target; any other holds a `RevisionMirror`.
     case keyspaceMirror = 0x21
 
+    /// A `RevisionTimeline`; only after a leader has recorded its clock.
+    case keyspaceTimeline = 0x22
+
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
     case encoded = 0x40
 
@@ -217,6 +226,9 @@ struct KeyspaceAssembler {
             try change { (keyspace) throws(KeyspaceError) in keyspace.restore(mirror) }
         case .keyspaceMirror:
             try change { (keyspace) throws(KeyspaceError) in keyspace.restoreAsMirror() }
+        case .keyspaceTimeline:
+            let timeline = try TimelineCodec.timeline(from: &reader)
+            try change { (keyspace) throws(KeyspaceError) in try keyspace.restore(timeline) }
         case .keyspaceLeases:
             let leases = try KeyspaceCodec.leases(from: &reader)
             try change { (keyspace) throws(KeyspaceError) in try keyspace.restore(leases) }

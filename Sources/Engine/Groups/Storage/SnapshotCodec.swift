@@ -148,7 +148,7 @@ private struct SourceAssembler {
         case .fragment: fragments.slice(rest)
         case .controlImage: image = try MetadataImage(decoding: rest)
         case .keyspaceHeader, .keyspaceRecords, .keyspaceLeases, .keyspaceAlarms,
-            .keyspaceAccess, .keyspaceImport, .keyspaceMirror:
+            .keyspaceAccess, .keyspaceImport, .keyspaceMirror, .keyspaceTimeline:
             try keyspace.receive(kind, &reader)
         case .partition:
             var assembler = partition.take() ?? PartitionAssembler()

@@ -48,7 +48,8 @@ extension EtcdMethod {
         case .authenticate, .healthCheck, .healthWatch, .memberList: .open
         case .serverReflectionInfo, .serverReflectionInfoAlpha: .authenticated
         case .txn, .leaseTimeToLive, .status, .alarm: .keyspace(.describe)
-        case .range, .rangeStream, .watch, .leaseLeases, .leader, .observe: .keyspace(.read)
+        case .range, .rangeStream, .readHistory, .watch, .leaseLeases, .leader, .observe:
+            .keyspace(.read)
         case .put, .deleteRange, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .unlock:
             .keyspace(.write)
         case .lock, .campaign, .proclaim, .resign: .keyspace([.read, .write])
@@ -95,7 +96,8 @@ extension EtcdMethod {
     /// Whether the responses can carry keys and values, and so count against the read quota.
     var returnsData: Bool {
         switch self {
-        case .range, .rangeStream, .put, .deleteRange, .txn, .watch, .snapshot, .leaseLeases,
+        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .watch, .snapshot,
+            .leaseLeases,
             .leaseTimeToLive, .leader, .observe:
             true
         default: false
@@ -107,7 +109,7 @@ extension EtcdMethod {
         switch self {
         case .put, .deleteRange, .txn, .lock, .campaign, .proclaim, .importKeyspace:
             .write(byteCount: requestBytes)
-        case .range, .rangeStream, .snapshot, .leaseLeases, .leader, .observe: .read
+        case .range, .rangeStream, .readHistory, .snapshot, .leaseLeases, .leader, .observe: .read
         default: .none
         }
     }

@@ -27,7 +27,8 @@ extension EtcdMethod {
         case .watch: .none
         // A keyspace that has users rejects every import; the handler checks the login first.
         case .importKeyspace: .none
-        case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
+        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .leaseGrant,
+            .leaseRevoke,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
             .listNodes, .describeUpgrade, .lock, .unlock, .campaign, .proclaim, .leader, .observe,
             .resign:

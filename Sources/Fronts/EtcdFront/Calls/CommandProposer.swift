@@ -47,11 +47,13 @@ struct CommandProposer {
     /// Returns the message behind a command header, or fails the call and returns nil.
     func prepare(_ call: Call, _ kind: CommandKind, _ message: UnsafeRawBufferPointer) -> ByteSlice?
     {
+        let limit = context.settings.limits.requestBytes
         // A mirror adds its checkpoint to the largest value, so only the limit of a message applies to it.
         guard
-            message.count <= context.settings.limits.requestBytes
+            message.count <= limit
                 || (kind == .txn || kind == .mirrorTxn)
                     && calls.machine(call)?.keyspace.isMirror == true
+                || kind == .txn && Self.isGuardedPut(message, within: limit)
         else {
             calls.fail(call, KeyspaceError.requestTooLarge)
             return nil
@@ -60,6 +62,19 @@ struct CommandProposer {
         guard payload.isEmpty else { return payload }
         calls.fail(call, ErrorMapping.keyspaceGone)
         return nil
+    }
+
+    /// Whether a transaction is one admissible put, conditional only on its key's mod revision.
+    ///
+    /// The condition does not count towards the limit, so that any stored value can be reverted safely.
+    private static func isGuardedPut(_ message: UnsafeRawBufferPointer, within limit: Int) -> Bool {
+        guard let request = try? TxnRequest(decoding: ByteSlice(copying: message)),
+            request.compare.count == 1, request.success.count == 1, request.failure.isEmpty,
+            case .requestPut(let put) = request.success[0].request,
+            case .modRevision = request.compare[0].targetUnion
+        else { return false }
+        return request.compare[0].key == put.key && request.compare[0].rangeEnd.isEmpty
+            && put.encodedLength <= limit && request.encodedLength == message.count
     }
 
     /// Proposes the payload that was prepared last for the call's keyspace.

@@ -9,7 +9,8 @@ extension EtcdMethod {
     /// Whether executing the call twice has the same effect as executing it once.
     var isSafeToRepeat: Bool {
         switch self {
-        case .range, .rangeStream, .watch, .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .status,
+        case .range, .rangeStream, .readHistory, .watch, .leaseKeepAlive, .leaseTimeToLive,
+            .leaseLeases, .status,
             .hash, .hashKV, .snapshot, .authenticate, .authStatus, .userGet, .userList, .roleGet,
             .roleList, .leader, .observe, .listNodes:
             true

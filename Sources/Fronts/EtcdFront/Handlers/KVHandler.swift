@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
@@ -6,12 +7,13 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 
-/// The KV service: ranges, puts, deletions, transactions and compaction.
+/// The KV service: ranges, puts, deletions, transactions and compaction; also reads of history.
 final class KVHandler: CallHandler {
     /// A request that is served once its linearizable read completes.
     private enum PendingRead {
         case range(RangeRequest)
         case txn(TxnRequest)
+        case history(HistoryRequest)
     }
 
     private let calls: ActiveCalls
@@ -52,6 +54,7 @@ final class KVHandler: CallHandler {
             }
         case .txn: txn(call, message)
         case .range, .rangeStream: range(call, ByteSlice(copying: message))
+        case .readHistory: history(call, ByteSlice(copying: message))
         default: preconditionFailure("\(call.method) is not a KV method")
         }
     }
@@ -74,6 +77,7 @@ final class KVHandler: CallHandler {
             switch pendingReads.remove(call.id) {
             case .range(let request): read(call, request)
             case .txn(let request): read(call, request)
+            case .history(let request): read(call, request)
             case nil: return
             }
         default: calls.fail(call, ifFailed: result)
@@ -129,6 +133,25 @@ final class KVHandler: CallHandler {
         try keyspace.authorize(request, by: call.login)
         let header = calls.header(call, revision: keyspace.revision.number)
         responses.stream(call, StreamedResponse(try RangeStream(request, of: keyspace, header)))
+    }
+
+    private func history(_ call: Call, _ message: ByteSlice) {
+        guard let request: HistoryRequest = calls.decode(call, message) else { return }
+        pendingReads.insert(.history(request), for: call.id)
+        calls.requestRead(call, of: call.group)
+    }
+
+    private func read(_ call: Call, _ request: HistoryRequest) {
+        guard let machine = calls.requireMachine(call) else { return }
+        do throws(KeyspaceError) {
+            if machine.isImporting { throw .importing(.inProgress) }
+            let now = calls.context.wallClock.milliseconds
+            var response = try machine.keyspace.read(request, by: call.login, now: now)
+            if (try? calls.require(.write, call)) == nil { response.isWriteDenied = true }
+            responses.reply(call, response)
+        } catch {
+            calls.fail(call, error)
+        }
     }
 
     /// A read-only transaction needs no log entry, and no leader if its ranges are serializable.

@@ -90,6 +90,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case setQuotas
     case collectReports
     case importKeyspace
+    case readHistory
 
     /// The services whose methods these are.
     public static let services = [
@@ -110,6 +111,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         "martlet.v1.Tenants",
         "martlet.v1.Diagnostics",
         "martlet.v1.Imports",
+        "martlet.v1.History",
     ]
 
     /// The `:path` of its requests.
@@ -204,6 +206,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .setQuotas: "/martlet.v1.Tenants/SetQuotas"
         case .collectReports: "/martlet.v1.Diagnostics/CollectReports"
         case .importKeyspace: "/martlet.v1.Imports/ImportKeyspace"
+        case .readHistory: "/martlet.v1.History/ReadHistory"
         }
     }
 

@@ -963,5 +963,55 @@ extension ProtoFile {
                 KeyspaceRequest\u{1a}\".martlet.v1.ImportKeyspaceResponseb\u{6}proto3
                 """
         ),
+        ProtoFile(
+            name: "history.proto",
+            package: "martlet.v1",
+            imports: ["kv.proto"],
+            symbols: """
+                History History.ReadHistory HistoryRequest VersionsQuery DeletedQuery \
+                DifferencesQuery TimeQuery HistoryResponse PastVersion KeyDifference \
+                DatedRevision
+                """,
+            content: """
+                \n\u{d}history.proto\u{12}\nmartlet.v1\u{1a}\u{8}kv.proto\"\u{93}\u{2}\n\
+                \u{e}HistoryRequest\u{12}\u{b}\n\u{3}key\u{18}\u{1}\u{20}\u{1}(\u{c}\u{12}\
+                \u{11}\n\u{9}range_end\u{18}\u{2}\u{20}\u{1}(\u{c}\u{12}\u{d}\n\u{5}limit\
+                \u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}keys_only\u{18}\u{4}\u{20}\
+                \u{1}(\u{8}\u{12}-\n\u{8}versions\u{18}\u{5}\u{20}\u{1}(\u{b}2\u{19}.martlet\
+                .v1.VersionsQueryH\u{0}\u{12}+\n\u{7}deleted\u{18}\u{6}\u{20}\u{1}(\u{b}2\
+                \u{18}.martlet.v1.DeletedQueryH\u{0}\u{12}3\n\u{b}differences\u{18}\u{7}\
+                \u{20}\u{1}(\u{b}2\u{1c}.martlet.v1.DifferencesQueryH\u{0}\u{12}%\n\u{4}time\
+                \u{18}\u{8}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.TimeQueryH\u{0}B\u{7}\n\u{5}q\
+                uery\"!\n\u{d}VersionsQuery\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}\
+                (\u{3}\"\u{e}\n\u{c}DeletedQuery\"2\n\u{10}DifferencesQuery\u{12}\u{f}\n\
+                \u{7}earlier\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}later\u{18}\u{2}\
+                \u{20}\u{1}(\u{3}\"1\n\u{9}TimeQuery\u{12}\u{14}\n\u{c}milliseconds\u{18}\
+                \u{1}\u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}is_age\u{18}\u{2}\u{20}\u{1}(\u{8}\"\
+                \u{96}\u{2}\n\u{f}HistoryResponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\
+                \u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}oldest_revision\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12})\n\u{8}versions\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Pa\
+                stVersion\u{12}.\n\u{b}differences\u{18}\u{4}\u{20}\u{3}(\u{b}2\u{19}.martle\
+                t.v1.KeyDifference\u{12}\u{10}\n\u{8}next_key\u{18}\u{5}\u{20}\u{1}(\u{c}\
+                \u{12}\u{15}\n\u{d}next_revision\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}(\n\u{5}da\
+                ted\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{19}.martlet.v1.DatedRevision\u{12}\u{11}\
+                \n\u{9}is_mirror\u{18}\u{8}\u{20}\u{1}(\u{8}\u{12}\u{17}\n\u{f}is_write_deni\
+                ed\u{18}\u{9}\u{20}\u{1}(\u{8}\"i\n\u{b}PastVersion\u{12}\u{1c}\n\u{2}kv\
+                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{10}.mvccpb.KeyValue\u{12}\u{c}\n\u{4}time\
+                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}deleted_revision\u{18}\u{3}\
+                \u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}deleted_time\u{18}\u{4}\u{20}\u{1}(\u{3}\
+                \"\u{c8}\u{1}\n\u{d}KeyDifference\u{12}\u{b}\n\u{3}key\u{18}\u{1}\u{20}\u{1}\
+                (\u{c}\u{12}\u{f}\n\u{7}existed\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{d}\n\
+                \u{5}value\u{18}\u{3}\u{20}\u{1}(\u{c}\u{12}\u{d}\n\u{5}lease\u{18}\u{4}\
+                \u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}has_lease_ended\u{18}\u{5}\u{20}\u{1}(\
+                \u{8}\u{12}\u{18}\n\u{10}current_revision\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}\
+                \u{15}\n\u{d}current_lease\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\u{16}\n\u{e}has\
+                _same_value\u{18}\u{8}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}has_changed_since\
+                \u{18}\u{9}\u{20}\u{1}(\u{8}\"H\n\u{d}DatedRevision\u{12}\u{10}\n\u{8}revisi\
+                on\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{c}\n\u{4}time\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{17}\n\u{f}undated_through\u{18}\u{3}\u{20}\u{1}(\u{3}2Q\n\u{7}\
+                History\u{12}F\n\u{b}ReadHistory\u{12}\u{1a}.martlet.v1.HistoryRequest\u{1a}\
+                \u{1b}.martlet.v1.HistoryResponseb\u{6}proto3
+                """
+        ),
     ]
 }

@@ -1,0 +1,95 @@
+internal import MartletBytes
+public import MartletClientCore
+internal import MartletEtcdWire
+public import MartletKeyspaceModel
+
+/// What a revert needs of a keyspace, with its caller's permissions.
+public protocol HistoryStore {
+    func read(_ request: HistoryRequest) async throws -> HistoryResponse
+    func commit(_ request: TxnRequest) async throws -> CommitOutcome
+}
+
+extension HistoryStore {
+    /// Reads the pages of a query for versions or deleted keys, and returns them as one.
+    ///
+    /// It stops at `limit` items, or once it has read `pagesMax` pages.
+    public func versions(
+        _ request: HistoryRequest,
+        limit: Int,
+        pagesMax: Int = .max
+    ) async throws -> HistoryResponse {
+        var (request, page, versions) = (request, HistoryResponse(), [PastVersion]())
+        for _ in 0..<pagesMax {
+            request.limit = Int64(limit - versions.count)
+            page = try await read(request)
+            versions += page.versions
+            guard page.hasMore, versions.count < limit else { break }
+            if page.nextKey.isEmpty {
+                request.query = .versions(VersionsQuery(revision: page.nextRevision))
+            } else {
+                request.key = page.nextKey
+            }
+        }
+        page.versions = versions
+        return page
+    }
+}
+
+extension HistoryResponse {
+    public var hasMore: Bool { nextRevision != 0 || !nextKey.isEmpty }
+}
+
+/// The outcomes of a transaction after which a revert can continue.
+public enum CommitOutcome: Sendable {
+    case committed(revision: Int64)
+
+    /// A comparison failed, or a lease has ended.
+    case outdated
+
+    /// The transaction has more operations or bytes than the node admits.
+    case tooLarge
+}
+
+extension EtcdClient: HistoryStore {
+    /// How often, and after how long, a request is repeated that a quota has rejected.
+    private static let throttledAttemptsMax = 40
+    private static let retryDelay = Duration.milliseconds(250)
+
+    private static let sizeErrors = ["is too large", "too many operations", "larger than max"]
+
+    public func read(_ request: HistoryRequest) async throws -> HistoryResponse {
+        let response: HistoryResponse = try await callWithinQuota(.readHistory, request)
+        guard response.dated?.undatedThrough == response.revision else { return response }
+        // A leader dates the first writes of its term one tick later.
+        try await Task.sleep(for: Self.retryDelay)
+        return try await callWithinQuota(.readHistory, request)
+    }
+
+    public func commit(_ request: TxnRequest) async throws -> CommitOutcome {
+        do {
+            let response: TxnResponse = try await callWithinQuota(.txn, request)
+            return response.succeeded
+                ? .committed(revision: response.header?.revision ?? 0) : .outdated
+        } catch {
+            guard case .refused(_, let message) = error as? ClientError else { throw error }
+            if message.hasSuffix("requested lease not found") { return .outdated }
+            guard Self.sizeErrors.contains(where: { message.contains($0) }) else { throw error }
+            return .tooLarge
+        }
+    }
+
+    private func callWithinQuota<Response: WireMessage>(
+        _ method: EtcdMethod,
+        _ request: some WireMessage
+    ) async throws -> Response {
+        for _ in 1..<Self.throttledAttemptsMax {
+            do {
+                return try await call(method, request)
+            } catch {
+                guard case .refused(_, "etcdserver: too many requests") = error else { throw error }
+                try await Task.sleep(for: Self.retryDelay)
+            }
+        }
+        return try await call(method, request)
+    }
+}

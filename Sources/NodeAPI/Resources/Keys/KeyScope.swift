@@ -1,0 +1,56 @@
+public import MartletBytes
+internal import MartletController
+public import MartletKeyspaceModel
+internal import MartletUserInput
+
+/// One key, or the keys with a prefix.
+public struct KeyScope: Sendable, CustomStringConvertible {
+    public let key: ByteSlice
+    public let isPrefix: Bool
+
+    public init(_ key: ByteSlice, isPrefix: Bool) {
+        self.key = key
+        self.isPrefix = isPrefix
+    }
+
+    public var isEverything: Bool { isPrefix && key.isEmpty }
+
+    /// etcd rejects an empty key, and reads the range from NUL to NUL as all keys.
+    public var start: ByteSlice { isEverything ? ByteSlice([0]) : key }
+
+    /// The exclusive end, or empty for a single key.
+    public var end: ByteSlice {
+        guard isPrefix else { return .empty }
+        let bytes = key.array
+        guard let last = bytes.lastIndex(where: { $0 < 0xff }) else { return ByteSlice([0]) }
+        return ByteSlice(Array(bytes[..<last]) + [bytes[last] + 1])
+    }
+
+    public var description: String {
+        isEverything ? "all keys" : "\(isPrefix ? "the keys with prefix" : "key") '\(key.text)'"
+    }
+
+    /// The request for the first page of a query.
+    public func request(_ query: HistoryRequest.Query?, keysOnly: Bool = false) -> HistoryRequest {
+        HistoryRequest(key: start, rangeEnd: end, keysOnly: keysOnly, query: query)
+    }
+
+    /// The plan to delete these keys; `count` is nil if they were not counted.
+    public func deletionPlan(in keyspace: String, count: Int64?) -> LossPlan {
+        let subject = count.map { Count.of(Int($0), "key") } ?? description
+        var plan = LossPlan(
+            "delete \(self) from keyspace \(keyspace)",
+            effects: ["this deletes \(subject) from keyspace \(keyspace)"]
+        )
+        if KeyspaceName.isSystem(keyspace) {
+            plan.add(
+                .loss,
+                "service-state",
+                "a service keeps its state in \(keyspace): the deletion cannot be reverted, and the "
+                    + "service may reuse identifiers such as schema IDs",
+                fix: "delete it with the service's own commands"
+            )
+        }
+        return plan
+    }
+}
