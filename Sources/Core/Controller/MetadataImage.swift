@@ -165,6 +165,12 @@ public struct MetadataImage: Sendable, Equatable {
         lastBroker = BrokerID(lastBroker.number + brokers)
     }
 
+    /// Skips tenant IDs too, except before the first tenant, whose ID changes how names are read.
+    public mutating func skip(tenants: UInt32) {
+        guard tenancy.hasHadTenants, tenancy.lastID.number < .max - tenants else { return }
+        tenancy.lastID = TenantID(tenancy.lastID.number + tenants)
+    }
+
     /// Whether this group was given to something, whether that still is or not.
     public func hasGiven(_ group: GroupID) -> Bool { group > .lastReserved && group <= lastGroup }
 }
