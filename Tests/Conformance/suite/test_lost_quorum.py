@@ -1,4 +1,4 @@
-"""A survivor without a quorum, and --force-new-cluster, by the steps in docs/operations/lost-quorum.md."""
+"""A survivor without a quorum, and --force-new-cluster."""
 
 import json
 import re
@@ -11,9 +11,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness import consume, create_topic, produce, rpc, wait_until
 from harness.consumers import commit_offset, committed_offset
-from harness.runbook import Runbook
 
-PAGE = "docs/operations/lost-quorum.md"
 FORCE = "--force-new-cluster"
 
 
@@ -42,7 +40,7 @@ def lose_all_but(survivor):
             node.kill()
 
 
-def test_the_runbook_recovers_a_secured_cluster(make_cluster):
+def test_the_flag_recovers_a_secured_cluster(make_cluster):
     cluster = make_cluster(3, secured=True, flags=["--shards", "3"])
     survivor, *lost = cluster.nodes
     create_topic(cluster, "orders", partitions=3)
@@ -65,44 +63,40 @@ def test_the_runbook_recovers_a_secured_cluster(make_cluster):
     survivor.kill()
 
     survivor.start(wait=False)
-    with Runbook(cluster, PAGE, "Read from a survivor") as runbook:
-        wait_until(lambda: survivor.get("/livez")[0] == 200, "the survivor to listen", ignore=OSError)
-        assert "n1" in runbook.run("cluster status", check=False).stdout
-        assert runbook.run("etcdctl get").stdout.split() == ["config/last", "acknowledged"]
-        assert "tenant" in runbook.run("keyspace list").stdout
-        assert "orders" in runbook.run("topic list").stdout
-        runbook.run("snapshot save")
+    wait_until(lambda: survivor.get("/livez")[0] == 200, "the survivor to listen", ignore=OSError)
+    assert "n1" in cluster.cli("cluster", "status", check=False).stdout
+    assert "acknowledged" in cluster.etcdctl("get", "config/last", "--consistency=s").stdout
+    assert "tenant" in cluster.cli("keyspace", "list").stdout
+    assert "orders" in cluster.cli("topic", "list").stdout
+    cluster.cli("snapshot", "save", survivor.folder / "rescue.snapshot")
     assert cluster.etcd(survivor, "tenant").get(b"key", serializable=True) == b"of the tenant"
     with pytest.raises(grpc.RpcError):
         request = rpc.AuthenticateRequest(name="root", password="wrong")
         cluster.etcd(survivor, login=False).auth.Authenticate(request, timeout=2)
     survivor.stop()
 
-    with Runbook(cluster, PAGE, "Force a new cluster") as runbook:
-        runbook.run("cp -a")
-        runbook.run(FORCE)
-        runbook.run("force-new-cluster.txt")
-        missing = {f"partition scratch/{number}" for number in range(3) if number != kept}
-        assert {name for name, outcome in outcomes(survivor).items() if outcome == "lost"} == missing
-        assert all(name in survivor.log for name in missing)
-        assert values(cluster, "orders") == [b"0", b"1", b"2"]
-        wait_until(lambda: leaders(cluster, "scratch")[kept] == own, "the kept partition to have a leader")
-        assert sorted(leaders(cluster, "scratch").values()) == [-1, -1, own]
-        assert cluster.etcd().put(b"config/new", b"after").header.cluster_id != old_id
+    survivor.flags.append(FORCE)
+    survivor.start()
+    missing = {f"partition scratch/{number}" for number in range(3) if number != kept}
+    assert {name for name, outcome in outcomes(survivor).items() if outcome == "lost"} == missing
+    assert all(name in survivor.log for name in missing)
+    assert values(cluster, "orders") == [b"0", b"1", b"2"]
+    wait_until(lambda: leaders(cluster, "scratch")[kept] == own, "the kept partition to have a leader")
+    assert sorted(leaders(cluster, "scratch").values()) == [-1, -1, own]
+    assert cluster.etcd().put(b"config/new", b"after").header.cluster_id != old_id
 
-        for node in lost:
-            node.start(wait=False)
-        for node in lost:
-            assert node.process.wait(60) == 3
-            assert "removed from the cluster" in node.log
+    for node in lost:
+        node.start(wait=False)
+    for node in lost:
+        assert node.process.wait(60) == 3
+        assert "removed from the cluster" in node.log
 
-        survivor.stop()
-        runbook.run("--recreate-lost-partitions")
-        assert values(cluster, "scratch") == [b"%d" % kept]
-        for _ in range(2):
-            runbook.run("cluster add", retry=True)
-            runbook.run("--join")
-        runbook.run("cluster health", retry=True)
+    survivor.flags[-1] = "--recreate-lost-partitions"
+    survivor.restart()
+    assert values(cluster, "scratch") == [b"%d" % kept]
+    for _ in range(2):
+        cluster.join()
+    wait_until(lambda: cluster.cli("cluster", "health"), "full replication", ignore=AssertionError)
 
     survivor.kill()
     cluster.wait_for_brokers()

@@ -152,7 +152,13 @@ public struct ForcedRecovery: Sendable {
     private static func skippingIdentifiers(in image: MetadataImage) -> MetadataImage {
         var image = image
         image.skip(groups: IdentifierGap.groups, brokers: IdentifierGap.brokers)
+        image.skip(tenants: IdentifierGap.tenants)
         var controller = Controller(image: image)
+        // This includes the services' keyspaces whose creation the survivors have missed.
+        let services = image.tenancy.tenants.flatMap { tenant in
+            SystemKeyspaceName.issuingIdentifiers.map { tenant.qualify($0.rawValue) }
+        }
+        if let reset = image.resettingIdentifiers(of: services) { _ = controller.apply(reset) }
         if image.level ?? .first >= .streams { _ = controller.apply(.coordinatorsFounded) }
         return controller.image
     }

@@ -13,6 +13,9 @@ public enum IdentifierGap {
     static let groups: UInt64 = 1_000_000
     static let brokers: Int32 = 1_000
 
+    /// A tenant with a reused ID would inherit the consumer groups that the coordinators store under it.
+    static let tenants: UInt32 = 10_000
+
     /// A coordinator's producer IDs continue at this many times the number of removed members.
     ///
     /// Partitions would discard the batches of a producer with a reused ID as duplicates. Every recovery

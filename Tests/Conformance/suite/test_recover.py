@@ -1,0 +1,217 @@
+"""`martlet recover` merges survivors: by docs/operations/lost-quorum.md, and under an operator's mistakes."""
+
+import json
+import os
+import shlex
+import shutil
+import signal
+
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness import MARTLET, consume, create_topic, produce, run, wait_until
+from harness.consumers import commit_offset, committed_offset
+from harness.machines import NODES, Machines, guide
+from harness.mistakes import SERVICE_UID, Shell
+from harness.system import find_paths
+
+PAGE = "lost-quorum"
+ACCEPT = ("--accept", "missing-members")
+KEY = "--encryption-key-file"
+
+
+def values(cluster, topic):
+    return [message.value() for message in consume(cluster, topic)]
+
+
+def command(node, *words):
+    return [node.binary, "recover", *node.command[2:], *words]
+
+
+def refusal(node, *words):
+    done = run(*command(node, *words), check=False)
+    assert (done.returncode, "\nfix: " in done.stderr) == (1, True), done.stderr
+    return done.stderr
+
+
+def stage(node):
+    return json.loads((node.data / "node.json").read_text()).get("forced")
+
+
+def create_on(node, topic):
+    """A topic whose only replica is on the node."""
+    (broker,) = (number for number, each in node.cluster.brokers().items() if each is node)
+    admin = AdminClient(node.cluster.kafka_config())
+    admin.create_topics([NewTopic(topic, 1, replica_assignment=[[broker]])])[topic].result(90)
+
+
+def begin_transaction(cluster, value):
+    producer = Producer(cluster.kafka_config({"transactional.id": "payer"}))
+    producer.init_transactions(90)
+    producer.begin_transaction()
+    producer.produce("late", value)
+    assert producer.flush(90) == 0
+    return producer
+
+
+def test_each_group_comes_from_its_best_survivor(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False)
+    stale, fresh, lost = cluster.nodes
+    for shards, node in enumerate(cluster.nodes, 1):
+        (node.folder / "key").write_text(os.urandom(32).hex())
+        node.flags += [KEY, node.folder / "key", "--shards", str(shards)]
+    cluster.start()
+    create_topic(cluster, "orders")
+    create_on(stale, "own")
+    create_on(fresh, "foreign")
+    for topic in ("orders", "own", "foreign"):
+        produce(cluster, topic, [b"old"])
+    stale.stop()
+    cluster.wait_for_brokers()
+    missed = [b"%d" % number for number in range(500)]
+    produce(cluster, "orders", missed)
+    create_topic(cluster, "late", replicas=2)
+    commit_offset(cluster, "billing", "orders", 7)
+    begin_transaction(cluster, b"aborted")
+    revision = cluster.etcd().put(b"key", b"missed").header.revision
+    lost.kill()
+    fresh.kill()
+
+    source = ("--from", fresh.data)
+    assert "wrong key" in refusal(stale, *source, *ACCEPT)
+    keys = (KEY, fresh.folder / "key", "--new-key-file", stale.folder / "key")
+    run(MARTLET, "encryption", "rewrap", "--data-dir", fresh.data, *keys)
+    assert "partition foreign/0" in refusal(stale, *ACCEPT)
+    assert "the data of n3 was not compared" in refusal(stale, *source)
+    plan = json.loads(run(*command(stale, *source, "--dry-run", "-o", "json")).stdout)
+    kept = {group["name"]: (group["kept"]["node"], group["unknown"]) for group in plan["groups"]}
+    assert kept["partition own/0"] == ("n1", [])
+    assert kept["partition orders/0"] == kept["cluster metadata"] == ("n2", ["n3"])
+    assert stage(stale) is None
+
+    run(*command(stale, *source, *ACCEPT))
+    stale.start()
+    assert values(cluster, "orders") == [b"old", *missed]
+    assert values(cluster, "own") == values(cluster, "foreign") == [b"old"]
+    assert committed_offset(cluster, "billing", "orders") == 7
+    assert cluster.etcd().get(b"key") == b"missed"
+    assert cluster.etcd().put(b"key", b"new").header.revision > revision + 10**9
+    begin_transaction(cluster, b"committed").commit_transaction(90)
+    wait_until(lambda: values(cluster, "late") == [b"committed"], "the transaction's markers")
+
+
+@pytest.mark.long
+def test_mistakes_lose_nothing(make_cluster, tmp_path):
+    (tmp_path / "key").write_text(os.urandom(32).hex())
+    cluster = make_cluster(5, flags=[KEY, tmp_path / "key", "--record-memory-bytes", "8MiB"], start=False)
+    own, other, *lost = cluster.nodes
+    for node in cluster.nodes:
+        node.flags += ["--region", "west" if node is own else "east"]
+    cluster.start()
+    create_topic(cluster, "orders", replicas=5)
+    create_on(other, "foreign")
+    far = ("keyspace", "create", "far", "--replicas", "4", "--regions", "east")
+    wait_until(lambda: cluster.cli(*far), ignore=AssertionError)
+    records = [os.urandom(100_000) for _ in range(300)]
+    produce(cluster, "orders", records[:150])
+    own.stop()
+    produce(cluster, "orders", records[150:])
+    produce(cluster, "foreign", records)
+    cluster.etcd(other, "far").put(b"key", b"placed")
+    wait_until(lambda: other.metric("martlet_groups_awake") == 0, "all groups to be idle")
+    assert "can form a quorum" in refusal(own)
+    for node in lost:
+        node.kill()
+    accept = (*ACCEPT, "--accept", "lost-groups", "--accept", "region-rules")
+    words = ("--from", other.data, *accept)
+    assert "discard the data of other survivors" in refusal(own, *accept)
+    assert "is in use" in refusal(own, *words)
+    other.stop()
+    assert find_paths(other.data, "*.log"), "the test needs segments"
+
+    (stranger,) = make_cluster(1).nodes
+    stranger.stop()
+    partial = shutil.copytree(other.data, tmp_path / "partial", ignore=shutil.ignore_patterns("journal-*"))
+    for path, text in (
+        (tmp_path / "typo", "no node.json"),
+        (own.data, "the same node"),
+        (stranger.data, "another cluster"),
+        (partial, "copy the whole data directory again"),
+    ):
+        assert text in refusal(own, "--from", path, *accept)
+    assert "outside the regions of keyspace far" in refusal(own, "--from", other.data)
+    (other.data / "objects").mkdir(exist_ok=True)
+    (other.data / "objects/tiered").write_text("records")
+    assert "--accept local-objects" in refusal(own, *words)
+    shutil.copytree(other.data / "objects", own.data / "objects", dirs_exist_ok=True)
+    shell = Shell(tmp_path / "shell", MARTLET, {"--endpoints": own.etcd})
+    line = shlex.join(map(str, command(own, *words)))
+    assert shell.on_terminal(f"{line} 2>&1 | cat", "no\n")[0] == 1
+    assert stage(own) is None
+
+    owner = os.geteuid() or SERVICE_UID
+    run("chown", "-R", str(owner), own.data)
+    known = set(find_paths(own.data, "*.log"))
+    shell.interrupt(line, lambda: stage(own) and set(find_paths(own.data, "*.log")) - known, signal.SIGKILL)
+    assert stage(own) == "merging"
+    assert "is not finished" in run(*own.command, check=False).stderr
+    assert "--accept better-copies" in refusal(own, *accept)
+    shell.run(line)
+    assert "an earlier run has finished" in shell.run(line).stderr
+    assert {path.lstat().st_uid for path in find_paths(own.data, "*")} == {owner}
+
+    for _ in range(2):
+        own.start()
+        assert values(cluster, "orders") == values(cluster, "foreign") == records
+        assert cluster.etcd(own, "far").get(b"key") == b"placed"
+        own.kill()
+    assert "has left that cluster" in refusal(own, *words)
+
+
+class ServiceMachines(Machines):
+    def shell(self, command, machine="reader", **options):
+        """The emulated service runs as the tests' user. Quotes keep `--timeout` off an offline command."""
+        return super().shell(command.replace("-u martlet martlet", "'martlet'"), machine, **options)
+
+
+def register_schema(machines, kind):
+    machines.shell(f"echo '\"{kind}\"' >{kind}.avsc")
+    done = machines.eventually(f"martlet schema register {kind} {kind}.avsc -o json")
+    return json.loads(done.stdout)["id"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_the_runbook_on_the_cluster_of_the_guides(tmp_path):
+    with ServiceMachines(tmp_path) as machines:
+        machines.follow("bootstrap")
+        for node in NODES[1:]:
+            machines.follow("scale", "Add a node", "n2", node)
+            machines.eventually(f"martlet cluster status | grep -w {node}")
+        machines.follow("scale", "Wait for the rebalance")
+        machines.follow("secure")
+        machines.services["n1"].stop()
+        machines.eventually("martlet kv put color green")
+        machines.shell("martlet produce orders -k alice third")
+        machines.services["n3"].stop(signal.SIGKILL)
+        machines.services["n2"].stop()
+        machines.start("n1")
+
+        status, *reads = guide(PAGE, "Read from a survivor")
+        assert machines.shell(status.command, check=False).returncode == 2
+        for step in reads:
+            machines.run_step(step)
+        for heading in ("Collect the data", "Read the plan", "Recover"):
+            machines.follow(PAGE, heading)
+        for node in NODES[1:]:
+            machines.follow(PAGE, "Add the other nodes", "n2", node)
+        machines.follow(PAGE, "Finish")
+        machines.follow("after-recovery")
+        assert [step for step in guide(PAGE) if (step.command, "") not in machines.followed] == [status]
+        # The lost node might have begun a registry that the survivors never saw.
+        assert register_schema(machines, "string") > 10_000
+
+        machines.services["n1"].stop()
+        assert machines.eventually("martlet kv get color --values-only").stdout == "green\n"
+        assert machines.shell("martlet consume orders").stdout == "first\nsecond\nthird\n"
