@@ -22,7 +22,7 @@ let table = """
     Access              Bytes KeyspaceModel Model |
     Controller          Bytes Credentials Model |
     Coordinators        Bytes Model HeapModule |
-    Keyspace            Access Bytes KeyspaceModel Model DequeModule |
+    Keyspace            Access Bytes KeyspaceModel Model DequeModule | KeyspaceWire
     RaftCore            Bytes Model DequeModule |
     Streams             Bytes Digests Model Records |
 
@@ -94,8 +94,8 @@ let table = """
                         PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
                         | SystemEnvironment
     Journal             Bytes Environment Model | SystemEnvironment
-    KeyspaceService     Access Bytes ControlPlane Controller EtcdWire Keyspace KeyspaceModel Model
-                        RaftCore Replication
+    KeyspaceService     Access Bytes ControlPlane Controller Environment EtcdWire Keyspace
+                        KeyspaceModel KeyspaceWire Model RaftCore Replication
     NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
                         Sessions Telemetry | SystemEnvironment
     PartitionService    Bytes ControlPlane Controller Environment Model PeerWire RaftCore
@@ -133,17 +133,19 @@ let table = """
                         JWTKit NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
                         UserInput NIOHTTP1 NIOSSL |
-    Resources           ClientCore Controller KafkaWire KeyspaceModel UserInput |
+    Resources           Bytes ClientCore Controller EtcdWire KafkaWire KeyspaceModel UserInput |
+                        Checkers Keyspace
     SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
                         Model NodeClient Sessions
 
     [Features]
-    Backup              Bytes ClientCore Controller Digests EtcdWire Files JSON KafkaWire
-                        KeyspaceModel KeyspaceWire Model ObjectStorage Streams Crypto |
+    Backup              Bytes ClientCore Compression Controller Digests EtcdWire Files JSON
+                        KafkaWire KeyspaceModel KeyspaceWire Model ObjectStorage Resources Streams
+                        Crypto |
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
                         Credentials DiagnosticReports EtcdWire Groups KafkaWire KeyspaceModel
-                        KeyspaceWire Model NodeClient NodeRuntime ObjectStorage ServiceModel
-                        Sessions Streams Telemetry
+                        KeyspaceWire Model NodeClient NodeRuntime ObjectStorage Resources
+                        ServiceModel Sessions Streams Telemetry
     CLua
     CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
     CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
@@ -197,9 +199,10 @@ let table = """
                         EtcdHTTP EtcdWire FeatureFlags Files Groups HTTPFront JSON Journal
                         KafkaFront KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient
                         NodeRuntime NodeSettings OIDC OTLP ObjectStorage OutboundHTTP PKI PeerWire
-                        QueryAPI RaftCore S3Storage SchemaRegistry Segments Sessions SessionsNIO
-                        Sockets SystemEnvironment SystemKeyspaces Telemetry Tiering Transport
-                        XDSFront HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
+                        QueryAPI RaftCore Resources S3Storage SchemaRegistry Segments Sessions
+                        SessionsNIO Sockets Streams SystemEnvironment SystemKeyspaces Telemetry
+                        Tiering Transport XDSFront HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix
+                        NIOSSL |
     Testing             Bytes Client ClientCore EtcdWire Files KafkaWire KeyspaceModel Model Node
                         NodeSettings PKI NIOSSL | Logging
 
@@ -231,7 +234,7 @@ let table = """
                         KafkaWire KeyspaceModel Metering Model Node NodeSettings PKI Resources
                         Sockets Streams SystemEnvironment Telemetry Transport UserInput
                         ArgumentParser NIOCore NIOPosix NIOSSL
-    ServerCommands      CCrash CLISupport ClientCore Files Groups Node NodeSettings
+    ServerCommands      CCrash CLISupport ClientCore Files Groups Model Node NodeSettings
                         SystemEnvironment Telemetry Workloads ArgumentParser NIOCore
     ServiceCommands     Bytes CLISupport Client ClientCore Files FlagModel JSON NodeSettings
                         Resources ServiceModel UserInput XDSProtocol YAML ArgumentParser NIOCore
