@@ -4,6 +4,7 @@ package import ArgumentParser
 package enum StorageCommands {
     package static let kv: any ParsableCommand.Type = KV.self
     package static let keyspaces: any ParsableCommand.Type = Keyspaces.self
+    package static let trash: any ParsableCommand.Type = TrashCommand.self
     package static let leases: any ParsableCommand.Type = Leases.self
     package static let alarms: any ParsableCommand.Type = Alarms.self
     package static let backup: any ParsableCommand.Type = BackupCommand.self

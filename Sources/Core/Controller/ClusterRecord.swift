@@ -98,6 +98,8 @@ public enum ClusterRecord: Sendable, Equatable {
     case tenancyChanged(TenancyChange)
 
     case cacheChanged(CacheChange)
+
+    case trashChanged(TrashChange)
 }
 
 extension ClusterRecord {

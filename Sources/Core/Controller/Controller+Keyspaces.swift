@@ -50,16 +50,20 @@ extension Controller {
     }
 
     mutating func dropKeyspace(_ name: String) -> MetadataDelta {
-        guard name != KeyspaceName.ofDefault else { return .refused(.defaultKeyspaceStays) }
-        guard let keyspace = image.keyspace(named: name) else {
-            return .refused(.keyspaceNotFound(name))
-        }
-        guard TenantName.localName(of: name) != KeyspaceName.ofDefault else {
-            return .refused(.tenancy(.defaultKeyspaceStays))
+        let refusal = refusal(ofDroppingKeyspace: name)
+        guard refusal == nil, let keyspace = image.keyspace(named: name) else {
+            return .refused(refusal ?? .keyspaceNotFound(name))
         }
         image.noteDropped(keyspace: name)
         image.drop(keyspace)
         return .keyspaceDropped(keyspace)
+    }
+
+    func refusal(ofDroppingKeyspace name: String) -> MetadataRefusal? {
+        guard name != KeyspaceName.ofDefault else { return .defaultKeyspaceStays }
+        guard image.keyspace(named: name) != nil else { return .keyspaceNotFound(name) }
+        return TenantName.localName(of: name) == KeyspaceName.ofDefault
+            ? .tenancy(.defaultKeyspaceStays) : nil
     }
 }
 

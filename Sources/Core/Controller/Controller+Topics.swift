@@ -47,6 +47,9 @@ extension Controller {
             at: creation.placement,
             hints: hints
         )
+        if image.topic(coordinatorKey: topic.name) != nil {
+            topic.pinnedKey = Trash.mark(topic.name, image.lastGroup.number)
+        }
         image.put(topic)
         return .topic(topic, addedFrom: 0)
     }

@@ -92,6 +92,7 @@ public struct Controller: Sendable, Equatable {
         case .controlVotersChosen(let voters): return chooseControlVoters(voters)
         case .tenancyChanged(let change): return changeTenancy(change, hints: hints)
         case .cacheChanged(let change): return changeCache(change)
+        case .trashChanged(let change): return changeTrash(change)
         }
     }
 }
@@ -130,6 +131,9 @@ public enum MetadataDelta: Sendable, Equatable {
     /// A new tenant gives `keyspace` instead.
     case tenancyChanged
     case cacheChanged
+
+    /// An item entered the trash or was restored; a purge gives `topicDropped` or `keyspaceDropped`.
+    case trashChanged
 
     /// The groups are those of the tenant's partitions and keyspaces.
     case tenantDeleted(groups: [GroupID])
@@ -193,6 +197,9 @@ public enum MetadataRefusal: Sendable, Equatable {
 
     case placement(PlacementProblem)
     case tenancy(TenancyError)
+
+    case notInTrash(TrashID)
+    case trashFull(limit: Int)
 
     case userNameMalformed(String)
     case userExists(String)

@@ -2,12 +2,14 @@ public import MartletModel
 
 // Topics, and the groups of their partitions.
 extension MetadataImage {
-    /// Sorted by name.
+    /// Sorted by name, including those in the trash.
     public var topics: SortedRecords<TopicRecord> { topicTable.byName }
 
     public func topic(named name: String) -> TopicRecord? { topics[key: name] }
 
     public func topic(_ id: TopicID) -> TopicRecord? { topicTable[id] }
+
+    public func topic(coordinatorKey key: String) -> TopicRecord? { topicTable[coordinatorKey: key] }
 
     public var partitionCount: Int { topicTable.partitionCount }
 

@@ -47,6 +47,8 @@ public struct MetadataImage: Sendable, Equatable {
 
     public internal(set) var cache = CacheOwnership()
 
+    public internal(set) var trash = Trash()
+
     /// Sorted by node.
     public internal(set) var throttles: [CopyThrottle] = []
 
@@ -117,7 +119,7 @@ public struct MetadataImage: Sendable, Equatable {
 
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id } }
 
-    /// Sorted by name.
+    /// Sorted by name, including those in the trash.
     public var keyspaces: SortedRecords<KeyspaceRecord> { keyspaceTable.byName }
 
     public func keyspace(of group: GroupID) -> KeyspaceRecord? { keyspaceTable[group] }

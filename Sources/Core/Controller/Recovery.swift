@@ -64,9 +64,10 @@ extension MetadataImage {
     /// Why automatic deletion is paused in the whole cluster; nil if it is not.
     public var deletionPause: String? { clusterSetting(InternalSetting.deletionPause) }
 
-    /// Why automatic deletion is paused for a topic, by its own pause or the cluster's.
+    /// Why automatic deletion is paused for a topic, by its own pause, the cluster's or the trash.
     public func deletionPause(of topic: TopicRecord) -> String? {
         topic.setting(InternalSetting.deletionPause) ?? deletionPause
+            ?? (topic.isDeleted ? "in the trash" : nil)
     }
 
     /// The topics that have a pause of their own.

@@ -44,6 +44,12 @@ public struct TopicRecord: Sendable, Equatable {
     /// It is recorded only once `MetadataImage.isPlacementEnabled`.
     public var replicationFactor: Int?
 
+    /// The `coordinatorKey` of a topic that was renamed, or whose name was another topic's key.
+    public var pinnedKey: String?
+
+    /// How often the trash has changed its name; producers start afresh each time.
+    public var renameCount: UInt64 = 0
+
     public init(
         name: String,
         id: TopicID,

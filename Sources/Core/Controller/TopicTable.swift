@@ -12,8 +12,8 @@ extension KeyspaceRecord: KeyedRecord {
 ///
 /// The indexes are functions of the topics, so equal topics make equal tables.
 struct TopicTable: Sendable, Equatable {
-    private struct Alias: KeyedRecord {
-        var key: TopicID
+    private struct Alias<Key: Comparable & Sendable>: KeyedRecord {
+        var key: Key
         var topic: String
     }
 
@@ -25,11 +25,19 @@ struct TopicTable: Sendable, Equatable {
     }
 
     private(set) var byName: SortedRecords<TopicRecord> = []
-    private var byID: SortedRecords<Alias> = []
+    private var byID: SortedRecords<Alias<TopicID>> = []
+    private var byPinnedKey: SortedRecords<Alias<String>> = []
     private var byGroup: SortedRecords<GroupRun> = []
     private(set) var partitionCount = 0
 
     subscript(id: TopicID) -> TopicRecord? { byID[key: id].flatMap { byName[key: $0.topic] } }
+
+    var withPinnedKeys: [TopicRecord] { byPinnedKey.compactMap { byName[key: $0.topic] } }
+
+    subscript(coordinatorKey key: String) -> TopicRecord? {
+        let topic = byName[key: byPinnedKey[key: key]?.topic ?? key]
+        return topic?.coordinatorKey == key ? topic : nil
+    }
 
     func partition(of group: GroupID) -> (topic: TopicRecord, partition: Int)? {
         guard let run = byGroup.last(atOrBefore: group),
@@ -43,6 +51,7 @@ struct TopicTable: Sendable, Equatable {
         let former = remove(topic.name)
         byName.put(topic)
         byID.put(Alias(key: topic.id, topic: topic.name))
+        if let key = topic.pinnedKey { byPinnedKey.put(Alias(key: key, topic: topic.name)) }
         for run in Self.runs(of: topic) { byGroup.put(run) }
         partitionCount += topic.partitions.count
         return former
@@ -55,6 +64,7 @@ struct TopicTable: Sendable, Equatable {
         guard let topic = byName[key: name] else { return nil }
         byName.remove(name)
         byID.remove(topic.id)
+        if let key = topic.pinnedKey { byPinnedKey.remove(key) }
         for run in Self.runs(of: topic) { byGroup.remove(run.key) }
         partitionCount -= topic.partitions.count
         return topic

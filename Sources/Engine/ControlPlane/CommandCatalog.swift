@@ -36,7 +36,7 @@ public struct CommandCatalog: Sendable {
         add([.changeTenancy], since: .tenancy)
         add([.changeCache], since: .services)
         add([.changeTenantAccess], since: .isolation)
-        add([.configureVoters], since: .integrity)
+        add([.configureVoters, .changeTrash], since: .integrity)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -93,4 +93,5 @@ extension CommandKind {
     public static let changeTenancy = CommandKind(63)
     public static let changeTenantAccess = CommandKind(80)
     public static let changeCache = CommandKind(30)
+    public static let changeTrash = CommandKind(96)
 }

@@ -14,14 +14,17 @@ struct TopicCatalogCache {
         TopicCatalog(version: tenants[tenant]?.version ?? 0, tenants[tenant]?.topics ?? [])
     }
 
-    /// Returns the stored names of the deleted topics, including those that were created again.
+    /// Returns the coordinator keys of the topics that are gone for good, even if their names are in use.
     mutating func update(_ current: SortedRecords<TopicRecord>, version: UInt64) -> [ByteSlice] {
         var deleted: [ByteSlice] = []
-        for (old, new) in current.changes(since: records) {
+        let changes = current.changes(since: records)
+        let remaining = Set(changes.compactMap(\.new?.id))
+        for (old, new) in changes {
+            if let old, !remaining.contains(old.id) { deleted.append(ByteSlice(old.coordinatorKey)) }
             guard old?.id != new?.id || old?.partitions.count != new?.partitions.count,
-                let stored = (old ?? new)?.name
+                let record = old ?? new, !record.isDeleted
             else { continue }
-            if let old, old.id != new?.id { deleted.append(ByteSlice(stored)) }
+            let stored = record.name
             let (tenant, local) = TenantName.split(stored) ?? (TenantName.ofDefault, stored)
             let name = ByteSlice(local)
             let added = new.map {

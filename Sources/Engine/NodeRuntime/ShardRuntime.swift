@@ -36,6 +36,7 @@ public final class ShardRuntime {
     private var registration: NodeRegistration?
     private var region: RegionRegistration?
     private var identity: IdentityAssignment?
+    private var trash: TrashExpiry?
     private(set) var reconciler: PlacementReconciler?
     private(set) var scraper: MetricsScraper?
     private var diskSpace: DiskSpaceMonitor?
@@ -95,6 +96,7 @@ public final class ShardRuntime {
             registration = NodeRegistration(node.settings)
             region = RegionRegistration(region: node.settings.region)
             identity = IdentityAssignment()
+            trash = TrashExpiry()
         }
         registration?.proposeFounders(to: shard)
     }
@@ -160,6 +162,7 @@ public final class ShardRuntime {
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
         region?.tick(shard)
         identity?.tick(shard, random: environment.random)
+        trash?.tick(shard, wallClock: environment.wallClock)
         reconciler?.tick(shard)
         scraper?.tick()
         metrics.follow(shard.peers)

@@ -83,6 +83,7 @@ public final class EtcdFront: ProtocolFront {
 
     public func deliver(_ effects: ShardEffects) {
         context.turnEnded()
+        dispatcher.endCallsOfRenamedKeyspaces()
         dispatcher.review.turnEnded()
         // This precedes the completions, whose refusals would say that the keyspace was dropped.
         if !effects.droppedGroups.isEmpty {

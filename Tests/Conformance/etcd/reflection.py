@@ -17,7 +17,7 @@ SERVICES = [
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection", "martlet.v1.Diagnostics", "martlet.v1.History",
     "martlet.v1.Imports",
-    "martlet.v1.Keyspaces", "martlet.v1.Nodes", "martlet.v1.Tenants", "martlet.v1.Users",
+    "martlet.v1.Keyspaces", "martlet.v1.Nodes", "martlet.v1.Tenants", "martlet.v1.Trash", "martlet.v1.Users",
     "v3electionpb.Election", "v3lockpb.Lock",
 ]
 

@@ -265,6 +265,8 @@ extension FuzzTarget {
         Codec(ListUsersResponse(users: [UserSummary(name: "ann", credentials: [credential])])),
         Codec(DeleteUserResponse()),
         Codec(SetKeyspacePolicyRequest(name: "orders", policy: KeyspacePolicy(regions: ["eu"]))),
+        Codec(RestoreTrashRequest(id: 1, name: "a", renameExisting: "b")),
+        Codec(PurgeTrashRequest(id: 1)),
         Codec(ListMovesResponse(active: [MoveSummary(name: "t/0", source: [7], target: [8, 9])])),
     ]
 

@@ -129,6 +129,10 @@ import Testing
         .cacheChanged(.joined(NodeID(2))), .cacheChanged(.left(NodeID(2))),
         .cacheChanged(.settled(epoch: 7)),
         .topicDropped("orders"),
+        .trashChanged(.deleted(TrashItem.Deletion(.topic, "orders", at: 1, until: 2))),
+        .trashChanged(.restored(TrashID(1), name: "a", existingName: "b")),
+        .trashChanged(.restored(TrashID(1), name: "a", existingName: nil)),
+        .trashChanged(.purged(TrashID(1))), .trashChanged(.expired(TrashID(1))),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
         .groupConfigured(
@@ -181,6 +185,23 @@ import Testing
 }
 
 @Suite struct ImageCodecTests {
+    @Test func theTrashReadsBackAsWritten() throws {
+        var controller = Controller()
+        _ = controller.apply(.membersFounded([MemberRecord(id: NodeID(1), peerURLs: [])]))
+        for number: UInt64 in 1...2 {
+            let id = TopicID(high: 0, low: number)
+            let topic = TopicCreation(name: "a", id: id, partitionCount: 2, replicationFactor: 1)
+            _ = controller.apply(.topicCreated(topic))
+            _ = controller.apply(.keyspaceCreated("a"))
+            for kind in [TrashItem.Kind.topic, .keyspace] {
+                let deletion = TrashItem.Deletion(kind, "a", at: 1, until: 2)
+                #expect(controller.apply(.trashChanged(.deleted(deletion))) == .trashChanged)
+            }
+        }
+        let bytes = ControlRecordCodec.encode(controller.image)
+        #expect(try ControlRecordCodec.decodeImage(bytes) == controller.image)
+    }
+
     private func image() -> MetadataImage {
         var controller = Controller()
         let members = (1...3).map { MemberRecord(id: NodeID($0), peerURLs: ["http://a:\($0)"]) }

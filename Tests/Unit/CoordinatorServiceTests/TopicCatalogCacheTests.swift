@@ -30,6 +30,16 @@ import Testing
         #expect(cache.catalog(of: "default") == TopicCatalog(version: 2, expected))
     }
 
+    @Test func offsetsOfATopicInTheTrashGoOnlyWhenItIsPurged() {
+        var cache = TopicCatalogCache()
+        _ = cache.update([topic("a", id: 1)], version: 1)
+        var deleted = topic("a~1", id: 1)
+        deleted.pinnedKey = "a"
+        #expect(cache.update([deleted], version: 2).isEmpty)
+        #expect(cache.catalog(of: "default") == TopicCatalog(version: 2, []))
+        #expect(cache.update([], version: 3) == ["a"])
+    }
+
     @Test func settingsDoNotChangeTheVersion() {
         var cache = TopicCatalogCache()
         var record = topic("a", id: 1)

@@ -42,7 +42,7 @@ import Testing
         case .authenticate, .healthCheck, .healthWatch, .memberList: Set(Who.allCases)
         case .serverReflectionInfo, .serverReflectionInfoAlpha:
             identities.subtracting([.otherTenant])
-        case .listKeyspaces: identities
+        case .listKeyspaces, .listTrash: identities
         case .txn, .leaseTimeToLive, .status, .alarm: readers.union(writers)
         case .range, .rangeStream, .readHistory, .watch, .leaseLeases, .leader, .observe: readers
         case .put, .deleteRange, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .unlock: writers
@@ -56,7 +56,7 @@ import Testing
         case .dropKeyspace, .setUser, .deleteUser, .describeTenant, .addACLs, .listACLs,
             .removeACLs:
             admins
-        case .listUsers, .listTenants, .collectReports: admins.union([.otherTenant])
+        case .listUsers, .listTenants, .collectReports, .restoreTrash, .purgeTrash: admins.union([.otherTenant])
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
             .planRemoval,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,

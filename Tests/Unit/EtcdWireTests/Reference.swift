@@ -445,6 +445,33 @@ enum Reference {
           5 set_leader_region bool
         SetKeyspacePolicyResponse
           1 policy KeyspacePolicy
+        TrashSummary
+          1 id uint64
+          2 kind string
+          3 name string
+          4 deleted_ms int64
+          5 expires_ms int64
+          6 is_paused bool
+          7 partitions int64
+          8 bytes int64
+          9 is_name_taken bool
+        ListTrashRequest
+        ListTrashResponse
+          1 items repeated TrashSummary
+          2 retention_ms int64
+        RestoreTrashRequest
+          1 id uint64
+          2 name string
+          3 rename_existing string
+          4 dry_run bool
+        RestoreTrashResponse
+          1 name string
+          2 renamed_existing string
+        PurgeTrashRequest
+          1 id uint64
+          2 dry_run bool
+        PurgeTrashResponse
+          1 item TrashSummary
         UnhealthyGroupSummary
           1 name string
           2 group uint64

@@ -5,6 +5,7 @@ import MartletNodeSettings
 import MartletController
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 struct Keyspaces: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -71,7 +72,7 @@ struct Keyspaces: AsyncParsableCommand {
 
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Permanently delete a keyspace and its keys."
+            abstract: "Delete a keyspace and its keys, permanently unless the trash is on."
         )
 
         @Argument(help: "The keyspace's name.")
@@ -83,13 +84,24 @@ struct Keyspaces: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                guard !confirmation.dryRun else { return try await preview(client) }
-                try confirmation.askForName("keyspace", name)
+                let recovery = try await recoverability(client)
+                guard try confirmation.approve(.dropping(keyspace: name, recovery), typing: name)
+                else { return try await preview(client) }
                 try await client.dropKeyspace(name)
                 output.show(
                     ["name": .text(name), "dropped": .flag(true)],
                     message: "dropped keyspace \(name)"
                 )
+                if case .trash = recovery { Output.note("to undo this, see 'martlet trash list'") }
+            }
+        }
+
+        private func recoverability(_ client: EtcdClient) async throws -> Recoverability {
+            do {
+                return Recoverability(retention: try await client.trash().retentionMs)
+            } catch {
+                guard error.isUnimplemented else { throw error }
+                return .permanent
             }
         }
 

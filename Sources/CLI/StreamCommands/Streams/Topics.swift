@@ -4,6 +4,7 @@ import MartletUserInput
 import ArgumentParser
 import MartletBytes
 import MartletClientCore
+import MartletController
 import MartletKafkaWire
 
 struct Topics: AsyncParsableCommand {
@@ -121,7 +122,7 @@ struct Topics: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Permanently delete a topic and its records."
+            abstract: "Delete a topic and its records, permanently unless the trash is on."
         )
 
         @Argument(help: "The topic's name.")
@@ -134,7 +135,8 @@ struct Topics: AsyncParsableCommand {
         func run() async throws {
             try await kafka.withClient { client in
                 let partitions = try await client.topic(name).partitions
-                guard !confirmation.dryRun else {
+                let recovery = await recoverability(client)
+                guard try confirmation.approve(.deleting(topic: name, recovery), typing: name) else {
                     let ends = try await client.offsets(of: .end, in: name)
                     let starts = try await client.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
@@ -149,11 +151,18 @@ struct Topics: AsyncParsableCommand {
                         )
                     }
                 }
-                try confirmation.askForName("topic", name)
                 try await client.deleteTopic(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
                 value.show(as: output.format) { Output.message("deleted topic \(name)") }
+                if case .trash = recovery { Output.note("to undo this, see 'martlet trash list'") }
             }
+        }
+
+        /// Deleting a topic does not need the right to read the cluster's settings.
+        private func recoverability(_ client: KafkaClient) async -> Recoverability {
+            guard let settings = try? await client.clusterSettings() else { return .unknown }
+            let value = settings.first { $0.name == Trash.retentionSetting }?.value
+            return Recoverability(retention: value.flatMap { Int64($0) })
         }
     }
 
@@ -214,8 +223,8 @@ struct Topics: AsyncParsableCommand {
                     settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
                 )
                 try await client.update(update, isDryRun: true)
-                try confirmation.accept(await client.losses(of: update))
-                if !dryRun { try await client.update(update) }
+                let plan = LossPlan.changing(topic: name, losses: try await client.losses(of: update))
+                if try confirmation.approve(plan) { try await client.update(update) }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
                 value.show(as: output.format) {
                     Output.message(

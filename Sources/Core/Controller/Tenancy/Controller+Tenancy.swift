@@ -111,7 +111,9 @@ extension Controller {
 
     private mutating func deleteTenant(_ tenant: TenantRecord) throws(Rejection) -> MetadataDelta {
         guard !tenant.isDefault else { throw Rejection(.defaultTenant) }
-        let (topics, keyspaces) = (image.topics(of: tenant), image.keyspaces(of: tenant))
+        let topics = image.topics(of: tenant, includingDeleted: true)
+        let keyspaces = image.keyspaces(of: tenant, includingDeleted: true)
+        for item in image.trash.items(of: tenant) { image.trash.items.remove(item.id) }
         for topic in topics { image.drop(topic) }
         for keyspace in keyspaces { image.drop(keyspace) }
         for user in image.users(of: tenant) { image.users.drop(user.name) }
@@ -158,14 +160,14 @@ extension Controller {
             pin == former.regions ? [] : pin.filter { regions.isEmpty || regions.contains($0) }
         }
         var deltas: [MetadataDelta] = []
-        for topic in image.topics(of: tenant) {
+        for topic in image.topics(of: tenant, includingDeleted: true) {
             let (name, pin) = (PlacementPolicy.regionsSetting, narrow(topic.policy.regions))
             let setting = TopicSetting(name: name, value: pin.joined(separator: ","))
             deltas.append(
                 configureTopic(topic.name, pin.isEmpty ? [] : [setting], removing: [name])
             )
         }
-        for keyspace in image.keyspaces(of: tenant) {
+        for keyspace in image.keyspaces(of: tenant, includingDeleted: true) {
             var policy = keyspace.policy
             policy.regions = narrow(policy.regions)
             deltas.append(setPolicy(policy, ofKeyspace: keyspace.name))

@@ -124,11 +124,13 @@ extension MetadataImage {
     }
 
     /// Sorted by name.
-    public func topics(of tenant: TenantRecord) -> [TopicRecord] { topics.records(of: tenant) }
+    public func topics(of tenant: TenantRecord, includingDeleted: Bool = false) -> [TopicRecord] {
+        topics.records(of: tenant).filter { includingDeleted || !$0.isDeleted }
+    }
 
     /// Sorted by name.
-    public func keyspaces(of tenant: TenantRecord) -> [KeyspaceRecord] {
-        keyspaces.records(of: tenant)
+    public func keyspaces(of tenant: TenantRecord, includingDeleted: Bool = false) -> [KeyspaceRecord] {
+        keyspaces.records(of: tenant).filter { includingDeleted || !$0.isDeleted }
     }
 
     /// The tenant's users with a password, under their stored names.

@@ -114,6 +114,7 @@ extension GroupCoordinator {
             }
             let expired = group.offsets.sorted.map(\.place).filter {
                 group.isExpired($0, at: turn.now, after: settings.offsetsRetention)
+                    && !settings.deletedTopics.contains($0.topic)
             }
             guard !expired.isEmpty || group.isUnused else { continue }
             turn.propose(

@@ -171,7 +171,7 @@ extension GroupCoordinator {
         let results = places.map {
             PartitionResult(
                 place: $0,
-                error: group.mayRead($0.subscriptionName) ? .groupSubscribedToTopic : nil
+                error: group.mayRead(settings.subscriptionName(of: $0)) ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)
@@ -193,7 +193,7 @@ extension GroupCoordinator {
         let results = places.map { place in
             PartitionResult(
                 place: place,
-                error: subscribed.contains(place.subscriptionName) ? .groupSubscribedToTopic : nil
+                error: subscribed.contains(settings.subscriptionName(of: place)) ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)
@@ -235,9 +235,10 @@ extension OffsetCommit {
     }
 }
 
-extension TopicPartition {
+extension GroupSettings {
     /// The topic as members subscribe to it; offsets are stored under its name with the tenant's prefix.
-    fileprivate var subscriptionName: ByteSlice {
+    fileprivate func subscriptionName(of place: TopicPartition) -> ByteSlice {
+        let topic = topicNames[place.topic] ?? place.topic
         let slash = (0..<topic.count).first { topic[$0] == UInt8(ascii: "/") }
         return slash.map { topic[$0 + 1..<topic.count] } ?? topic
     }

@@ -36,6 +36,12 @@ public struct GroupSettings: Sendable, Equatable {
     /// The timing of groups that have settings of their own, by group ID.
     public var timings: [ByteSlice: ConsumerGroupTiming] = [:]
 
+    /// The current stored names of topics, where their offsets may be kept under another.
+    public var topicNames: [ByteSlice: ByteSlice] = [:]
+
+    /// The topics in the trash, whose offsets do not expire.
+    public var deletedTopics: Set<ByteSlice> = []
+
     public var sessionTimeoutMin = Limits.sessionTimeoutMin
     public var sessionTimeoutMax = Limits.sessionTimeoutMax
     public var membersMax = Limits.membersMax

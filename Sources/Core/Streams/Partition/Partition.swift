@@ -100,8 +100,17 @@ public struct Partition: Sendable {
         at time: GroupTime
     ) -> Result<PartitionResponse, PartitionRefusal> {
         advance(to: time)
+        let renameCount = self.configuration.renameCount
+        if configuration.renameCount > renameCount { forgetSequences() }
         self.configuration = configuration
+        self.configuration.renameCount = max(renameCount, configuration.renameCount)
         return .success(.configured)
+    }
+
+    /// Producers with transactions keep their epochs and markers, which fence late requests.
+    private mutating func forgetSequences() {
+        producers.removeAll { $0.transactionStart == nil && $0.lastMarker == nil }
+        for state in producers.sorted { producers.change(state.id) { $0.kept = [] } }
     }
 
     /// Advances the time and periodically expires idle producers (KIP-98).
@@ -122,6 +131,11 @@ public struct Partition: Sendable {
 public struct PartitionConfiguration: Sendable, Equatable {
     /// How long a producer may be silent before its sequence is forgotten.
     public var producerExpirationMilliseconds: Int64
+
+    /// How often the topic was renamed; it only rises, and each rise forgets the producers' sequences.
+    ///
+    /// A client that saw the topic disappear may restart its sequence, which would look like a retry.
+    public var renameCount: UInt64 = 0
 
     public init(
         producerExpirationMilliseconds: Int64 = Limits.producerExpirationMillisecondsDefault

@@ -9,7 +9,7 @@ enum PartitionCodec {
         writer.integer(header.batchesFrom.number)
         writer.integer(header.time.number)
         writer.integer(header.nextProducerSweep.number)
-        writer.integer(header.configuration.producerExpirationMilliseconds)
+        header.configuration.encode(into: &writer)
     }
 
     static func header(

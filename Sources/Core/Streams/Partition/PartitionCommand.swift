@@ -84,7 +84,7 @@ extension PartitionCommand {
             writer.integer(offset.number)
         case .configure(let configuration):
             writer.byte(Kind.configure.rawValue)
-            writer.integer(configuration.producerExpirationMilliseconds)
+            configuration.encode(into: &writer)
         case .compact(let end, let milliseconds):
             writer.byte(Kind.compact.rawValue)
             writer.integer(end.number)
@@ -151,8 +151,24 @@ extension TransactionMarker {
 }
 
 extension PartitionConfiguration {
+    /// No valid expiration; it introduces a `renameCount`, which needs feature level 14.
+    private static let renameMarker: Int64 = -14
+
+    func encode(into writer: inout ByteWriter) {
+        if renameCount > 0 {
+            writer.integer(Self.renameMarker)
+            writer.integer(renameCount)
+        }
+        writer.integer(producerExpirationMilliseconds)
+    }
+
     init(_ reader: inout ByteReader) throws(DecodeError) {
-        let expiration = try reader.integer(Int64.self)
+        var expiration = try reader.integer(Int64.self)
+        if expiration == Self.renameMarker {
+            renameCount = try reader.integer()
+            guard renameCount > 0 else { throw .malformed("a rename count of zero") }
+            expiration = try reader.integer()
+        }
         guard (1...Limits.groupTimeMax).contains(expiration) else {
             throw .malformed("invalid producer expiration of \(expiration) ms")
         }

@@ -38,10 +38,10 @@ struct ConsumerGroupSample: Sendable {
         var current: (name: ByteSlice, record: TopicRecord?)?
         for placed in state.offsets.sorted where placed.offset.offset.number >= 0 {
             let (name, index) = (placed.place.topic, placed.place.partition)
-            if current?.name != name { current = (name, image.topic(named: name.text)) }
-            guard let topic = current?.record, topic.partitions.indices.contains(Int(index)) else {
-                continue
-            }
+            if current?.name != name { current = (name, image.topic(coordinatorKey: name.text)) }
+            guard let topic = current?.record, !topic.isDeleted,
+                topic.partitions.indices.contains(Int(index))
+            else { continue }
             if topics.last?.name != topic.name { topics.append(Topic(name: topic.name)) }
             topics[topics.count - 1].commits.append(
                 Commit(

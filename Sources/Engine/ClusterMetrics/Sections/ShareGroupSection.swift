@@ -59,7 +59,8 @@ struct ShareGroupSection {
         let image = sample.cluster.image
         var sums: [ExactName: Counts] = [:]
         for group in sample.replicas.filter({ !$0.value.shareGroups.isEmpty }).keys.sorted() {
-            guard let topic = image.partition(of: group)?.topic.name,
+            guard let record = image.partition(of: group)?.topic, !record.isDeleted,
+                case let topic = record.name,
                 let tenant = image.tenancy.owner(of: topic)
             else { continue }
             for (id, counts) in sample.replicas[group]?.shareGroups ?? [] {

@@ -34,10 +34,10 @@ enum CacheCodec {
         }
     }
 
-    /// Writes nothing until the cache has been used.
-    static func encode(_ cache: CacheOwnership, into writer: inout ByteWriter) {
+    /// Writes nothing until the cache has been used or a later section follows.
+    static func encode(_ cache: CacheOwnership, isLast: Bool, into writer: inout ByteWriter) {
+        if cache.epoch > 0 || !isLast { writer.varint(cache.epoch) }
         guard cache.epoch > 0 else { return }
-        writer.varint(cache.epoch)
         Codec.encode(founders: cache.members, into: &writer)
         writer.varint(UInt64(cache.departed.count))
         for tenure in cache.departed + cache.owners {
@@ -49,6 +49,7 @@ enum CacheCodec {
     static func ownership(from reader: inout ByteReader) throws(DecodeError) -> CacheOwnership {
         guard !reader.isAtEnd else { return CacheOwnership() }
         let epoch = try reader.varint()
+        if epoch == 0, !reader.isAtEnd { return CacheOwnership() }
         guard epoch > 0 else { throw .malformed("the cache's epoch is zero") }
         // Removed nodes stay members of the cache until their leases end.
         var members: [NodeID] = []

@@ -43,6 +43,7 @@ enum ControlRecordCodec {
         case .tenancyChanged(let change):
             change.needsIsolation ? .changeTenantAccess : .changeTenancy
         case .cacheChanged: .changeCache
+        case .trashChanged: .changeTrash
         }
     }
 
@@ -110,6 +111,7 @@ enum ControlRecordCodec {
         case .controlVotersChosen(let voters): encode(founders: voters, into: &writer)
         case .tenancyChanged(let change): TenancyCodec.encode(change, into: &writer)
         case .cacheChanged(let change): CacheCodec.encode(change, into: &writer)
+        case .trashChanged(let change): TrashCodec.encode(change, into: &writer)
         }
         return writer.slice
     }
@@ -174,6 +176,7 @@ enum ControlRecordCodec {
         case .changeTenancy, .changeTenantAccess:
             return .tenancyChanged(try TenancyCodec.change(kind, from: &reader))
         case .changeCache: return .cacheChanged(try CacheCodec.change(from: &reader))
+        case .changeTrash: return .trashChanged(try TrashCodec.change(from: &reader))
         default: return try PlacementCodec.record(kind, from: &reader)
         }
     }
@@ -206,7 +209,8 @@ enum ControlRecordCodec {
         for node in image.nodes { encode(shardBatches: node.shardBatches, into: &writer) }
         PlacementCodec.encodePlacement(of: image, into: &writer)
         if image.hasTenancySection { TenancyCodec.encode(image.tenancy, into: &writer) }
-        CacheCodec.encode(image.cache, into: &writer)
+        CacheCodec.encode(image.cache, isLast: !image.trash.wasUsed, into: &writer)
+        TrashCodec.encodeTrash(of: image, into: &writer)
         return writer.slice
     }
 
@@ -276,7 +280,8 @@ enum ControlRecordCodec {
         image = try decodeLevel6Fields(of: image, from: &reader)
         image = try PlacementCodec.decodePlacement(of: image, from: &reader)
         image = image.with(tenancy: try TenancyCodec.tenancy(from: &reader))
-        return image.with(cache: try CacheCodec.ownership(from: &reader))
+        image = image.with(cache: try CacheCodec.ownership(from: &reader))
+        return try TrashCodec.decodeTrash(of: image, from: &reader)
     }
 
     /// Adds the fields that snapshots below feature level 6 do not have.

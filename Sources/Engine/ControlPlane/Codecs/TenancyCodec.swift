@@ -370,5 +370,5 @@ extension ByteReader {
 
 extension MetadataImage {
     /// Whether a snapshot has the tenants, which it omits if they and all that follows are unchanged.
-    var hasTenancySection: Bool { tenancy.version > 0 || cache.epoch > 0 }
+    var hasTenancySection: Bool { tenancy.version > 0 || cache.epoch > 0 || trash.wasUsed }
 }

@@ -163,7 +163,7 @@ public struct GroupChanges: Sendable {
             groups.compactMap { WantedGroup($0, in: image) }.map { .wanted($0, at: index) }
         case .members, .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
             .groupConfigured, .clusterConfigured, .leadersWanted, .policyChanged, .tenancyChanged,
-            .cacheChanged, .aclsDeleted, .refused:
+            .cacheChanged, .trashChanged, .aclsDeleted, .refused:
             []
         }
     }

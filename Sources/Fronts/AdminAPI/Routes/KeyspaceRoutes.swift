@@ -46,9 +46,14 @@ enum KeyspaceRoutes {
             try await caller.client.perform(CreateKeyspace(keyspace.name, policy: keyspace.policy))
             return try .created(keyspace.name)
         }
-        table.add(.delete, "keyspaces/{name}") { request, caller in
-            try await caller.client.perform(DropKeyspaceRequest(name: request.path()))
-            return .done
+        table.add(.delete, "keyspaces/{name}", query: Consent.parameters) { request, caller in
+            let drop = DropKeyspaceRequest(name: try request.path())
+            let retention = try await caller.client.perform(DeletionPreview(drop))
+            let plan = LossPlan.dropping(keyspace: drop.name, Recoverability(retention: retention))
+            return try await Consent(request).perform(plan) {
+                try await caller.client.perform(drop)
+                return .done
+            }
         }
     }
 }

@@ -17,6 +17,11 @@ enum TopicRoutes {
         let dryRun: Bool?
     }
 
+    private struct Preview: Encodable {
+        let losses: [String]
+        let plan: LossPlan
+    }
+
     static func add(to table: inout RouteTable) {
         table.add(.get, "topics", query: PageRequest.parameters + ["tenant"]) { request, caller in
             let paging = try PageRequest(request)
@@ -49,18 +54,22 @@ enum TopicRoutes {
             )
             try await client.update(change, isDryRun: true)
             if update.dryRun == true {
-                return try .json([
-                    "losses": await client.withKafka { try await $0.losses(of: change) }
-                ])
+                let losses = try await client.withKafka { try await $0.losses(of: change) }
+                return try .json(Preview(losses: losses, plan: .changing(topic: name, losses: losses)))
             }
             try await client.update(change)
             return .done
         }
-        table.add(.delete, "topics/{name}", query: ["tenant"]) { request, caller in
-            try await caller.client(forTopicsOf: request["tenant"]).perform(
-                DeleteTopic(ByteSlice(request.topic))
-            )
-            return .done
+        let query = Consent.parameters + ["tenant"]
+        table.add(.delete, "topics/{name}", query: query) { request, caller in
+            let client = try await caller.client(forTopicsOf: request["tenant"])
+            let deletion = DeleteTopic(ByteSlice(try request.topic))
+            let retention = try await client.perform(DeletionPreview(deletion))
+            let plan = LossPlan.deleting(topic: try request.topic, Recoverability(retention: retention))
+            return try await Consent(request).perform(plan) {
+                try await client.perform(deletion)
+                return .done
+            }
         }
     }
 

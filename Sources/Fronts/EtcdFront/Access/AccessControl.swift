@@ -28,6 +28,7 @@ final class AccessControl {
     private var metadataVersion: UInt64?
     private var currentTenancy = Tenancy()
     private var currentUsers = UserTable()
+    private var trash = Trash()
     private var changeCount: UInt64 = 0
     private var grants: [Key: Grant] = [:]
 
@@ -126,6 +127,8 @@ final class AccessControl {
     private func refresh() {
         guard shard.metadataVersion != metadataVersion, let image = shard.metadata else { return }
         metadataVersion = shard.metadataVersion
+        // ACLs go by name, and the trash renames keyspaces.
+        if image.trash != trash { (trash, grants, last.group) = (image.trash, [:], nil) }
         guard image.tenancy.version != currentTenancy.version || image.users != currentUsers else {
             return
         }

@@ -63,7 +63,7 @@ extension EtcdMethod {
         case .createKeyspace, .createPlacedKeyspace, .setKeyspacePolicy, .listKeyspaces,
             .dropKeyspace, .setUser, .listUsers, .deleteUser, .describeSecurity, .listTenants,
             .describeTenant, .updateTenant, .addACLs, .listACLs, .removeACLs, .setQuotas,
-            .collectReports:
+            .collectReports, .listTrash, .restoreTrash, .purgeTrash:
             .tenant
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,

@@ -43,7 +43,7 @@ extension EtcdMethod {
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
             .cancelRemoval, .planRemoval, .listMoves, .setRebalancing, .drainNode, .describeDrain,
             .finalizeUpgrade, .describeDeletion, .setDeletion,
-            .createPlacedKeyspace, .setKeyspacePolicy,
+            .createPlacedKeyspace, .setKeyspacePolicy, .listTrash, .restoreTrash, .purgeTrash,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             .rootOfCluster
         case .describeSecurity, .setSecurity, .createTenant, .listTenants, .describeTenant,

@@ -22,6 +22,7 @@ final class CallDispatcher {
     private let context: ShardContext
     private let authenticator: Authenticator
     private let locator: KeyspaceLocator
+    private let renames: KeyspaceRenames
     private let timers: CallTimers
     let responses: ResponseWriter
     private let kv: KVHandler
@@ -47,6 +48,7 @@ final class CallDispatcher {
         context = calls.context
         authenticator = Authenticator(context)
         locator = KeyspaceLocator(context)
+        renames = KeyspaceRenames(context.shard)
         forwarder = CallForwarder(calls, authenticator, sender)
         timers = CallTimers(calls)
         review = AccessReview(calls)
@@ -326,11 +328,18 @@ final class CallDispatcher {
 
     /// Cleans up after replicas that have left this shard, and ends the calls of dropped keyspaces.
     func drop(_ groups: [GroupID]) {
-        let deleted = groups.filter { !locator.isPlaced($0) }
-        for call in calls.all where deleted.contains(call.group) && call.method != .dropKeyspace {
+        endCalls(in: Set(groups.filter { !locator.isPlaced($0) }))
+        recipes.drop(groups)
+    }
+
+    func endCallsOfRenamedKeyspaces() { endCalls(in: renames.takeRenamed()) }
+
+    /// The call that removed a keyspace still gets its response.
+    private func endCalls(in groups: Set<GroupID>) {
+        guard !groups.isEmpty else { return }
+        for call in calls.all where groups.contains(call.group) && call.method.family != .keyspaces {
             calls.end(call, ErrorMapping.keyspaceGone)
         }
-        recipes.drop(groups)
     }
 
     /// Ends the calls that would never end by themselves, unless they move to another node.
@@ -421,6 +430,10 @@ final class CallDispatcher {
         _ head: CallHead,
         _ identity: Identity
     ) throws(GRPCStatus) -> RequestContext {
+        // The shard or node that resolved the name may have older metadata.
+        if head.group != .defaultKeyspace, renames.isDeleted(head.group) {
+            throw ErrorMapping.keyspaceGone
+        }
         do throws(AdmissionError) {
             return try context.admission.admit(
                 identity,

@@ -24,7 +24,7 @@ extension EtcdMethod {
         case .alarm, .status, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .downgrade:
             .maintenance
         case .createKeyspace, .listKeyspaces, .dropKeyspace, .createPlacedKeyspace,
-            .setKeyspacePolicy:
+            .setKeyspacePolicy, .listTrash, .restoreTrash, .purgeTrash:
             .keyspaces
         case .setUser, .listUsers, .deleteUser: .kafkaUsers
         case .describeSecurity, .setSecurity, .createTenant, .listTenants, .describeTenant,

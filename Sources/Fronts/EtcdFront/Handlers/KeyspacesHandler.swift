@@ -5,7 +5,7 @@ internal import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
 
-/// The Keyspaces service, which runs on the home shard and is limited to the caller's tenant.
+/// The Keyspaces and Trash services, which run on the home shard and are limited to the caller's tenant.
 ///
 /// A call is answered only after a `KeyspaceSurvey`, so its result then holds on every shard.
 final class KeyspacesHandler: CallHandler {
@@ -42,6 +42,16 @@ final class KeyspacesHandler: CallHandler {
                 calls.reply(call, SetKeyspacePolicyResponse(policy: $0))
             }
         case .listKeyspaces: complete(call, .readable)
+        case .listTrash:
+            calls.perform(ListTrashRequest(), call) { [unowned self] in responses.reply(call, $0) }
+        case .restoreTrash:
+            guard let request: RestoreTrashRequest = calls.decode(call, message) else { return }
+            calls.perform(request, call) { [unowned self] in calls.reply(call, $0) }
+        case .purgeTrash:
+            guard let request: PurgeTrashRequest = calls.decode(call, message) else { return }
+            calls.perform(request, call) { [unowned self] in
+                calls.reply(call, PurgeTrashResponse(item: $0))
+            }
         default: preconditionFailure("\(call.method) is not a Keyspaces method")
         }
     }

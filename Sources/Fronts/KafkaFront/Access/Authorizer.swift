@@ -88,6 +88,16 @@ struct Authorizer {
 
     func topic(withID id: KafkaUUID) -> TopicIndex.Entry? { own(index[id.topicID]) }
 
+    /// How offsets and transactions refer to one of the caller's topics, which need not exist.
+    func coordinatorKey(ofTopic name: ByteSlice) -> ByteSlice {
+        index.coordinatorKey(for: scope.storedName(ofTopic: name))
+    }
+
+    /// The reverse of ``coordinatorKey(ofTopic:)``; nil for a topic in the trash.
+    func topicName(ofCoordinatorKey key: ByteSlice) -> ByteSlice? {
+        index.storedName(for: key).map(scope.localName(ofTopic:))
+    }
+
     func topic(_ name: ByteSlice, for operation: ACLOperation) -> Lookup {
         guard authorize(operation, .topic(name)) else { return .denied }
         return topic(named: name).map { .found($0) } ?? .missing

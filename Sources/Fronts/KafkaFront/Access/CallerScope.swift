@@ -31,7 +31,7 @@ final class CallerScope: Sendable {
         topicPrefix = ByteSlice(tenant.qualify(""))
     }
 
-    /// The name of one of the caller's topics in the metadata, in offsets and in transactions.
+    /// The name of one of the caller's topics in the metadata.
     ///
     /// A name with a slash could be another tenant's, so it gives one that no topic has.
     func storedName(ofTopic name: ByteSlice) -> ByteSlice {

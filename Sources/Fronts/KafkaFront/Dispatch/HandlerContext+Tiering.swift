@@ -16,7 +16,7 @@ extension HandlerContext: TieringHost {
 
     func tieringPolicy(of group: GroupID) -> TieringPolicy? {
         guard let topic = shard.metadata?.partition(of: group)?.topic,
-            let settings = metadata.topics[topic.id]?.settings
+            let settings = metadata.topics.entry(of: topic)?.settings
         else { return nil }
         var policy = settings.tieringPolicy
         if !metadata.clusterSettings.compactsTopics { policy.compaction = nil }

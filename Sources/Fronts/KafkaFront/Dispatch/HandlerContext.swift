@@ -186,7 +186,7 @@ extension HandlerContext: CoordinatorHost {
     }
 
     func group(of partition: TopicPartition) -> GroupID? {
-        metadata.topics[partition.topic]?.groupID(of: partition.partition)
+        metadata.topics[coordinatorKey: partition.topic]?.groupID(of: partition.partition)
     }
 
     func write(

@@ -22,7 +22,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
             for partition in topic.partitions where entry.group(of: partition.index) != nil {
                 commits.append(
                     OffsetCommit(
-                        place: TopicPartition(topic: entry.storedName, partition: partition.index),
+                        place: TopicPartition(topic: entry.coordinatorKey, partition: partition.index),
                         offset: Offset(partition.committedOffset),
                         leaderEpoch: LeaderEpoch(partition.committedLeaderEpoch),
                         metadata: partition.committedMetadata ?? .empty
@@ -64,7 +64,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
         let groups = call.version >= 8 ? request.groups.once(\.groupID) : [single]
         scatter(groups, by: \.groupID, call) { owner, groups, completion in
             let ids = groups.map { call.scope.storedID($0.groupID) }
-            owner.coordinators.confirmLeadership(for: ids) { isConfirmed in
+            owner.confirmRead(of: ids) { isConfirmed in
                 completion(
                     groups.map {
                         owner.offsets(of: $0, request.requireStable, isConfirmed: isConfirmed, call)
@@ -74,6 +74,16 @@ struct GroupOffsetHandler: CoordinatorHandler {
         } completion: {
             answer(request, with: $0, call)
         }
+    }
+
+    /// Confirms that this node leads the groups' coordinators.
+    ///
+    /// With a trash, the metadata decides whose offsets a name means, so it is refreshed if possible.
+    private func confirmRead(of ids: [ByteSlice], completion: @escaping (Bool) -> Void) {
+        guard let image = shard.metadata, image.trash.wasUsed || image.trashRetention != nil,
+            shard.controlPlane.cluster.readiness != .cutOff
+        else { return coordinators.confirmLeadership(for: ids, completion: completion) }
+        context.syncMetadata { _ in coordinators.confirmLeadership(for: ids, completion: completion) }
     }
 
     private func answer(
@@ -132,7 +142,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
             lookup.isDenied || byID && lookup.entry == nil
         }
         let places = wanted?.filter { !isFailed($0.1) }.flatMap { topic, lookup in
-            let name = lookup.entry?.storedName ?? call.scope.storedName(ofTopic: topic.name)
+            let name = lookup.entry?.coordinatorKey ?? authorizer.coordinatorKey(ofTopic: topic.name)
             return topic.partitions.map { TopicPartition(topic: name, partition: $0) }
         }
         let fetch = FetchOffsetsRequest(
@@ -169,9 +179,10 @@ struct GroupOffsetHandler: CoordinatorHandler {
     private func describe(_ offsets: [FetchedOffset], _ call: Call) -> [OffsetFetchResponse.Topic] {
         var topics: [OffsetFetchResponse.Topic] = []
         for offset in offsets {
-            let name = call.scope.localName(ofTopic: offset.place.topic)
+            let key = offset.place.topic
+            guard let name = authorizer(call).topicName(ofCoordinatorKey: key) else { continue }
             if topics.last?.name != name {
-                let id = allTopics[offset.place.topic].map { KafkaUUID($0.topic.id) } ?? .zero
+                let id = allTopics[coordinatorKey: key].map { KafkaUUID($0.topic.id) } ?? .zero
                 topics.append(OffsetFetchResponse.Topic(name: name, topicID: id))
             }
             topics[topics.count - 1].partitions.append(
@@ -192,7 +203,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
         let known = wanted.flatMap { topic, lookup in
             topic.partitions.filter { lookup.error(ofPartition: $0.index) == nil }.map {
                 TopicPartition(
-                    topic: call.scope.storedName(ofTopic: topic.name),
+                    topic: lookup.entry?.coordinatorKey ?? .empty,
                     partition: $0.index
                 )
             }
@@ -204,7 +215,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
             var response = OffsetDeleteResponse(errorCode: error.code)
             let codes = results.codesByPartition
             for (topic, lookup) in wanted where error == nil {
-                let name = call.scope.storedName(ofTopic: topic.name)
+                let name = lookup.entry?.coordinatorKey ?? .empty
                 let partitions = topic.partitions.map {
                     let code =
                         lookup.error(ofPartition: $0.index)
@@ -237,7 +248,7 @@ extension OffsetCommitResponse {
             let partitions = topic.partitions.map { partition in
                 let error = lookup.error(ofPartition: partition.index, byID: version >= 10)
                 let place = TopicPartition(
-                    topic: lookup.entry?.storedName ?? .empty,
+                    topic: lookup.entry?.coordinatorKey ?? .empty,
                     partition: partition.index
                 )
                 return Partition(index: partition.index, errorCode: error ?? code(place))

@@ -56,7 +56,9 @@ final class MetadataCache {
         }
         // Sharing the array's storage makes the next comparison O(1).
         groups.source = configs
-        return groups.value
+        var value = groups.value
+        (value.topicNames, value.deletedTopics) = (topicIndex.pinnedNames, topicIndex.deletedKeys)
+        return value
     }
 
     var transactionSettings: TransactionSettings {

@@ -67,11 +67,11 @@ final class AppendRequest {
             result.response.errorCode = .kafkaStorageError
             result.response.errorMessage =
                 "broker \(context.metadata.brokers.number(of: node)) is low on disk space: "
-                + "delete topics, shorten their retention or add space"
+                + "delete topics and purge the trash, shorten their retention or add space"
         case .storageQuotaExceeded:
             result.response.errorCode = .policyViolation
             result.response.errorMessage =
-                "the tenant's storage quota is used up: delete data, or ask for a higher quota"
+                "the tenant's storage quota is used up: delete data and purge the trash, or ask for a higher quota"
         case .notLeader(let group):
             result.response.errorCode = .notLeaderOrFollower
             result.leader = LeaderHint(of: group, listener: options.call.listener, context: context)

@@ -69,7 +69,7 @@ final class RetentionScheduler: RequestHandler {
         let wallTime = context.wallTime
         var (partitionCount, storedBytes) = (0, 0)
         pace.beginCheck(under: clusterSettings, at: now)
-        for entry in allTopics.entries {
+        for entry in allTopics.records.compactMap(allTopics.entry) {
             partitionCount += entry.topic.partitions.count
             if entry.settings.remote.isEnabled { context.tiering?.prepare() }
             for group in ownGroups(of: entry.topic) {
@@ -101,7 +101,7 @@ final class RetentionScheduler: RequestHandler {
         let needsAll =
             configured.groupCount - former.groupCount > explained
             || configured.defaultPolicy != former.defaultPolicy
-        let entries = needsAll ? index.entries : changed.compactMap { index[$0.id] }
+        let entries = (needsAll ? Array(index.records) : changed).compactMap(index.entry)
         for entry in entries where entry.settings.rollPolicy != RollPolicy() {
             for group in ownGroups(of: entry.topic) {
                 shard.setRollPolicy(entry.settings.rollPolicy, of: group)
@@ -115,7 +115,7 @@ final class RetentionScheduler: RequestHandler {
         context.shares.adopt(group)
         pace.note(highWatermark: shard.partition(group)?.highWatermark ?? .zero, of: group, at: now)
         let cleanup = cleanup(of: group, entry, wallTime)
-        if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
+        if !cleanup.commands.isEmpty, !entry.topic.isDeleted { dueCleanups[group] = entry.topic.id }
         if cleanup.needsScan { enqueue((group, entry.topic.id)) }
         context.tiering?.check(group, isTiered: entry.settings.remote.isEnabled)
     }
@@ -127,9 +127,8 @@ final class RetentionScheduler: RequestHandler {
         guard shard.servingTerm(group) != nil, let partition = shard.partition(group) else {
             return cleanup
         }
-        let wanted = PartitionConfiguration(
-            producerExpirationMilliseconds: clusterSettings[.producerExpiration]
-        )
+        var wanted = partition.configuration
+        wanted.producerExpirationMilliseconds = clusterSettings[.producerExpiration]
         if partition.configuration != wanted, partition.highWatermark > .zero {
             cleanup.commands.append(.configure(wanted))
         }

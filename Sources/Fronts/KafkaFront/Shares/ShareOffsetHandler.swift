@@ -169,8 +169,8 @@ struct ShareOffsetHandler: CoordinatorHandler {
         context.syncMetadata { isCurrent in
             guard isCurrent else { return completion(.coordinatorNotAvailable) }
             change(name, adding: nil, call) { record in
-                record.topics.compactMap { allTopics[TopicID(catalogID: $0.id)] }
-                    .flatMap(\.topic.partitions)
+                record.topics.compactMap { shard.metadata?.topic(TopicID(catalogID: $0.id)) }
+                    .flatMap(\.partitions)
                     .map { .send(SharePeerRequest($0.group, .delete(stamp: record.stamp))) }
             } conclusion: { record, codes in
                 codes.allSatisfy { $0 == .none }
@@ -240,7 +240,8 @@ struct ShareOffsetHandler: CoordinatorHandler {
                 ($0.name, authorizer.topic($0.name, for: .describe), $0.partitions)
             }
         }
-        return (record?.topics ?? []).compactMap { topic -> Wanted? in
+        // A restored topic can be listed under its former name too.
+        return (record?.topics ?? []).once(\.id).compactMap { topic -> Wanted? in
             guard let entry = authorizer.topic(withID: topic.uuid),
                 authorizer.allows(.describe, .topic(entry.name))
             else { return nil }

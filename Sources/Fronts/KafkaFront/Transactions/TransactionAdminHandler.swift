@@ -49,7 +49,7 @@ struct TransactionAdminHandler: CoordinatorHandler {
         coordinators.submitUnconfirmed(.describe(transactionalID: id), to: group) { outcome in
             answer.errorCode = outcome.error.code
             if case .success(.describe(nil, let record?)) = outcome {
-                answer.show(record, in: call.scope)
+                answer.show(record, to: authorizer(call))
             }
         }
         return answer
@@ -199,15 +199,16 @@ extension ListTransactionsResponse {
 }
 
 extension DescribeTransactionsResponse.Transaction {
-    fileprivate mutating func show(_ record: TransactionRecord, in scope: CallerScope) {
+    fileprivate mutating func show(_ record: TransactionRecord, to caller: Authorizer) {
         transactionState = record.phase.name
         transactionTimeoutMs = record.timeout
         transactionStartTimeMs = record.startedAt
         producerID = record.producer.number
         producerEpoch = record.epoch.number
         for place in record.partitions {
-            let name = scope.localName(ofTopic: place.topic)
-            guard scope.permissions.allows(.describe, .topic(name)) else { continue }
+            guard let name = caller.topicName(ofCoordinatorKey: place.topic),
+                caller.allows(.describe, .topic(name))
+            else { continue }
             if topics.last?.name == name {
                 topics[topics.count - 1].partitions.append(place.partition)
             } else {

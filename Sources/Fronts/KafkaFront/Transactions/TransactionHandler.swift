@@ -101,7 +101,7 @@ struct TransactionHandler: RequestHandler {
     ) {
         let authorizer = authorizer(call)
         let places = transaction.topics.flatMap { topic in
-            let name = call.scope.storedName(ofTopic: topic.name)
+            let name = authorizer.coordinatorKey(ofTopic: topic.name)
             return topic.partitions.map { TopicPartition(topic: name, partition: $0) }
         }
         guard authorizer.authorize(.write, .transactionalID(transaction.transactionalID)) else {
@@ -224,8 +224,9 @@ struct TransactionHandler: RequestHandler {
         _ call: Call
     ) -> CoordinatorError? {
         let scope = call.scope
-        let known = request.commits(in: scope, except: denied).filter {
-            allTopics[$0.place.topic]?.group(of: $0.place.partition) != nil
+        var topics: [ByteSlice: TopicIndex.Entry] = [:]
+        for topic in request.topics where !denied.contains(topic.name) {
+            topics[topic.name] = authorizer(call).topic(named: topic.name)
         }
         let group = scope.storedID(request.groupID)
         let commit = TransactionalCommitRequest(
@@ -238,7 +239,7 @@ struct TransactionHandler: RequestHandler {
             offsets: OffsetsInTransaction(
                 producer: ProducerID(request.producerID),
                 epoch: ProducerEpoch(request.producerEpoch),
-                commits: known,
+                commits: request.commits(to: topics),
                 stamp: stamp
             )
         )
@@ -249,7 +250,7 @@ struct TransactionHandler: RequestHandler {
             let response = request.response {
                 guard !denied.contains($0.topic) else { return .topicAuthorizationFailed }
                 let place = TopicPartition(
-                    topic: scope.storedName(ofTopic: $0.topic),
+                    topic: topics[$0.topic]?.coordinatorKey ?? .empty,
                     partition: $0.partition
                 )
                 return codes[place] ?? .unknownTopicOrPartition
@@ -260,11 +261,12 @@ struct TransactionHandler: RequestHandler {
 }
 
 extension TxnOffsetCommitRequest {
-    fileprivate func commits(in scope: CallerScope, except denied: Set<ByteSlice>) -> [OffsetCommit]
-    {
-        topics.filter { !denied.contains($0.name) }.flatMap { topic in
-            let name = scope.storedName(ofTopic: topic.name)
-            return topic.partitions.map { partition in
+    /// The commits for the existing partitions of `known`, which is keyed by the request's names.
+    fileprivate func commits(to known: [ByteSlice: TopicIndex.Entry]) -> [OffsetCommit] {
+        topics.flatMap { topic -> [OffsetCommit] in
+            guard let entry = known[topic.name] else { return [] }
+            let name = entry.coordinatorKey
+            return topic.partitions.filter { entry.group(of: $0.index) != nil }.map { partition in
                 OffsetCommit(
                     place: TopicPartition(topic: name, partition: partition.index),
                     offset: Offset(partition.committedOffset),

@@ -52,7 +52,7 @@ public struct AdminError: Error {
         case .tooManyTopics(let limit):
             self.init(
                 .policyViolation,
-                "the limit of \(limit) topics is reached: delete unused topics"
+                "the limit of \(limit) topics is reached: delete unused topics, and purge the trash"
             )
         case .tooManyTopicSettings(let limit):
             self.init(.invalidConfig, "at most \(limit) settings can be set")
@@ -97,6 +97,12 @@ public struct AdminError: Error {
             default: self.init(.invalidConfig, "\(problem)")
             }
         case .tenancy(let error): self.init(tenancy: error)
+        case .trashFull(let limit):
+            self.init(
+                .policyViolation,
+                "nothing was deleted, because the trash holds its limit of \(limit) items; "
+                    + "purge some of them, see martlet trash list"
+            )
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
         case .notFounded:

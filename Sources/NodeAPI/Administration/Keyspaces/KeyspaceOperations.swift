@@ -37,7 +37,9 @@ extension DropKeyspaceRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofKeyspace: name, for: .delete)
-        return Plan(.keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
+        // A restore drops only what it has staged.
+        let record = context.authority.identity.isBackup ? nil : context.trashRecord(.keyspace, stored)
+        return Plan(record ?? .keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
     }
 }
 
@@ -70,7 +72,8 @@ extension ListKeyspacesRequest: AdminOperation {
         let (authority, image) = (context.authority, context.image)
         let visible = image.keyspaces.compactMap {
             record -> (record: KeyspaceRecord, name: String)? in
-            guard let name = authority.visibleName(of: record.name, in: image.tenancy),
+            guard !record.isDeleted,
+                let name = authority.visibleName(of: record.name, in: image.tenancy),
                 authority.allows(.describe, .keyspace(name))
             else { return nil }
             return (record, name)

@@ -98,7 +98,6 @@ extension ClusterRecord {
             return items.isEmpty ? [] : [items.joined(separator: " ")]
         }
         switch self {
-        case .topicDropped(let topic): return ("topic \(topic)", [])
         case .partitionsAdded(let topic, let count, _):
             return ("topic \(topic)", ["\(count) partitions"])
         case .topicConfigured(let topic, let settings, let removed):

@@ -130,6 +130,9 @@ final class MetadataShares {
         }
     }
 
+    private var ownTopics: [TopicRecord] { image.topics(of: tenant, includingDeleted: true) }
+    private var ownKeyspaces: [KeyspaceRecord] { image.keyspaces(of: tenant, includingDeleted: true) }
+
     private func usage(of resource: MetadataResource) -> Usage {
         func ofTenants(_ limit: Int, _ amount: (TenantRecord) -> Int) -> Usage {
             (amount(tenant), image.tenancy.tenants.sum(amount), limit)
@@ -144,29 +147,24 @@ final class MetadataShares {
             return ofTenants(AdminLimits.allUserQuotasMax) {
                 $0.userQuotas.count + $0.clientQuotas.count
             }
-        case .topics:
-            return (image.topics(of: tenant).count, image.topics.count, Controller.topicsMax)
+        case .topics: return (ownTopics.count, image.topics.count, Controller.topicsMax)
         case .partitions:
-            return (
-                image.partitionCount(of: tenant), image.partitionCount, Controller.partitionsMax
-            )
-        case .keyspaces:
-            return (
-                image.keyspaces(of: tenant).count, image.keyspaces.count, Controller.keyspacesMax
-            )
+            let own = ownTopics.sum { $0.partitions.count }
+            return (own, image.partitionCount, Controller.partitionsMax)
+        case .keyspaces: return (ownKeyspaces.count, image.keyspaces.count, Controller.keyspacesMax)
         case .groupConfigs:
             let own = image.groupConfigs.count { tenant.id.localID(of: $0.group) != nil }
             return (own, image.groupConfigs.count, GroupConfig.countMax)
         case .settingBytes:
-            let own = image.topics(of: tenant).sum { $0.settings.byteCount }
+            let own = ownTopics.sum { $0.settings.byteCount }
             return (own, image.topics.sum { $0.settings.byteCount }, AdminLimits.allSettingBytesMax)
         case .replicas:
             let unlimited = Int(Int32.max)
-            let keyspaces = image.keyspaces(of: tenant).sum {
+            let keyspaces = ownKeyspaces.sum {
                 $0.placed?.replicas.count ?? image.members.count
             }
             return (
-                keyspaces + image.topics(of: tenant).sum { $0.replicaCount },
+                keyspaces + ownTopics.sum { $0.replicaCount },
                 image.members.sum { image.replicaCount(on: $0.id) },
                 image.members.sum {
                     min(unlimited, image.node($0.id)?.replicaCapacity ?? unlimited)

@@ -10,7 +10,7 @@ extension ClusterSetting {
 
     /// The feature level below which a node would ignore the setting.
     public var level: FeatureLevel {
-        if name == ControlVoters.setting { return .integrity }
+        if name == ControlVoters.setting || name == Trash.retentionSetting { return .integrity }
         return Self.ofBroker.contains { $0.name == name } || name.hasPrefix("log.local.")
             ? .isolation : .lifecycle
     }

@@ -57,10 +57,20 @@ public struct ClusterSetting: Sendable {
         objection: TopicSettingDefinition.number(0...Int64.max)
     )
 
+    static let trashRetention = ClusterSetting(
+        name: Trash.retentionSetting,
+        kind: .long,
+        defaultValue: "0",
+        documentation:
+            "How long a deleted topic or keyspace can be restored; 0 makes deletions permanent. A "
+            + "change applies to later deletions.",
+        objection: TopicSettingDefinition.number(0...ControllerLimits.trashRetentionMax)
+    )
+
     /// All settings; those for the same topic setting are in order of precedence.
     public static let all: [ClusterSetting] =
         [partitionCount, replicationFactor, autoCreation, remoteRegion, remoteDeletionDelay]
-        + ofBalancer + [controlVoters] + ofBroker
+        + ofBalancer + [controlVoters, trashRetention] + ofBroker
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
 
     private static let durations = [

@@ -16,7 +16,7 @@ public struct DescribeTopic: TopicOperation {
     }
 }
 
-/// Deletes one of the caller's topics with its records.
+/// Deletes one of the caller's topics with its records, into the trash if that is on.
 public struct DeleteTopic: TopicOperation {
     private let name: ByteSlice
 
@@ -34,7 +34,11 @@ public struct DeleteTopic: TopicOperation {
                 "topic deletion is disabled: set the cluster setting delete.topic.enable=true"
             )
         }
-        return Plan(committing: .topicDropped(topic.name))
+        let isStaged =
+            context.authority.identity.isBackup
+            && topic.setting(TopicSettingDefinition.importSource.name)?.hasPrefix("backup:") == true
+        let record = isStaged ? nil : context.trashRecord(.topic, topic.name)
+        return Plan(record ?? .topicDropped(topic.name), "topic \(topic.name)") { _, _ in }
     }
 }
 

@@ -21,7 +21,7 @@ function meaning(name, value) {
 /**
  * @param {import("../../core/resource.js").Resource<any>} topic
  * @param {(changes: object) => Promise<void>} update
- * @param {(changes: object) => Promise<{losses: string[]}>} preview
+ * @param {(changes: object) => Promise<{plan: {effects: string[]}}>} preview
  * @param {AbortSignal} signal
  * @returns {HTMLElement}
  */
@@ -82,7 +82,7 @@ function changeDialog({ title, action, fields, settings, done }, update, preview
     fields: [fields, warning],
     async submit() {
       const changes = { settings: settings() };
-      const losses = (await preview(changes)).losses.join(", and ");
+      const losses = (await preview(changes)).plan.effects.join(", and ");
       if (losses && !(losses === shown && consent.checked)) {
         shown = losses;
         consent.checked = false;

@@ -4,7 +4,7 @@ import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { deleteButton } from "../../ui/buttons.js";
-import { deleteDialog } from "../../ui/dialog.js";
+import { planDialog } from "../../ui/dialog.js";
 import { pageHeader, stats } from "../../ui/layout.js";
 import { bind, boundary } from "../../ui/states.js";
 import { tabs } from "../../ui/tabs.js";
@@ -25,11 +25,14 @@ export function topicPage({ params: { name }, session, signal }) {
   const topic = new Resource({ signal, load, every: REFRESH_MS });
   const update = (changes) => api.patch(route, changes, { tenant }).then(topic.refresh);
   const preview = (changes) => api.patch(route, { ...changes, dry_run: true }, { tenant });
-  const remove = () => deleteDialog({
-    kind: "topic",
+  const remove = () => planDialog({
+    title: "Delete topic",
     name,
-    consequence: "All its records are deleted, and its producers and consumers start to fail.",
-    remove: () => api.delete(route, { tenant }).then(() => navigate(listLink)),
+    request: (consent) => api.delete(route, { tenant, ...consent }),
+    done() {
+      navigate(listLink);
+      return `Deleted topic ${name}`;
+    },
   });
 
   return [

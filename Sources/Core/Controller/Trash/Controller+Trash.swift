@@ -1,0 +1,111 @@
+internal import MartletModel
+
+// Deleting and restoring only rename a record; its groups stay until it is purged.
+extension Controller {
+    mutating func changeTrash(_ change: TrashChange) -> MetadataDelta {
+        switch change {
+        case .deleted(let deletion): return moveToTrash(deletion)
+        case .restored(let id, let name, let existingName):
+            let former = image
+            guard let refusal = restore(id, as: name, existingName: existingName) else {
+                return .trashChanged
+            }
+            image = former
+            return .refused(refusal)
+        case .purged(let id): return purge(id)
+        case .expired(let id):
+            let pause = image.trash.items[key: id].flatMap(image.expiryPause)
+            return pause == nil ? purge(id) : .unchanged
+        }
+    }
+
+    private mutating func moveToTrash(_ deletion: TrashItem.Deletion) -> MetadataDelta {
+        if let refusal = refusal(ofVacating: deletion.name, deletion.kind) {
+            return .refused(refusal)
+        }
+        let held = image.tenancy.owner(of: deletion.name).map(image.trash.items(of:)) ?? []
+        guard held.count < Limits.trashItemsOfTenantMax else {
+            return .refused(.trashFull(limit: Limits.trashItemsOfTenantMax))
+        }
+        image.trash.lastID = TrashID(image.trash.lastID.number + 1)
+        let item = TrashItem(id: image.trash.lastID, deletion)
+        image.trash.items.put(item)
+        rename(deletion.kind, deletion.name, to: item.storedName)
+        return .trashChanged
+    }
+
+    /// The caller must discard the image after a refusal.
+    private mutating func restore(
+        _ id: TrashID,
+        as local: String,
+        existingName: String?
+    ) -> MetadataRefusal? {
+        guard let item = image.trash.items[key: id],
+            let tenant = image.tenancy.owner(of: item.deletion.name)
+        else { return .notInTrash(id) }
+        let (kind, name) = (item.deletion.kind, tenant.qualify(local))
+        // Only what was a system keyspace may get its name.
+        for new in (name == item.deletion.name ? [] : [local]) + [existingName].compactMap(\.self) {
+            if kind == .topic, !TopicName.isSound(new) { return .topicNameMalformed(new) }
+            if kind == .keyspace, !KeyspaceName.isSound(new) { return .nameMalformed(new) }
+        }
+        if let aside = existingName.map(tenant.qualify), image.contains(kind, named: name) {
+            if let refusal = refusal(ofVacating: name, kind) ?? refusal(ofTaking: aside, kind) {
+                return refusal
+            }
+            // Under its new name, a system keyspace starts to count.
+            if kind == .keyspace, let error = image.quotaError(addingKeyspace: aside) {
+                return .tenancy(error)
+            }
+            rename(kind, name, to: aside)
+        }
+        if let refusal = refusal(ofTaking: name, kind) { return refusal }
+        let excess =
+            kind == .topic
+            ? image.quotaError(addingPartitions: image.groups(of: item).count, to: name)
+            : image.quotaError(addingKeyspace: name)
+        if let excess { return .tenancy(excess) }
+        image.trash.items.remove(id)
+        rename(kind, item.storedName, to: name)
+        return nil
+    }
+
+    private mutating func purge(_ id: TrashID) -> MetadataDelta {
+        guard let item = image.trash.items[key: id] else { return .refused(.notInTrash(id)) }
+        image.trash.items.remove(id)
+        return item.deletion.kind == .topic
+            ? dropTopic(item.storedName) : dropKeyspace(item.storedName)
+    }
+
+    private func refusal(ofVacating name: String, _ kind: TrashItem.Kind) -> MetadataRefusal? {
+        switch kind {
+        case .topic: image.topic(named: name)?.isDeleted == false ? nil : .topicNotFound(name)
+        case .keyspace:
+            image.keyspace(named: name)?.isDeleted == true
+                ? .keyspaceNotFound(name) : refusal(ofDroppingKeyspace: name)
+        }
+    }
+
+    private func refusal(ofTaking name: String, _ kind: TrashItem.Kind) -> MetadataRefusal? {
+        switch kind {
+        case .topic: image.topic(named: name).map { .topicExists($0.name) }
+        case .keyspace: image.keyspace(named: name).map { .nameTaken($0) }
+        }
+    }
+
+    private mutating func rename(_ kind: TrashItem.Kind, _ old: String, to new: String) {
+        precondition(!image.contains(kind, named: new), "renaming \(old) would overwrite \(new)")
+        if kind == .topic, var topic = image.topic(named: old) {
+            image.drop(topic)
+            topic.pinnedKey = topic.coordinatorKey
+            topic.renameCount += 1
+            topic.name = new
+            image.put(topic)
+        } else if kind == .keyspace, var keyspace = image.keyspace(named: old) {
+            image.noteDropped(keyspace: old)
+            image.drop(keyspace)
+            keyspace.name = new
+            image.put(keyspace)
+        }
+    }
+}

@@ -1,0 +1,155 @@
+public import MartletModel
+
+/// The number of one deletion; an item that is restored and deleted again gets another.
+public struct TrashID: Identifier {
+    public let number: UInt64
+    public init(_ number: UInt64) { self.number = number }
+}
+
+/// A deleted topic or keyspace that can still be restored (ADR 96).
+///
+/// Its record stays in the image under `storedName`, so it is replicated and placed like any other.
+public struct TrashItem: KeyedRecord {
+    /// The raw values are on disk.
+    public enum Kind: UInt8, Sendable {
+        case topic = 1
+        case keyspace
+
+        public var name: String { self == .topic ? "topic" : "keyspace" }
+    }
+
+    /// What was deleted, and until when it is kept; times are milliseconds since the Unix epoch.
+    public struct Deletion: Sendable, Equatable {
+        public let kind: Kind
+
+        /// With the tenant's prefix.
+        public let name: String
+        public let time: Int64
+        public let deadline: Int64
+
+        public init(_ kind: Kind, _ name: String, at time: Int64, until deadline: Int64) {
+            self.kind = kind
+            self.name = name
+            self.time = time
+            self.deadline = deadline
+        }
+    }
+
+    public let id: TrashID
+    public let deletion: Deletion
+
+    public init(id: TrashID, _ deletion: Deletion) {
+        self.id = id
+        self.deletion = deletion
+    }
+
+    public var key: TrashID { id }
+
+    /// The name of its record, such as `acme/orders~7`.
+    public var storedName: String { Trash.mark(deletion.name, id.number) }
+}
+
+/// The cluster's deleted topics and keyspaces.
+public struct Trash: Sendable, Equatable {
+    /// The cluster setting for how long deletions are kept; 0 makes them permanent.
+    public static let retentionSetting = "trash.retention.ms"
+
+    /// No valid name of a topic or keyspace contains it.
+    public static let marker = UInt8(ascii: "~")
+
+    /// Oldest first.
+    public internal(set) var items: SortedRecords<TrashItem>
+
+    /// Zero until the first deletion.
+    public internal(set) var lastID: TrashID
+
+    public init(items: [TrashItem] = [], lastID: TrashID = TrashID(0)) {
+        self.items = SortedRecords(items)
+        self.lastID = lastID
+    }
+
+    public var wasUsed: Bool { lastID.number > 0 }
+
+    public func items(of tenant: TenantRecord) -> [TrashItem] {
+        items.filter { tenant.localName(of: $0.deletion.name) != nil }
+    }
+
+    /// Derives a name that no client can use.
+    public static func mark(_ name: String, _ number: UInt64) -> String {
+        "\(name)\(Unicode.Scalar(marker))\(number)"
+    }
+}
+
+/// A change of the trash, which needs `FeatureLevel.integrity`.
+public enum TrashChange: Sendable, Equatable {
+    case deleted(TrashItem.Deletion)
+
+    /// Both names are without the tenant's prefix; what has `name` now gets `existingName`.
+    case restored(TrashID, name: String, existingName: String?)
+
+    case purged(TrashID)
+
+    /// Like `purged`, unless automatic deletion is paused when it is applied.
+    case expired(TrashID)
+}
+
+extension TopicRecord {
+    /// Whether it is in the trash, where no client may see it.
+    public var isDeleted: Bool { name.utf8.contains(Trash.marker) }
+
+    /// The stored name that it has, or had until it was deleted.
+    public var lastLiveName: String {
+        String(decoding: name.utf8.prefix { $0 != Trash.marker }, as: UTF8.self)
+    }
+
+    /// Identifies the topic in committed offsets and in transactions; it is unique, and never changes.
+    public var coordinatorKey: String { pinnedKey ?? name }
+}
+
+extension KeyspaceRecord {
+    /// Whether it is in the trash, where no client may see it.
+    public var isDeleted: Bool { name.utf8.contains(Trash.marker) }
+}
+
+extension MetadataImage {
+    /// How many milliseconds a deletion stays recoverable; nil if it is permanent.
+    public var trashRetention: Int64? {
+        clusterSetting(Trash.retentionSetting).flatMap { Int64($0) }.flatMap { $0 > 0 ? $0 : nil }
+    }
+
+    /// The topics whose `pinnedKey` is set, sorted by it.
+    public var topicsWithPinnedKeys: [TopicRecord] { topicTable.withPinnedKeys }
+
+    /// Why the item does not expire; nil if it does.
+    public func expiryPause(of item: TrashItem) -> String? {
+        topic(named: item.storedName)?.setting(InternalSetting.deletionPause) ?? deletionPause
+    }
+
+    /// The groups that hold the item's data.
+    public func groups(of item: TrashItem) -> [GroupID] {
+        switch item.deletion.kind {
+        case .topic: topic(named: item.storedName)?.partitions.map(\.group) ?? []
+        case .keyspace: keyspace(named: item.storedName).map { [$0.group] } ?? []
+        }
+    }
+
+    public func contains(_ kind: TrashItem.Kind, named name: String) -> Bool {
+        kind == .topic ? topic(named: name) != nil : keyspace(named: name) != nil
+    }
+
+    /// A copy of the image with the trash read from a snapshot, and with `topics` replacing their records.
+    public func with(trash: Trash, topics: [TopicRecord]) -> MetadataImage {
+        var image = self
+        image.trash = trash
+        for topic in topics { image.put(topic) }
+        return image
+    }
+}
+
+extension Limits {
+    /// Items in one tenant's trash, which its quotas of partitions and keyspaces do not count.
+    public static let trashItemsOfTenantMax = 1_000
+
+    /// A year, in milliseconds.
+    public static let trashRetentionMax: Int64 = 365 * 86_400_000
+}

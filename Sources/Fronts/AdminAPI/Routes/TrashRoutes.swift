@@ -1,0 +1,78 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletAdministration
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletResources
+
+/// Listing, restoring and purging deleted topics and keyspaces.
+enum TrashRoutes {
+    private struct Row: Encodable {
+        let id: UInt64
+        let kind: String
+        let name: String
+        let deletedMs: Int64
+        let expiresMs: Int64
+        let paused: Bool
+        let partitions: Int64
+        let bytes: Int64
+        let nameTaken: Bool
+
+        init(_ item: TrashSummary) {
+            (id, kind, name) = (item.id, item.kind, item.name)
+            (deletedMs, expiresMs, paused) = (item.deletedMs, item.expiresMs, item.isPaused)
+            (partitions, bytes, nameTaken) = (item.partitions, item.bytes, item.isNameTaken)
+        }
+    }
+
+    private struct Restore: Codable {
+        let name: String?
+        let renameExisting: String?
+        let dryRun: Bool?
+    }
+
+    private struct Restored: Encodable {
+        let name: String
+        let renamedExisting: String?
+    }
+
+    static func add(to table: inout RouteTable) {
+        table.add(.get, "trash", query: PageRequest.parameters) { request, caller in
+            let paging = try PageRequest(request)
+            let all = try await caller.client.perform(ListTrashRequest()).items
+            let (items, page) = paging.select(all, by: \.label)
+            return try .json(page.with(items.map(Row.init)))
+        }
+        table.add(.post, "trash/{id}/restore") { request, caller in
+            let body = try await request.body(Restore.self)
+            let result = try await caller.client.perform(
+                RestoreTrashRequest(
+                    id: id(in: request),
+                    name: body.name ?? "",
+                    renameExisting: body.renameExisting ?? "",
+                    dryRun: body.dryRun == true
+                )
+            )
+            return try .json(
+                Restored(name: result.name, renamedExisting: result.renamedExisting.nonEmpty)
+            )
+        }
+        table.add(.delete, "trash/{id}", query: Consent.parameters) { request, caller in
+            let id = try id(in: request)
+            let item = try await caller.client.perform(PurgeTrashRequest(id: id, dryRun: true))
+            return try await Consent(request).perform(.purging([item])) {
+                try await caller.client.perform(PurgeTrashRequest(id: id))
+                return .done
+            }
+        }
+    }
+
+    private static func id(in request: APIRequest) throws(APIError) -> UInt64 {
+        let text = try request.path("id")
+        guard let id = UInt64(text) else {
+            throw APIError(.notFound, "the trash has no item '\(text)'")
+        }
+        return id
+    }
+}

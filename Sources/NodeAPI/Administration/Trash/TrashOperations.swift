@@ -1,0 +1,142 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+public import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
+
+extension ListTrashRequest: AdminOperation {
+    public var action: String { "ListTrash" }
+
+    public func plan(in context: OperationContext) throws -> Plan<ListTrashResponse> {
+        let items = context.image.trash.items.compactMap(context.summary)
+        return Plan(ListTrashResponse(items: items, retentionMs: context.image.trashRetention ?? 0))
+    }
+}
+
+extension PurgeTrashRequest: AdminOperation {
+    public var action: String { "PurgeTrash" }
+
+    public func plan(in context: OperationContext) throws -> Plan<TrashSummary> {
+        // Otherwise the credentials that deleted it by mistake could also destroy it.
+        guard context.isAdmin else {
+            throw OperationError.denied("trash item \(id)")
+        }
+        let (item, summary) = try context.trashItem(id)
+        return Plan(.trashChanged(.purged(item.id)), item.auditSubject) { _, _ in summary }
+            .dryRun(dryRun)
+    }
+}
+
+extension RestoreTrashRequest: AdminOperation {
+    public var action: String { "RestoreTrash" }
+
+    public func plan(in context: OperationContext) throws -> Plan<RestoreTrashResponse> {
+        let (item, _) = try context.trashItem(id)
+        guard let tenant = context.image.tenancy.owner(of: item.deletion.name) else {
+            throw OperationError(.notInTrash(item.id))
+        }
+        let (kind, original) = (item.deletion.kind, TenantName.localName(of: item.deletion.name))
+        let target = name.isEmpty ? original : try context.local(name, in: tenant)
+        try context.checkRename(kind, original, to: target, in: tenant)
+        let aside = renameExisting.isEmpty ? nil : try context.local(renameExisting, in: tenant)
+        if let aside { try context.checkRename(kind, target, to: aside, in: tenant) }
+        let isTaken = context.image.contains(kind, named: tenant.qualify(target))
+        if isTaken, aside == nil {
+            throw OperationError(
+                .alreadyExists,
+                "another \(kind.name) is named \(target); restore this one under another name "
+                    + "(--as NAME), or rename the other (--rename-existing NAME)"
+            )
+        }
+        let record = ClusterRecord.trashChanged(
+            .restored(item.id, name: target, existingName: aside)
+        )
+        try context.preview(record)
+        let details = ["as \(target)"] + (aside.map { ["any other \(target) as \($0)"] } ?? [])
+        let wasFree = aside.map { !context.image.contains(kind, named: tenant.qualify($0)) } ?? false
+        return Plan(record, item.auditSubject, details) { [dryRun] image, _ in
+            // A producer may have created the topic since this was planned.
+            let isRenamed =
+                dryRun
+                ? isTaken : wasFree && image.contains(kind, named: tenant.qualify(aside ?? ""))
+            return RestoreTrashResponse(name: target, renamedExisting: isRenamed ? aside ?? "" : "")
+        }
+        .dryRun(dryRun)
+    }
+}
+
+extension OperationContext {
+    /// The record that moves a topic or keyspace to the trash; nil if deletions are permanent.
+    func trashRecord(_ kind: TrashItem.Kind, _ name: String) -> ClusterRecord? {
+        let now = node.wallClock.milliseconds
+        return image.trashRetention.map {
+            .trashChanged(.deleted(TrashItem.Deletion(kind, name, at: now, until: now + $0)))
+        }
+    }
+
+    fileprivate var isAdmin: Bool { authority.isTenantAdmin || authority.isClusterAdmin }
+
+    /// Nil unless the caller may describe the item under the name that it had.
+    fileprivate func summary(of item: TrashItem) -> TrashSummary? {
+        let deletion = item.deletion
+        guard let name = authority.visibleName(of: deletion.name, in: image.tenancy),
+            authority.allows(.describe, deletion.kind.resource(name))
+        else { return nil }
+        let (groups, loads) = (image.groups(of: item), node.shard.controlPlane.loads)
+        return TrashSummary(
+            id: item.id.number,
+            kind: deletion.kind.name,
+            name: name,
+            deletedMs: deletion.time,
+            expiresMs: deletion.deadline,
+            isPaused: image.expiryPause(of: item) != nil,
+            partitions: deletion.kind == .topic ? Int64(groups.count) : 0,
+            bytes: groups.reduce(0) { $0 + Int64(loads[$1]?.bytes ?? 0) },
+            isNameTaken: image.contains(deletion.kind, named: deletion.name)
+        )
+    }
+
+    /// The error for an item that the caller may not see does not say whether it exists.
+    fileprivate func trashItem(_ id: UInt64) throws -> (TrashItem, TrashSummary) {
+        guard let item = image.trash.items[key: TrashID(id)], let summary = summary(of: item) else {
+            guard isAdmin else { throw OperationError.denied("trash item \(id)") }
+            throw OperationError(.notInTrash(TrashID(id)))
+        }
+        return (item, summary)
+    }
+
+    /// Authorizes and validates giving data a name; both names are without the tenant's prefix.
+    fileprivate func checkRename(
+        _ kind: TrashItem.Kind,
+        _ old: String,
+        to new: String,
+        in tenant: TenantRecord
+    ) throws {
+        // ACLs go by name, so another name must not give access that the caller did not have.
+        let needed: [ACLOperation] = old == new ? [.delete] : [.delete, .read, .alter]
+        for operation in needed where !authority.allows(operation, kind.resource(old)) {
+            throw OperationError(denying: operation, kind.resource(old))
+        }
+        guard authority.allows(.create, kind.resource(new)) || authority.allows(.create, .cluster),
+            old == new || authority.allows(.write, kind.resource(new))
+        else { throw OperationError(denying: .create, kind.resource(new)) }
+        guard kind == .topic else { return }
+        for name in [old, new] where SystemTopic.isReserved(tenant.qualify(name)) {
+            throw OperationError(denying: .create, kind.resource(name))
+        }
+        guard TopicName.isSound(new) else { throw AdminError(.topicNameMalformed(new.clipped)) }
+        if let error = InternalTopics.rejection(of: ByteSlice(new)) { throw error }
+    }
+}
+
+extension TrashItem {
+    fileprivate var auditSubject: String { "\(deletion.kind.name) \(storedName)" }
+}
+
+extension TrashItem.Kind {
+    fileprivate func resource(_ name: String) -> ACLResource {
+        self == .topic ? .topic(ByteSlice(name)) : .keyspace(name)
+    }
+}
