@@ -62,6 +62,7 @@ public struct AdminService: HTTPService {
         GroupRoutes.add(to: &table)
         QueueRoutes.add(to: &table)
         KeyspaceRoutes.add(to: &table)
+        TrashRoutes.add(to: &table)
         KeyRoutes.add(to: &table)
         TenantRoutes.add(to: &table)
         AccessRoutes.add(to: &table)

@@ -274,14 +274,16 @@ paths:
       responses:
         "200":
           description: After a dry run, the ways in which the change would delete records.
-          content: {application/json: {schema: {type: object, required: [losses], properties: {losses: {type: array, items: {type: string}}}}}}
+          content: {application/json: {schema: {type: object, required: [losses], properties: {plan: {$ref: "#/components/schemas/LossPlan"}, losses: {type: array, items: {type: string}}}}}}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTopic
-      summary: Deletes a topic and its records.
+      summary: Deletes a topic and its records, permanently unless the trash is on.
       tags: [topics]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /topics/{name}/messages:
@@ -683,6 +685,52 @@ paths:
         "200": {description: The results., content: {application/json: {schema: {type: object, required: [flags, metadata], properties: {flags: {type: array, items: {type: object, required: [key]}}, metadata: {type: object}}}}}}
         default: {$ref: "#/components/responses/Error"}
 
+  /trash:
+    get:
+      operationId: listTrash
+      summary: Lists the deleted topics and keyspaces that can be restored; a cluster admin also sees other tenants', as `acme/orders`.
+      tags: [topics]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: A page of deleted items.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/TrashItem"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /trash/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    delete:
+      operationId: purgeTrashItem
+      summary: Permanently erases a deleted topic or keyspace.
+      tags: [topics]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
+      responses:
+        "200": {$ref: "#/components/responses/Plan"}
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /trash/{id}/restore:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      operationId: restoreTrashItem
+      summary: Restores a deleted topic or keyspace with its data, offsets and settings.
+      tags: [topics]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                name: {type: string, description: The name to restore it under; by default the one that it had.}
+                rename_existing: {type: string, description: "If the name is taken, what has it gets this name in the same step."}
+                dry_run: {type: boolean}
+      responses:
+        "200":
+          description: The resulting names.
+          content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}, renamed_existing: {type: string}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /keyspaces:
     get:
       operationId: listKeyspaces
@@ -712,9 +760,11 @@ paths:
     parameters: [{$ref: "#/components/parameters/name"}]
     delete:
       operationId: dropKeyspace
-      summary: Deletes a keyspace and its keys.
+      summary: Deletes a keyspace and its keys, permanently unless the trash is on.
       tags: [keys]
+      parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
+        "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/keys:
@@ -2505,6 +2555,19 @@ components:
         partitions: {type: integer, minimum: 1, maximum: 2147483647}
         replicas: {type: integer, minimum: 1, maximum: 32767}
         settings: {type: object, additionalProperties: {type: string}}
+    TrashItem:
+      type: object
+      required: [id, kind, name, deleted_ms, expires_ms, paused, partitions, bytes, name_taken]
+      properties:
+        id: {type: integer, description: Names one deletion.}
+        kind: {type: string, enum: [topic, keyspace]}
+        name: {type: string}
+        deleted_ms: {type: integer}
+        expires_ms: {type: integer}
+        paused: {type: boolean, description: Whether a pause of automatic deletion keeps it from expiring.}
+        partitions: {type: integer, description: 0 for a keyspace.}
+        bytes: {type: integer, description: What it adds to its tenant's storage; groups below 64 KiB count as 0.}
+        name_taken: {type: boolean}
     KeyspaceResource:
       type: object
       additionalProperties: false

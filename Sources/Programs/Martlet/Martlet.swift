@@ -107,6 +107,7 @@ struct Martlet: AsyncParsableCommand {
             ClusterCommands.export,
             ClusterCommands.cluster, ClusterCommands.doctor, ClusterCommands.top,
             ClusterCommands.debug, ClusterCommands.certs, ClusterCommands.audit,
+            StorageCommands.trash,
             StorageCommands.backup, StorageCommands.snapshot, StreamCommands.mirror,
             ServiceCommands.flag, ServiceCommands.service, StreamCommands.schema,
             ServiceCommands.cache, StorageCommands.encryption, StorageCommands.objectStore,

@@ -12,6 +12,7 @@ internal import MartletStreams
 struct ManifestJob {
     /// Differs whenever the manifest would.
     struct Version: Equatable {
+        let name: String
         let generation: UInt64
         let logStart: Offset
         let partitionCount: Int
@@ -19,6 +20,7 @@ struct ManifestJob {
         let key: ManifestKey?
 
         init(_ partition: Partition, of topic: TopicRecord, _ tiering: TieringSettings) {
+            name = topic.lastLiveName
             generation = partition.remote.generation
             logStart = partition.logStartOffset
             partitionCount = topic.partitions.count
@@ -111,7 +113,7 @@ struct ManifestJob {
             return done(.failure(.unavailable("the key for manifests has not been wrapped yet")))
         }
         let manifest = RemoteManifest(
-            topic: topic.name,
+            topic: version.name,
             topicID: topic.id,
             partition: index,
             partitionCount: version.partitionCount,

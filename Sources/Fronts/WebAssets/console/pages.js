@@ -29,7 +29,7 @@ import { servicesPage } from "./pages/services/services.js";
 import { subjectPage } from "./pages/schemas/subject.js";
 import { subjectsPage } from "./pages/schemas/subjects.js";
 import { topicPage } from "./pages/topics/topic.js";
-import { topicsPage } from "./pages/topics/topics.js";
+import { topicsPage, trashPage } from "./pages/topics/topics.js";
 
 /**
  * @typedef {object} Page
@@ -88,6 +88,7 @@ export const pages = [
   { path: "/services/:name", render: servicePage },
   { path: "/cache", render: cachePage, menu: menu("Data", "Cache", "bolt", everyone) },
   { path: "/cache/key", render: cacheKeyPage },
+  { path: "/trash", render: trashPage, menu: menu("Data", "Trash", "trash", everyone) },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

@@ -33,7 +33,7 @@ struct ClusterConditions: Sendable {
             let bytes = context.quotas.storageBytes(of: tenant.id)
             storage.append((tenant.name, Double(bytes), Double(quota)))
         }
-        for topic in image.topics {
+        for topic in image.topics where !topic.isDeleted {
             let minimum = topic.setting("min.insync.replicas").flatMap { Int($0) }
             guard minimum ?? defaults.minInSyncReplicas > 2 else { continue }
             for partition in topic.partitions {
@@ -58,7 +58,7 @@ struct ClusterConditions: Sendable {
                 .storageQuotas,
                 bytes >= quota ? .critical : .warning,
                 bytes >= quota ? "writes are rejected: \(usage)" : usage,
-                fix: "trim topics or compact keyspaces, or as a cluster admin run "
+                fix: "trim topics, compact keyspaces or purge the trash, or as a cluster admin run "
                     + "'martlet quota set --tenant \(tenant) storage=SIZE'"
             ).about("storage", of: tenant)
         }
@@ -84,7 +84,7 @@ struct ClusterConditions: Sendable {
     }
 
     private var restores: [Condition] {
-        image.topics.filter { $0.importer == .restore }.map { topic in
+        image.topics.filter { $0.importer == .restore && !$0.isDeleted }.map { topic in
             Condition(
                 .backups,
                 .warning,
@@ -113,7 +113,7 @@ struct ClusterConditions: Sendable {
         else { return [] }
         let amount = count > capacity ? "more replicas than" : "most of the replicas that"
         let finding = "it holds \(amount) its memory budget has room for: \(count) of \(capacity)"
-        let fix = "add memory or nodes, or delete topics; see docs/operations/memory.md"
+        let fix = "add memory or nodes, or delete and purge topics; see docs/operations/memory.md"
         return [Condition(.replicaLimit, .warning, finding, fix: fix)]
     }
 

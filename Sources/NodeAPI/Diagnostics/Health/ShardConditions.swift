@@ -17,7 +17,7 @@ struct ShardConditions {
 
     var all: [Condition] {
         let shard = context.shard
-        var found = image.keyspaces.compactMap { record in
+        var found = image.keyspaces.filter { !$0.isDeleted }.compactMap { record in
             shard.keyspace(record.group).flatMap { condition(of: $0, named: record.name) }?
                 .about(stored: record.name)
         }

@@ -60,6 +60,9 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case dropKeyspace
     case createPlacedKeyspace
     case setKeyspacePolicy
+    case listTrash
+    case restoreTrash
+    case purgeTrash
     case setUser
     case listUsers
     case deleteUser
@@ -106,6 +109,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         "grpc.reflection.v1.ServerReflection",
         "grpc.reflection.v1alpha.ServerReflection",
         "martlet.v1.Keyspaces",
+        "martlet.v1.Trash",
         "martlet.v1.Users",
         "martlet.v1.Nodes",
         "martlet.v1.Tenants",
@@ -176,6 +180,9 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .dropKeyspace: "/martlet.v1.Keyspaces/DropKeyspace"
         case .createPlacedKeyspace: "/martlet.v1.Keyspaces/CreatePlacedKeyspace"
         case .setKeyspacePolicy: "/martlet.v1.Keyspaces/SetKeyspacePolicy"
+        case .listTrash: "/martlet.v1.Trash/ListTrash"
+        case .restoreTrash: "/martlet.v1.Trash/RestoreTrash"
+        case .purgeTrash: "/martlet.v1.Trash/PurgeTrash"
         case .setUser: "/martlet.v1.Users/SetUser"
         case .listUsers: "/martlet.v1.Users/ListUsers"
         case .deleteUser: "/martlet.v1.Users/DeleteUser"

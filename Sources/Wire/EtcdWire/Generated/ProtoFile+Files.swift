@@ -550,11 +550,13 @@ extension ProtoFile {
             symbols: """
                 Keyspaces Keyspaces.CreateKeyspace Keyspaces.ListKeyspaces \
                 Keyspaces.DropKeyspace Keyspaces.CreatePlacedKeyspace \
-                Keyspaces.SetKeyspacePolicy KeyspaceSummary KeyspacePolicy \
-                CreateKeyspaceRequest CreateKeyspaceResponse ListKeyspacesRequest \
-                ListKeyspacesResponse DropKeyspaceRequest DropKeyspaceResponse \
-                CreatePlacedKeyspaceRequest SetKeyspacePolicyRequest \
-                SetKeyspacePolicyResponse
+                Keyspaces.SetKeyspacePolicy Trash Trash.ListTrash Trash.RestoreTrash \
+                Trash.PurgeTrash KeyspaceSummary KeyspacePolicy CreateKeyspaceRequest \
+                CreateKeyspaceResponse ListKeyspacesRequest ListKeyspacesResponse \
+                DropKeyspaceRequest DropKeyspaceResponse CreatePlacedKeyspaceRequest \
+                SetKeyspacePolicyRequest SetKeyspacePolicyResponse TrashSummary \
+                ListTrashRequest ListTrashResponse RestoreTrashRequest RestoreTrashResponse \
+                PurgeTrashRequest PurgeTrashResponse
                 """,
             content: """
                 \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{ea}\u{1}\n\u{f}KeyspaceSummary\
@@ -583,15 +585,38 @@ extension ProtoFile {
                 \u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\
                 \u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\
                 \u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\
-                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\
-                \u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceR\
-                equest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\
-                \u{12}\u{20}.martlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspaces\
-                Response\u{12}Q\n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceReques\
-                t\u{1a}\u{20}.martlet.v1.DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeys\
-                pace\u{12}'.martlet.v1.CreatePlacedKeyspaceRequest\u{1a}\".martlet.v1.Create\
-                KeyspaceResponse\u{12}`\n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspa\
-                cePolicyRequest\u{1a}%.martlet.v1.SetKeyspacePolicyResponseb\u{6}proto3
+                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\"\u{ab}\u{1}\n\
+                \u{c}TrashSummary\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{c}\n\
+                \u{4}kind\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}name\u{18}\u{3}\u{20}\
+                \u{1}(\u{9}\u{12}\u{12}\n\ndeleted_ms\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\
+                \u{12}\n\nexpires_ms\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}is_paused\
+                \u{18}\u{6}\u{20}\u{1}(\u{8}\u{12}\u{12}\n\npartitions\u{18}\u{7}\u{20}\u{1}\
+                (\u{3}\u{12}\u{d}\n\u{5}bytes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{15}\n\u{d}\
+                is_name_taken\u{18}\u{9}\u{20}\u{1}(\u{8}\"\u{12}\n\u{10}ListTrashRequest\"R\
+                \n\u{11}ListTrashResponse\u{12}'\n\u{5}items\u{18}\u{1}\u{20}\u{3}(\u{b}2\
+                \u{18}.martlet.v1.TrashSummary\u{12}\u{14}\n\u{c}retention_ms\u{18}\u{2}\
+                \u{20}\u{1}(\u{3}\"Y\n\u{13}RestoreTrashRequest\u{12}\n\n\u{2}id\u{18}\u{1}\
+                \u{20}\u{1}(\u{4}\u{12}\u{c}\n\u{4}name\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}\
+                \u{17}\n\u{f}rename_existing\u{18}\u{3}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}dr\
+                y_run\u{18}\u{4}\u{20}\u{1}(\u{8}\">\n\u{14}RestoreTrashResponse\u{12}\u{c}\
+                \n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{18}\n\u{10}renamed_existing\
+                \u{18}\u{2}\u{20}\u{1}(\u{9}\"0\n\u{11}PurgeTrashRequest\u{12}\n\n\u{2}id\
+                \u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{f}\n\u{7}dry_run\u{18}\u{2}\u{20}\u{1}(\
+                \u{8}\"<\n\u{12}PurgeTrashResponse\u{12}&\n\u{4}item\u{18}\u{1}\u{20}\u{1}(\
+                \u{b}2\u{18}.martlet.v1.TrashSummary2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\
+                \u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.\
+                v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.\
+                ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}Dr\
+                opKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1\
+                .DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.C\
+                reatePlacedKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\
+                \n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.\
+                martlet.v1.SetKeyspacePolicyResponse2\u{f1}\u{1}\n\u{5}Trash\u{12}H\n\u{9}Li\
+                stTrash\u{12}\u{1c}.martlet.v1.ListTrashRequest\u{1a}\u{1d}.martlet.v1.ListT\
+                rashResponse\u{12}Q\n\u{c}RestoreTrash\u{12}\u{1f}.martlet.v1.RestoreTrashRe\
+                quest\u{1a}\u{20}.martlet.v1.RestoreTrashResponse\u{12}K\n\nPurgeTrash\u{12}\
+                \u{1d}.martlet.v1.PurgeTrashRequest\u{1a}\u{1e}.martlet.v1.PurgeTrashRespons\
+                eb\u{6}proto3
                 """
         ),
         ProtoFile(

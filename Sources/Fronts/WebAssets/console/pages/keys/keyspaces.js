@@ -3,7 +3,7 @@ import { h } from "../../core/dom.js";
 import { count } from "../../core/format.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
-import { deleteDialog, formDialog } from "../../ui/dialog.js";
+import { formDialog, planDialog } from "../../ui/dialog.js";
 import { field, fieldRow, integerValue, listValue, select, textInput } from "../../ui/fields.js";
 import { badge, chips, link, pageHeader, sizeMeter } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
@@ -79,10 +79,13 @@ function createKeyspace(onCreated) {
 }
 
 function deleteKeyspace(name, onDeleted) {
-  deleteDialog({
-    kind: "keyspace",
+  planDialog({
+    title: "Delete keyspace",
     name,
-    consequence: "All its keys, leases and history are deleted.",
-    remove: () => api.delete(path`/keyspaces/${name}`).then(onDeleted),
+    request: (consent) => api.delete(path`/keyspaces/${name}`, consent),
+    done() {
+      onDeleted();
+      return `Deleted keyspace ${name}`;
+    },
   });
 }

@@ -1,0 +1,81 @@
+internal import MartletController
+public import MartletKeyspaceModel
+internal import MartletUserInput
+
+/// Whether deleting a topic or keyspace can be undone.
+public enum Recoverability: Sendable, Equatable {
+    case permanent
+    case trash(milliseconds: Int64)
+
+    /// The cluster's settings could not be read.
+    case unknown
+
+    /// Takes the value of `trash.retention.ms`, or nil for a server without that setting.
+    public init(retention: Int64?) {
+        self = retention.flatMap { $0 > 0 ? .trash(milliseconds: $0) : nil } ?? .permanent
+    }
+
+    public var sentence: String {
+        switch self {
+        case .permanent: return "this cannot be undone, because the cluster's trash is off"
+        case .unknown:
+            return "this cannot be undone unless the cluster's trash is on, which could not be read"
+        case .trash(let milliseconds):
+            let units: [(length: Int64, name: String)] = [
+                (86_400_000, "day"), (3_600_000, "hour"), (60_000, "minute"), (1_000, "second"),
+            ]
+            let (length, name) = units.first { milliseconds % $0.length == 0 } ?? (1, "millisecond")
+            return "it can be restored from the trash for "
+                + "\(Count.of(Int(milliseconds / length), name)), and uses its space until then"
+        }
+    }
+}
+
+// The plans that the commands and the routes of topics, keyspaces and the trash share.
+extension LossPlan {
+    public static func deleting(topic name: String, _ recovery: Recoverability) -> LossPlan {
+        let contents = "topic \(name) is deleted with its records and its consumers' offsets"
+        return LossPlan("delete topic \(name)", effects: [contents, recovery.sentence])
+    }
+
+    public static func dropping(keyspace name: String, _ recovery: Recoverability) -> LossPlan {
+        let contents = "keyspace \(name) is deleted with its keys, history, leases and etcd users"
+        let dependents = SystemKeyspaceName(rawValue: TenantName.localName(of: name))?.dependents
+        return LossPlan(
+            "drop keyspace \(name)",
+            effects: [contents, dependents, recovery.sentence].compactMap(\.self)
+        )
+    }
+
+    public static func changing(topic name: String, losses: [String]) -> LossPlan {
+        LossPlan("change topic \(name)", effects: losses)
+    }
+
+    public static func purging(_ items: [TrashSummary]) -> LossPlan {
+        LossPlan(
+            "purge \(Count.of(items.count, "item")) from the trash",
+            effects: items.map { "\($0.kind) \($0.label) is erased, and cannot be restored" }
+        )
+    }
+}
+
+extension TrashSummary {
+    /// The name that tells it from other deletions, such as `orders~7`; metrics and reports use it too.
+    public var label: String { Trash.mark(name, id) }
+}
+
+extension SystemKeyspaceName {
+    /// What stops working without the keyspace.
+    fileprivate var dependents: String {
+        switch self {
+        case .schemas:
+            "it holds the schema registry: records that refer to its schemas can no longer be "
+                + "decoded, and topics that validate schemas reject them"
+        case .flags: "it holds the feature flags: applications fall back to their defaults"
+        case .services:
+            "it holds the service catalogue: DNS and xDS stop returning its instances"
+        case .cache:
+            "it holds the cache's settings: backed prefixes are no longer stored in their keyspaces"
+        }
+    }
+}
