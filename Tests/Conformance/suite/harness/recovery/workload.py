@@ -184,6 +184,7 @@ class Workload:
         for collection, group in (("groups", "billing/ü"), ("queues", "workers")):
             topic = self.any_topic(tenant)
             reset = {"topic": topic[2], "to": "offset", "value": self.random.choice([0, 2, 5, 10**9])}
+            reset["accept"] = ["past-end"]
             moved = retry(self.site.api(tenant).post, f"{collection}/{segment(group)}/offsets", reset)
             for each in moved["partitions"]:
                 self.ledger.write((*topic, collection, group, each["partition"]), each["offset"])

@@ -1,0 +1,239 @@
+"""Every operation that discards data or access has a plan, and its dry run changes nothing."""
+
+import json
+import os
+import pty
+import re
+import subprocess
+import time
+from functools import partial
+
+import pytest
+
+from access.inventory import admin_routes
+from harness import ROOT
+from harness.admin import AdminAPI, APIError, with_admin_api
+from harness.mistakes import Shell
+from harness.system import environment, wait_until
+from ports import free_port
+
+ACL = {"user": "bob", "operation": "read", "resource_type": "topic", "resource_name": "x"}
+TOKEN = "token-5-0123456789abcdef0123456789abcdef"
+FLAG = {"state": "ENABLED", "variants": {"on": True}, "defaultVariant": "on"}
+RULE = {"mode": "write-through", "keyspace": "x", "clearable": True}
+
+# The body and query of a request that would discard something. Every resource is named x.
+DESTRUCTIVE = {
+    "DELETE nodes/{id}": (None, {}),
+    "POST upgrade": ({}, {}),
+    "POST cluster/deletion/resume": ({}, {}),
+    "PATCH topics/{name}": ({"settings": {"retention.ms": "1"}}, {}),
+    "DELETE topics/{name}": (None, {}),
+    "DELETE groups/{name}": (None, {}),
+    "POST groups/{name}/offsets": ({"topic": "x", "to": "end"}, {}),
+    "DELETE queues/{name}": (None, {}),
+    "POST queues/{name}/offsets": ({"topic": "x", "to": "end"}, {}),
+    "DELETE flag-sets/{name}": (None, {}),
+    "DELETE keyspaces/{name}": (None, {}),
+    "DELETE keyspaces/{name}/key": (None, {"key": "k"}),
+    "POST keyspaces/{name}/revert": ({"prefix": {"data": ""}, "to_revision": 1}, {}),
+    "DELETE trash/{id}": (None, {}),
+    "DELETE cache/keys": (None, {}),
+    "PUT cache/prefix": (RULE | {"compact": True}, {"prefix": "k"}),
+    "DELETE cache/prefix": (None, {"prefix": "k"}),
+    "PATCH tenants/{name}": ({"admins": [], "suspended": True}, {}),
+    "DELETE tenants/{name}": (None, {}),
+    "DELETE users/{name}": (None, {}),
+    "POST revocations": ({"id": TOKEN}, {}),
+    "PUT user-groups/{name}": ({"members": []}, {}),
+    "PATCH acls": ({"remove": [ACL]}, {}),
+    "DELETE services/{name}/policy": (None, {}),
+    "DELETE backups/{name}": (None, {}),
+    "POST restores": ({"topic": "x", "replace": True}, {}),
+    "POST apply": ({"tenants": [{"name": "default", "topics": []}], "prune": True}, {}),
+}
+WITHOUT_PLAN = {
+    "only reads": "POST query, POST flag-sets/{name}/evaluate, POST backups/{name}/verify",
+    "continues the plan of a restore": "POST backup-jobs/{name}/resume",
+    "only adds": """POST session, POST nodes, POST topics, POST topics/{name}/messages, POST keyspaces,
+        POST subjects/{name}/versions, POST tenants, POST users, POST backups, POST trash/{id}/restore,
+        POST services/{name}/certificate, POST services/{name}/instances/{id}/heartbeat""",
+    "can be undone or repeated": """DELETE session, PATCH nodes/{id}, POST cluster/deletion/pause,
+        PATCH moves, PUT flag-sets/{name}, PATCH flag-sets/{name}/flags/{key},
+        POST flag-sets/{name}/rollback, DELETE connections, DELETE backup-jobs/{name},
+        DELETE services/{name}/instances/{id}""",
+    "writes only the values that it names": """PUT keyspaces/{name}/key, PUT cache/key, DELETE cache/key,
+        PATCH users/{name}, PATCH tenants/{name}/quotas, PATCH queues/{name}/settings,
+        PUT services/{name}/policy, PUT services/{name}/instances/{id},
+        PATCH services/{name}/instances/{id}""",
+}
+STATE = (
+    "export cluster/deletion upgrade groups/x queues/q flag-sets/x cache/prefixes cache/key?key=volatile "
+    "keyspaces/x/key?key=k tenants/x revocations user-groups services/x"
+)
+
+
+def finish(api, job):
+    def finished():
+        current = api.get(f"backup-jobs/{job['id']}")
+        return current["state"] != "running" and current
+
+    return wait_until(finished, "the job")
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    cluster = make_module_cluster(3, secured=True, start=False)
+    for node in cluster.nodes:
+        node.flags += ["--resp", f"{cluster.host}:{free_port()}", "--backup-store", cluster.folder / "store"]
+    return with_admin_api(cluster)
+
+
+@pytest.fixture(scope="module")
+def api(tenants):
+    api = AdminAPI.of(tenants.admin)
+    value = {"value": {"data": "v"}}
+    for request in [
+        ("POST", "tenants", {"name": "x", "admins": ["al"]}),
+        ("POST", "users", {"name": "x", "password": "a-password"}),
+        ("PUT", "user-groups/x", {"members": ["x"]}),
+        ("PATCH", "acls", {"add": [ACL]}),
+        ("POST", "topics", {"name": "x"}),
+        ("POST", "keyspaces", {"name": "x"}),
+        ("POST", "topics/x/messages", value),
+        ("POST", "groups/x/offsets", {"topic": "x", "to": "start"}),
+        ("POST", "queues/q/offsets", {"topic": "x", "to": "start"}),
+        ("PUT", "keyspaces/x/key?key=k", value),
+        ("PUT", "flag-sets/x", {"flags": {"a": FLAG}}),
+        ("PUT", "services/x/policy", {"timeout_ms": 5}),
+        ("PUT", "cache/prefix?prefix=k", RULE),
+        ("PUT", "cache/key?key=volatile", value),
+        ("POST", "cluster/deletion/pause", {"topic": "x"}),
+    ]:
+        wait_until(lambda request=request: [api.call(*request)], request[1], ignore=APIError)
+    tenants.admin.cli("cluster", "config", "set", "trash.retention.ms=1h")
+    api.post("topics", {"name": "deleted"})
+    api.delete("topics/deleted")
+    finish(api, api.post("backups", {}))
+    return api
+
+
+@pytest.fixture(scope="module")
+def shell(tenants):
+    cluster, (cert, key) = tenants.cluster, tenants.admin.client_identity
+    flags = {"--cacert": cluster.ca.cert, "--cert": cert, "--key": key}
+    flags |= {f"--{role}-endpoints": tenants.admin.address(role) for role in ("etcd", "kafka", "http")}
+    return Shell(cluster.folder / "shell", cluster.binary, flags)
+
+
+def state(api):
+    return {path: api.get(path) for path in STATE.split()} | {
+        "nodes": {node["id"]: node["leaving"] for node in api.items("nodes")},
+        "backups": [backup["id"] for backup in api.items("backups")],
+        "trash": [str(item["id"]) for item in api.items("trash")],
+        "records": api.get("topics/x/messages")["items"],
+    }
+
+
+def test_every_mutating_route_is_classified():
+    routes = [route.replace("/api/v1/", "") for route in admin_routes() if not route.startswith("GET")]
+    others = [route.strip() for listed in WITHOUT_PLAN.values() for route in listed.split(",")]
+    assert sorted([*DESTRUCTIVE, *others]) == sorted(routes)
+
+
+def test_the_manual_lists_every_risk():
+    sources = "".join(path.read_text() for path in (ROOT / "Sources").rglob("*.swift"))
+    names = set(re.findall(r'add\(\s*[^,()]*\.(?:loss|unknown),\s*"([a-z-]+)",', sources))
+    page = (ROOT / "docs/reference/cli.md").read_text().split("### Risks")[1].split("\n#")[0]
+    assert set(re.findall(r"^\| `([a-z-]+)` \|", page, re.M)) == names
+
+
+@pytest.mark.parametrize("route", DESTRUCTIVE)
+def test_a_dry_run_needs_permission_and_changes_nothing(tenants, api, route):
+    (method, path), (body, query) = route.split(), DESTRUCTIVE[route]
+    before = state(api)
+    if "parameters/dryRun" in str(admin_routes()[f"{method} /api/v1/{path}"]):
+        query = query | {"dry_run": "true"}
+    else:
+        body = body | {"dry_run": True}
+    names = {kind: next(iter(before[kind])) for kind in ("nodes", "backups", "trash")} | {"queues": "q"}
+    path = re.sub(r"{\w+}", names.get(path.split("/")[0], "x"), path)
+    if path == "restores":
+        body["backup"] = names["backups"]
+    assert AdminAPI.of(tenants.certificate("nobody")).status(method, path, body, **query) == 403
+    response = api.call(method, path, body, **query)
+    plan = (finish(api, response) if path == "restores" else response)["plan"]
+    # The cluster is at the newest level already.
+    assert plan["effects"] or path == "upgrade"
+    assert state(api) == before
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "apply --prune -f <(echo 'topics: []')",
+        "group delete x",
+        "queue delete q",
+        "topic trim x --before end",
+        "tenant update x --admin other",
+        "user set-group x other",
+        f"user revoke id {TOKEN}",
+        "flag delete --set x",
+        "service policy delete x",
+        "cache flush",
+        "cache prefix set k --mode volatile",
+        "cluster deletion resume",
+    ],
+)
+def test_the_prompt_shows_the_dry_runs_plan_although_all_output_is_redirected(api, shell, command):
+    before = state(api)
+    effects = json.loads(shell.run(f"martlet {command} --dry-run -o json").stdout)["plan"]["effects"]
+    code, screen = shell.on_terminal(f"martlet {command} </dev/tty &>/dev/null", "no\n")
+    assert code == 1 and effects and all(effect in screen for effect in effects), screen
+    assert state(api) == before
+
+
+@pytest.mark.parametrize(("kind", "field"), [("group", "committed"), ("queue", "start_offset")])
+def test_a_reset_past_the_end_needs_consent(api, shell, name, kind, field):
+    def offset():
+        return api.get(f"{kind}s/{name}")["partitions"][0][field]
+
+    command, now = f"martlet {kind} reset {name} --topic x --yes --to", int(time.time() * 1000)
+    reset = partial(api.post, f"{kind}s/{name}/offsets")
+    shell.run(f"{command} start")
+    for position in (now, "2999-01-01"):
+        done = shell.run(f"{command} {position} --accept past-edn", check=False)
+        assert done.returncode == 1 and "did you mean 'past-end'" in done.stderr
+    with pytest.raises(APIError, match="409") as refusal:
+        reset({"topic": "x", "to": "time", "value": now * 1000})
+    assert [risk["name"] for risk in refusal.value.body["plan"]["risks"]] == ["past-end"]
+    assert offset() == 0
+    shell.run(f"{command} {now} --accept other,past-end")
+    assert offset() > 0
+    assert not reset({"topic": "x", "to": "offset", "value": now})["plan"]["risks"]
+
+
+def test_a_tenant_that_is_replaced_during_the_prompt_stays(api, shell):
+    api.post("tenants", {"name": "twice"})
+    controller, terminal = pty.openpty()
+    command = ["timeout", "60", "martlet", "tenant", "delete", "twice"]
+    with subprocess.Popen(command, stdin=terminal, env=environment(shell.env)) as process, open(controller):
+        os.close(terminal)
+        screen = b""
+        while b"to confirm" not in screen:
+            screen += os.read(controller, 4096)
+        api.delete("tenants/twice")
+        api.post("tenants", {"name": "twice"})
+        os.write(controller, b"twice\n")
+        assert process.wait() == 1
+    assert api.get("tenants/twice")
+
+
+def test_renewing_a_certificate_has_a_dry_run(shell):
+    shell.run("martlet certs init && martlet certs issue --client al")
+    key, renew = shell.folder / "certs/clients/al.key", "martlet certs issue --client al --force"
+    before = key.read_text()
+    assert "al.key" in shell.run(f"{renew} --dry-run").stderr
+    assert key.read_text() == before
+    shell.run(renew)
+    assert key.read_text() != before
