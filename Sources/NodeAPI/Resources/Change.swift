@@ -38,12 +38,15 @@ public struct Change: Codable, Sendable, Equatable {
 }
 
 extension LossPlan {
-    public init(applying changes: [Change]) {
+    public init(applying changes: [Change], _ recovery: Recoverability) {
         let count = changes.count(where: \.isDestructive)
         self.init("make \(Count.of(count, "destructive change"))")
         for change in changes {
             let subject = "\(change.kind) \(change.tenant)/\(change.name)"
-            if change.action == .delete { effects.append("this deletes \(subject)") }
+            if change.action == .delete {
+                let hasData = change.kind == .topic || change.kind == .keyspace
+                effects.append("\(subject) is deleted" + (hasData ? "; \(recovery.sentence)" : ""))
+            }
             effects += change.expectedLosses.map { "\(subject): \($0)" }
         }
     }

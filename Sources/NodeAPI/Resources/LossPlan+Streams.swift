@@ -32,7 +32,7 @@ extension LossPlan {
             "resume automatic deletion in " + (topic.map { "topic \($0)" } ?? "the whole cluster")
         )
         if topic == nil, !status.reason.isEmpty {
-            effects.append("the records, tiered objects and backups that have expired are deleted")
+            effects.append("expired records, tiered objects, backups and trash are deleted")
         }
         if !paused.isEmpty {
             effects.append("retention and compaction delete records of \(Self.excerpt(of: paused))")

@@ -2,10 +2,6 @@ package import ArgumentParser
 package import MartletResources
 import MartletUserInput
 
-#if canImport(Glibc)
-import Glibc
-#endif
-
 /// The options of a destructive command.
 ///
 /// Unless standard input is a terminal, the command does not ask. Only `--accept` overrides a risk.
@@ -117,35 +113,5 @@ package struct Confirmation: ParsableArguments {
             Output.writeError("cancelled; nothing was changed\n")
             throw .failure
         }
-    }
-
-    /// Asks a yes-or-no question, and throws unless the answer is yes.
-    package func ask(_ question: String) throws(ExitCode) {
-        guard isInteractive else { return }
-        let answer = Self.prompt("\(question) [y/N] ")
-        guard ["y", "yes"].contains(answer?.lowercased()) else { throw Self.cancel() }
-    }
-
-    /// Warns of each way in which a change deletes data, and asks unless this is a dry run.
-    package func accept(_ losses: [String]) throws(ExitCode) {
-        for loss in losses { Output.warn(loss) }
-        if !dryRun, !losses.isEmpty { try ask("Continue?") }
-    }
-
-    /// Asks the user to type the name of a whole topic, group or keyspace before it is deleted.
-    package func askForName(_ kind: String, _ name: String) throws(ExitCode) {
-        guard !yes, isatty(STDIN_FILENO) == 1 else { return }
-        let question = "This permanently deletes \(kind) \(name). Type its name to confirm: "
-        guard Self.prompt(question) == name else { throw Self.cancel() }
-    }
-
-    private static func prompt(_ text: String) -> String? {
-        Output.writeError(TerminalText.escape(text))
-        return readLine()
-    }
-
-    private static func cancel() -> ExitCode {
-        Output.writeError("cancelled; nothing was changed\n")
-        return .failure
     }
 }

@@ -52,7 +52,8 @@ struct Apply: AsyncParsableCommand {
             if confirmation.dryRun || confirmation.isInteractive {
                 request.dryRun = true
                 let preview = try await client.apply(request)
-                let plan = preview.plan ?? LossPlan(applying: preview.changes)
+                // A server that sends no plan has no trash either.
+                let plan = preview.plan ?? LossPlan(applying: preview.changes, .permanent)
                 let report = ChangeReport(preview.changes, isApplied: false)
                 if !confirmation.dryRun, !plan.isEmpty {
                     for line in report.lines { Output.note(line) }

@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
+internal import MartletController
 internal import MartletDigests
 internal import MartletResources
 
@@ -38,7 +39,8 @@ enum ApplyRoutes {
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
-            response.plan = LossPlan(applying: changes)
+            let recovery = Recoverability(retention: caller.metadata.trashRetention)
+            response.plan = LossPlan(applying: changes, recovery)
             if body.dryRun != true { try await apply(plans, count: changes.count) }
             return try .json(response)
         }

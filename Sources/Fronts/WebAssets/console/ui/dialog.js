@@ -151,26 +151,3 @@ export function planDialog({ title, action = title, name, request, rechecks, don
   formDialog({ title, fields: [content, typing], action: confirm, submit });
   load();
 }
-
-/**
- * Asks for a resource's name before it is deleted with its data.
- * @param {object} options
- * @param {string} options.kind Such as "topic".
- * @param {string} options.name
- * @param {string} options.consequence
- * @param {() => Promise<unknown>} options.remove
- */
-export function deleteDialog({ kind, name, consequence, remove }) {
-  const action = submitButton(`Delete ${kind}`, true);
-  action.disabled = true;
-  const input = textInput({ oninput: () => (action.disabled = input.value.trim() !== name) });
-  formDialog({
-    title: `Delete ${kind}`,
-    fields: [
-      h("p", consequence, " This cannot be undone."),
-      field(["Type ", h("code", name), " to confirm"], input),
-    ],
-    action,
-    submit: () => remove().then(() => `Deleted ${kind} ${name}`),
-  });
-}
