@@ -149,7 +149,7 @@ paths:
           application/json:
             schema: {type: object, additionalProperties: false, properties: {dry_run: {type: boolean}}}
       responses:
-        "200": {description: The level that the cluster is rising to., content: {application/json: {schema: {type: object, required: [level], properties: {level: {type: integer}}}}}}
+        "200": {description: The level that the cluster is rising to., content: {application/json: {schema: {type: object, required: [level], properties: {level: {type: integer}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /cluster/deletion:
     get:

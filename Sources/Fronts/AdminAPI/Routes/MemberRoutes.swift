@@ -15,6 +15,11 @@ enum MemberRoutes {
     private struct NewNode: Codable { let peerUrl: String }
     private struct Finalization: Codable { let dryRun: Bool? }
 
+    private struct Finalized: Encodable {
+        let level: Int64
+        let plan: LossPlan?
+    }
+
     private struct Update: Codable {
         let drained: Bool?
         let learner: Bool?
@@ -50,7 +55,10 @@ enum MemberRoutes {
             let level = try await caller.client.withEtcd {
                 try await $0.finalizeUpgrade(isDryRun: isDryRun)
             }
-            return try .json(["level": level])
+            guard isDryRun else { return try .json(Finalized(level: level, plan: nil)) }
+            let current = try await caller.client.perform(DescribeUpgradeRequest()).level
+            let plan = LossPlan(raisingFeatureLevel: current, to: level)
+            return try .json(Finalized(level: level, plan: plan))
         }
     }
 
