@@ -2,6 +2,7 @@ public import MartletClientCore
 public import MartletDiagnosticReports
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
+internal import MartletModel
 
 /// What the checks examine; whatever could not be read is nil.
 public struct ClusterFacts: Sendable {
@@ -91,6 +92,13 @@ public struct ClusterFacts: Sendable {
     /// The member's name, or else its ID in hexadecimal.
     public func name(of id: UInt64) -> String {
         members.first { $0.id == id && !$0.name.isEmpty }?.name ?? String(id, radix: 16)
+    }
+
+    /// Nil without `health`.
+    var hasControlLeader: Bool? {
+        health.map { health in
+            !health.unhealthy.contains { $0.isLeaderless && $0.group == GroupID.control.number }
+        }
     }
 
     /// The members that are down by any account; a closed connection shows it before missing heartbeats do.

@@ -180,8 +180,7 @@ struct Listeners: Sendable {
         let handler = DirectoryHandler { [directory] in
             var answer = directory
             answer.current = current
-            answer.hasQuorum =
-                shard.shard.readiness == .current && shard.shard.leader(of: .control) != nil
+            answer.hasQuorum = shard.shard.readiness == .current
             // A joining node replays a forced cluster's former identity before it registers.
             if let image = shard.shard.metadata, image.hasStarted(shard.shard.node) {
                 answer.cluster = image.identity ?? ""

@@ -101,6 +101,8 @@ struct ClusterExaminer {
 
     /// Nil if the node rejects the question.
     private func hasQuorum(at endpoint: Endpoint) async -> Bool? {
+        // The read would wait for its timeout.
+        if await target.connection.directory(at: endpoint)?.hasQuorum == false { return false }
         do throws(ClientError) {
             _ = try await memberList(at: endpoint, isLinearizable: true)
             return true

@@ -71,6 +71,7 @@ public struct DebugBundle: Sendable {
         if let answers = await read([.metrics], from: client) {
             add(answers, "metrics") { ["metrics.txt": $0.metrics.map { ByteSlice($0) }] }
         }
+        if facts.hasControlLeader == false { return omit("moves.json", "it needs a quorum") }
         do throws(ClientError) {
             add("moves.json", MovesDocument(try await client.moves(includePlanned: true), facts))
         } catch {

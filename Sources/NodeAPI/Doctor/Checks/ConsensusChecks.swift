@@ -12,10 +12,7 @@ extension Checks {
         let count = VoterCount(started, down: down.map(\.id), health: facts.health)
         let spare = count.spare
         let outage = "\(facts.names(down)) \(down.count == 1 ? "is" : "are") down"
-        let hasLeader = facts.health.map { health in
-            !health.unhealthy.contains { $0.isLeaderless && $0.group == GroupID.control.number }
-        }
-        guard let hasQuorum = hasLeader ?? facts.hasQuorum else { return unknown }
+        guard let hasQuorum = facts.hasControlLeader ?? facts.hasQuorum else { return unknown }
         guard hasQuorum, spare >= 0 else {
             let finding = "\(facts.name(of: facts.source)) has no quorum"
             guard !down.isEmpty else {

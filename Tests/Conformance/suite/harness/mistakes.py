@@ -9,7 +9,7 @@
 Commands run in bash with a context, as in the guides. Outages affect n1, so read the state from n2.
 """
 
-import http.client
+import json
 import os
 import pty
 import random
@@ -51,6 +51,10 @@ class Operation:
 def advice(output):
     """The commands that end a line of the output, or are quoted in it."""
     return [a or b for a, b in re.findall(r"'(martlet [^']+)'|(?:: +|^ *)(martlet [a-z].*)$", output, re.M)]
+
+
+def has_quorum(node):
+    return json.loads(node.get("/.well-known/martlet")[1])["hasQuorum"]
 
 
 class Shell:
@@ -156,10 +160,10 @@ class Mistakes(ExitStack):
             else:
                 for link in links:
                     link.drop()
-                errors = (OSError, http.client.HTTPException)
-                wait_until(lambda: first.get("/readyz")[0] != 200, "n1 to lose its quorum", ignore=errors)
+                wait_until(lambda: not has_quorum(first), "n1 to lose its quorum", ignore=OSError)
             for node in others:
                 node.wait_ready()
+                wait_until(lambda n=node: has_quorum(n), f"a quorum on {node}", ignore=OSError)
                 wait_until(lambda n=node: first not in self.cluster.brokers(n).values(), ignore=OSError)
             yield
         finally:
