@@ -10,6 +10,7 @@ from harness import wait_until
 from harness.machines import NODES, Machines, guide
 
 PAGES = ("bootstrap", "scale", "secure", "tenants", "acls", "backup", "upgrade", "rolling-restart", "restore")
+PAGES += ("lost-password",)
 BOB = "--context acme --user acme/bob --password-file bob.txt"
 MEMBERS = "etcdctl member list --dial-timeout=30s --command-timeout=30s"
 CURL = "curl -fsS --cacert certs/client-ca.pem"
@@ -136,6 +137,23 @@ def grant_and_revoke(machines):
     fails(machines, f"kv put mine 2 {BOB}", 77, "permission denied")
 
 
+def lose_the_password(machines):
+    machines.shell("mv root.txt old.txt; echo replacement >root.txt")
+    fails(machines, "user list", 77, "authentication failed")
+    *preparation, reset = guide("lost-password", "Reset the password")
+    for step in preparation:
+        machines.run_step(step)
+    rescue = "martlet user list --endpoints 127.0.0.1:2479 --cacert /etc/martlet/rescue/client-ca.pem"
+    assert "certificate" in machines.shell(rescue, "n1", check=False).stderr
+    members = machines.shell(f"{MEMBERS} --endpoints https://10.0.0.1:2379 --cacert certs/client-ca.pem")
+    assert ":2479" not in members.stdout
+    machines.run_step(reset, typed="replacement\n")
+    machines.follow("lost-password", "Remove the listener")
+    machines.eventually("martlet audit list | grep SetUser | grep 'root.*127.0.0.1'")
+    fails(machines, "user list --password-file old.txt", 77, "authentication failed")
+    assert ":2479" not in machines.shell("ss -ltn", "n1").stdout
+
+
 def upgrade(machines):
     """Both versions are the one under test; `make upgrade` covers mixed versions."""
     machines.follow("upgrade", "Install the new version")
@@ -182,6 +200,7 @@ def test_the_guides_in_sequence(tmp_path):
         add_a_tenant(machines)
         machines.start("n1")
         machines.eventually("martlet cluster health")
+        lose_the_password(machines)
         machines.follow("backup")
         upgrade(machines)
         restore(machines)

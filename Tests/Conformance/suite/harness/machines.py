@@ -50,9 +50,9 @@ class Machines(ExitStack):
         for step in guide(page, heading, files):
             self.run_step(step, example, node)
 
-    def run_step(self, step, example=None, node=None):
+    def run_step(self, step, example=None, node=None, typed=""):
         self.followed.add((step.command, step.input))
-        command, text = step.command, step.input
+        command, text = step.command, step.input or typed
         if example:
             pattern = rf"\b(n|10\.0\.0\.){example[1]}\b"
             command, text = (re.sub(pattern, rf"\g<1>{node[1]}", each) for each in (command, text))

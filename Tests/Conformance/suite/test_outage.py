@@ -1,0 +1,77 @@
+"""The command line while one node, or every node, has no quorum."""
+
+import json
+
+import pytest
+
+from harness import PASSWORD, USER, Process, wait_until
+from harness.admin import add_http_listeners
+from harness.diagnosis import parse_checks, read_bundle, wait_for_check
+from harness.mistakes import Mistakes
+
+
+def secure_as_in_the_guide(cluster):
+    """The admin is a cluster user, and no keyspace has users of its own."""
+    for node in cluster.nodes:
+        add_http_listeners(node)
+    cluster.start()
+    wait_until(lambda: cluster.cli("cluster", "secure", "--admin", USER), ignore=AssertionError)
+    cluster.etcdctl("auth", "disable")
+
+
+@pytest.fixture(scope="module")
+def mistakes(make_module_cluster):
+    with Mistakes(make_module_cluster(3, secured=True, start=False), secure_as_in_the_guide) as mistakes:
+        yield mistakes
+
+
+@pytest.mark.long
+def test_commands_move_on_from_a_node_without_a_quorum(mistakes, tmp_path):
+    cluster, shell = mistakes.cluster, mistakes.shell
+    shell.run("martlet topic create orders --timeout 30; martlet kv put color blue --timeout 30")
+    command = cluster.cli_command("kv", "watch", "color", "--rev", "1")
+    with Process(command, tmp_path / "watch", {"MARTLET_PASSWORD": PASSWORD}) as watch:
+        wait_until(lambda: "blue" in watch.log, "the watch")
+        with mistakes.outage("no-quorum-first"):
+            roles = ["etcd", "kafka", "http-tls"]
+            for role in roles:
+                endpoints = ",".join(f"localhost:{node.ports[role]}" for node in cluster.nodes)
+                login = f"--cacert {cluster.ca.cert} --user {USER} --password-file ../password"
+                for line in "kv put color", "produce orders", "topic create", "user set-group staff":
+                    shell.run(f"martlet {line} {role} --endpoints {endpoints} {login} --timeout 30")
+            assert shell.run("martlet consume orders --timeout 30").stdout.split() == roles
+            wait_until(lambda: watch.log.split()[2::3] == ["blue", *roles], "each change once")
+
+
+@pytest.mark.parametrize("restarts", [pytest.param(False, marks=pytest.mark.long), True])
+def test_a_survivor_is_diagnosed_with_a_password(mistakes, restarts, tmp_path):
+    survivor, *others = mistakes.cluster.nodes
+    shell = mistakes.shell
+    for node in others:
+        node.kill()
+    if restarts:
+        survivor.kill()
+        survivor.start(wait=False)
+        wait_until(lambda: shell.run("martlet keyspace list"), "the survivor", ignore=AssertionError)
+    checks = parse_checks(shell.run("martlet doctor -o json", check=False))
+    assert checks["quorum"]["status"] == "critical"
+    assert "not checked: n2, n3" in checks["disk"]["finding"]
+    done = shell.run("martlet cluster health -o json", check=False)
+    assert (done.returncode, json.loads(done.stdout)["complete"]) == (2, True)
+    done = shell.run(f"martlet debug bundle {tmp_path}/bundle", check=False)
+    assert (done.returncode, "incomplete" in done.stdout) == (2, True)
+    files = read_bundle(tmp_path / "bundle")
+    assert files["timeline.jsonl"] and files["nodes/n1/metrics.txt"]
+    assert json.loads(files["manifest.json"])["complete"] is False
+    assert shell.run("martlet doctor --password-file ../wrong-password", check=False).returncode == 77
+
+
+@pytest.mark.long
+def test_a_member_that_was_added_does_not_cost_the_quorum(make_cluster):
+    cluster = make_cluster(1)
+    node = cluster.new_node()
+    wait_until(lambda: cluster.cli("cluster", "add", node.peer), "cluster add", ignore=AssertionError)
+    wait_for_check(cluster, "quorum", "warning", "added, but not started yet")
+    cluster.cli("kv", "put", "color", "blue")
+    node.start()
+    wait_for_check(cluster, "quorum", "ok")
