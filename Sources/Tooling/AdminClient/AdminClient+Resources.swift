@@ -248,7 +248,7 @@ extension AdminClient {
     /// Returns the caller's name for a keyspace or user of a tenant, or nil if there is no such tenant.
     ///
     /// The API takes a prefix that it cannot resolve as part of a user's name, so the tenant is checked.
-    private func qualified(_ name: String, in tenant: String?) async throws(AdminError) -> String? {
+    func qualified(_ name: String, in tenant: String?) async throws(AdminError) -> String? {
         guard !name.utf8.contains(UInt8(ascii: "/")) else {
             throw .rejected(.invalidRequest, message: "the name '\(name)' must not contain a slash")
         }

@@ -106,7 +106,8 @@ def test_the_manuals_example_from_apply_to_destroy(tenants, tofu, tmp_path):
     with pytest.raises(KafkaException, match="TOPIC_AUTHORIZATION_FAILED"):
         produce(billing, "orders", [b"two"], {"enable.idempotence": False})
 
-    assert "8 destroyed" in workspace.apply("-destroy")
+    output = workspace.apply("-destroy")
+    assert "8 destroyed" in output and "This plan deletes topic acme/orders" in output
     tenants.sync()
     assert api.status("GET", "tenants/acme") == 404
 

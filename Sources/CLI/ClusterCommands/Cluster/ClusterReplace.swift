@@ -181,7 +181,7 @@ struct Replacement {
                 failure: "\(new.label) is already a voting member at \(url)",
                 cause: "the new node needs its own peer address while the old one is a member",
                 fix: "use another address; or run martlet cluster remove \(new.hex), then martlet "
-                    + "cluster add HOST:PORT --learner, start the node, and martlet cluster promote NAME"
+                    + "cluster add \(url) --learner, start the node, and martlet cluster promote NAME"
             )
         }
     }

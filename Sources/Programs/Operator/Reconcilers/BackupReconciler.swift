@@ -60,7 +60,10 @@ struct BackupReconciler: Reconciler {
         if let job = backup.status.job, try await state(of: job, in: cluster)?.state == .running {
             throw Outcome(.running, "waiting for backup \(id) to finish, in order to delete it")
         }
-        try await environment.withAdmin(of: cluster) { admin, _ in try await admin.deleteBackup(id)
+        try await environment.withAdmin(of: cluster) { admin, _ in
+            try await environment.discard(.backup(id), for: backup, admin) {
+                try await admin.deleteBackup(id, accepting: $0)
+            }
         }
     }
 

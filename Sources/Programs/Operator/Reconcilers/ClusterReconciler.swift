@@ -2,6 +2,7 @@ import MartletAdminClient
 import MartletJSON
 import MartletKubernetes
 import MartletOperatorCore
+import MartletResources
 
 /// Observes a cluster, asks `ClusterPlanner` for the next step, and takes it.
 struct ClusterReconciler: Reconciler {
@@ -147,6 +148,11 @@ struct ClusterReconciler: Reconciler {
         func asAdmin(_ body: (AdminClient) async throws -> Void) async throws {
             try await environment.withAdmin(of: cluster, nodes: snapshot.contacts) { admin, _ in
                 try await body(admin)
+            }
+        }
+        if let member = action.discardedMember(snapshot.observation) {
+            try await asAdmin {
+                try await $0.plan(deleting: .node(member))?.requireSafeRemoval(of: member)
             }
         }
         switch action {

@@ -30,8 +30,10 @@ struct TenantReconciler: Reconciler {
         guard tenant.spec?.deletionPolicy == .delete, let name = tenant.status.tenant,
             let cluster = try? directory.cluster(of: tenant)
         else { return }
-        _ = try await environment.withAdmin(of: cluster) { admin, _ in
-            try await admin.deleteTenant(name)
+        try await environment.withAdmin(of: cluster) { admin, _ in
+            try await environment.discard(.tenant(name), for: tenant, admin) { _ in
+                try await admin.deleteTenant(name)
+            }
         }
     }
 }

@@ -22,6 +22,7 @@ protocol ManagedSpec: TenantScopedSpec {
         _ session: TenantSession
     ) async throws
 
+    static func target(_ name: String, in tenant: String) -> Deletable
     static func delete(_ name: String, _ session: TenantSession) async throws
 }
 
@@ -38,13 +39,20 @@ extension ManagedSpec {
 }
 
 extension KeyspaceSpec: ManagedSpec {
+    static func target(_ name: String, in tenant: String) -> Deletable {
+        .keyspace(name, tenant: tenant)
+    }
+
     static func delete(_ name: String, _ session: TenantSession) async throws {
-        guard name != "default" else { return }
         try await session.admin.deleteKeyspace(name, in: session.tenant)
     }
 }
 
 extension TopicSpec: ManagedSpec {
+    static func target(_ name: String, in tenant: String) -> Deletable {
+        .topic(name, tenant: tenant)
+    }
+
     static func delete(_ name: String, _ session: TenantSession) async throws {
         try await session.admin.deleteTopic(name, in: session.tenant)
     }
@@ -92,8 +100,12 @@ struct TenantScopedReconciler<Spec: ManagedSpec>: Reconciler {
                 + "this namespace may no longer manage it, or another resource asks for it"
             return await environment.announce(Outcome(.retained, message), about: object)
         }
-        try await withSession(in: tenant, of: cluster) {
-            try await Spec.delete(object.localName, $0)
+        let target = Spec.target(object.localName, in: tenant)
+        guard target != .keyspace("default", tenant: tenant) else { return }
+        try await withSession(in: tenant, of: cluster) { session in
+            try await environment.discard(target, for: object, session.admin) { _ in
+                try await Spec.delete(object.localName, session)
+            }
         }
     }
 

@@ -38,6 +38,10 @@ extension UserSpec: ManagedSpec {
         try await client.apply(credentials.isSecretOwned ? secret.owned(by: user) : secret)
     }
 
+    static func target(_ name: String, in tenant: String) -> Deletable {
+        .user(name, tenant: tenant)
+    }
+
     /// ACLs would otherwise outlive the user, and apply to the next one of its name.
     static func delete(_ name: String, _ session: TenantSession) async throws {
         guard try await session.admin.tenant(session.tenant) != nil else { return }

@@ -72,7 +72,7 @@ actor ProviderService {
             resourceSchemas: resources.map {
                 SchemaEntry(key: $0.typeName, value: Schema($0.description, $0.schema))
             },
-            serverCapabilities: ServerCapabilities(isSchemaCallOptional: true)
+            serverCapabilities: ServerCapabilities(plansDestroy: true, isSchemaCallOptional: true)
         )
     }
 

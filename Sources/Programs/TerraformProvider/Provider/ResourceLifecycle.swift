@@ -82,7 +82,10 @@ struct ResourceLifecycle: Sendable {
     func plan(_ request: PlanRequest) async throws -> PlanResponse {
         let prior = try Object(request.priorState)
         guard let config = try Object(request.config) else {
-            return PlanResponse(plannedState: encode(nil))
+            return PlanResponse(
+                plannedState: encode(nil),
+                diagnostics: await deletionWarnings(prior)
+            )
         }
         do {
             try validate(config)
@@ -110,6 +113,7 @@ struct ResourceLifecycle: Sendable {
                     Problem(summary, change.losses.joined(separator: "\n")).asWarning
                 ]
             }
+            if !replacing.isEmpty { response.diagnostics += await deletionWarnings(prior) }
             return response
         } catch {
             let problem = Problem("Cannot plan \(subject(prior ?? config))", because: error)
@@ -158,6 +162,24 @@ extension ResourceLifecycle {
         for attribute in type.attributes { try attribute.validate(config[attribute.name]) }
         try Problem.check("tenant") { try TenantResource(name: config.tenant).validate() }
         try type.validate(config)
+    }
+
+    /// The cluster's plan for deleting a resource.
+    ///
+    /// A failure is only a warning, because earlier steps of the same apply may remove its cause.
+    private func deletionWarnings(_ prior: Object?) async -> [Diagnostic] {
+        guard let prior, let target = type.deletionTarget(prior) else { return [] }
+        do {
+            guard let plan = try await knownClient().plan(deleting: target) else { return [] }
+            let lines = plan.effects + plan.risks.map(\.description)
+            let summary = "This plan deletes \(subject(prior))"
+            return lines.isEmpty ? [] : [Problem(summary, lines.joined(separator: "\n")).asWarning]
+        } catch {
+            return [
+                Problem("Cannot tell what deleting \(subject(prior)) discards", because: error)
+                    .asWarning
+            ]
+        }
     }
 
     /// Gives each attribute that the configuration omits its value.

@@ -43,6 +43,9 @@ protocol ResourceType: Sendable {
         _ client: AdminClient
     ) async throws -> Object
 
+    /// What `delete` deletes, if the cluster can say more about that than the state does.
+    func deletionTarget(_ state: Object) -> Deletable?
+
     /// Returns a warning if the resource was only removed from the state.
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem?
 }
@@ -77,6 +80,8 @@ extension ResourceType {
     }
 
     func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {}
+
+    func deletionTarget(_ state: Object) -> Deletable? { nil }
 
     func alreadyExists(_ id: String) -> Problem {
         let quoted = "'" + id.replacing("'", with: #"'\''"#) + "'"

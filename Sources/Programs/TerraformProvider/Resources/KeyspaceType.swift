@@ -72,6 +72,10 @@ struct KeyspaceType: ResourceType {
         return [:]
     }
 
+    func deletionTarget(_ state: Object) -> Deletable? {
+        state.name == Self.permanent ? nil : .keyspace(state.name, tenant: state.tenant)
+    }
+
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
         guard state.name != Self.permanent else { return keptWarning(state["id"].string ?? "") }
         try await client.deleteKeyspace(state.name, in: state.tenant)

@@ -86,6 +86,10 @@ struct TenantType: ResourceType {
         return [:]
     }
 
+    func deletionTarget(_ state: Object) -> Deletable? {
+        state.name == Self.permanent ? nil : .tenant(state.name)
+    }
+
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
         guard state.name != Self.permanent else { return keptWarning(state.name) }
         guard let tenant = try await client.tenant(state.name) else { return nil }

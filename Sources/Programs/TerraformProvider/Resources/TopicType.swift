@@ -145,6 +145,10 @@ struct TopicType: ResourceType {
         return [:]
     }
 
+    func deletionTarget(_ state: Object) -> Deletable? {
+        .topic(state.name, tenant: state.tenant)
+    }
+
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
         try await client.deleteTopic(state.name, in: state.tenant)
         return nil

@@ -82,6 +82,10 @@ struct UserType: ResourceType {
         return [Self.version: .integer((prior[Self.version].integer ?? 1) &+ 1)]
     }
 
+    func deletionTarget(_ state: Object) -> Deletable? {
+        .user(state.name, tenant: state.tenant)
+    }
+
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
         try await client.deleteUser(state.name, in: state.tenant)
         return nil

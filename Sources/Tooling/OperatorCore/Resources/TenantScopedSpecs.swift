@@ -24,12 +24,12 @@ extension CustomResource where Spec: TenantScopedSpec {
 
     /// Throws if the plan deletes records, unless the object's annotation allows this plan or every one.
     public func requireApproval(of plan: ApplyResponse) throws(Outcome) {
-        let losses = plan.changes.flatMap(\.expectedLosses)
+        let losses = LossPlan(applying: plan.changes).effects
         let approval = metadata.annotations?[Marks.allowDataLoss]
         guard !losses.isEmpty, approval != plan.planId, approval != "always" else { return }
         throw Outcome(
             .needsApproval,
-            "nothing was applied, because \(losses.joined(separator: ", and ")); to go ahead, "
+            "nothing was applied: \(losses.joined(separator: "; ")); to go ahead, "
                 + "set the annotation \(Marks.allowDataLoss)=\(plan.planId)"
         )
     }
