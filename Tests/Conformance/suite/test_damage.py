@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shutil
 
 import pytest
@@ -13,6 +12,7 @@ from harness.admin import AdminAPI, with_admin_api
 from harness.damage import flip_byte, flip_record, holds_record
 from harness.diagnosis import doctor, wait_for_check
 from harness.mounts import small_disk, use_small_disk
+from harness.tiering import local_start
 
 FLAGS = ["--record-memory-bytes", "8MiB"]
 
@@ -275,7 +275,7 @@ def test_an_only_replica_corrects_its_references(make_cluster):
 
 
 @pytest.mark.long
-def test_a_loss_in_both_tiers_is_named_and_trimmed(make_cluster):
+def test_a_loss_in_both_tiers_is_named_and_accepted(make_cluster):
     cluster = make_cluster(1, flags=FLAGS)
     (node,) = cluster.nodes
     cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
@@ -289,14 +289,12 @@ def test_a_loss_in_both_tiers_is_named_and_trimmed(make_cluster):
         path.write_bytes(path.read_bytes().replace(marker(20), marker(9999)))
     node.start()
     wait_for_check(cluster, "integrity", "critical", "offsets 20-20 of partition 0 of topic orders are lost")
-    finding = wait_for_check(cluster, "tiering", "critical", "of topic orders")["tiering"]["finding"]
-    command = ["topic", "accept-loss", "orders", "-p", "0", "--offsets", "20-20"]
-    assert "will stop there again" in cluster.cli(*command).stderr
+    wait_for_check(cluster, "tiering", "critical", "of topic orders")
+    cluster.cli("topic", "accept-loss", "orders", "-p", "0", "--offsets", "20-20")
     cluster.cli("topic", "set", "orders", "local.retention.ms=1000", "--yes")
-    wait_until(lambda: "only in the object store" in cluster.cli(*command, check=False).stderr, "retention")
-    end = re.search(r"ends before offset (\d+)", finding)[1]
-    cluster.cli("topic", "trim", "orders", "-p", "0", "--before", end, "--yes")
-    assert values(cluster, "orders") == records[int(end) :]
+    wait_until(lambda: local_start(cluster, "orders") > 20, "local retention")
+    node.restart()
+    assert values(cluster, "orders") == records[:20] + records[21:]
 
 
 @pytest.mark.long

@@ -268,3 +268,12 @@ def test_commands_reject_endpoints_of_two_clusters(make_cluster, secured):
         output = done.stdout + done.stderr
         assert (done.returncode, "belong to two clusters" in output) == (code, True), (command, output)
     assert one.etcd().get(b"key") is None
+
+
+@pytest.mark.parametrize("marker", ["link", "link/started"])
+def test_a_dangling_link_is_not_a_missing_marker(make_cluster, marker):
+    (node,) = make_cluster(1, start=False).nodes
+    (node.folder / "link").symlink_to("unmounted/volume")
+    done = run(*node.command, "--marker-file", node.folder / marker, check=False, timeout=60)
+    assert done.returncode == 1 and "which does not exist" in done.stderr
+    assert not node.data.exists()

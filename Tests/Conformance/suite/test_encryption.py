@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import MARTLET, consume, find_paths, produce, run, wait_until
-from harness.runbook import Runbook
+from harness.service_runbook import ServiceRunbook
 from harness.vault import ROOT_TOKEN, VAULT, Vault
 from released import unpack
 from released.encrypted import CANARY, RECORDS, WRAPPING_KEY, has_snapshot_of_segments, write_records
@@ -93,7 +93,10 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
     wait_until(lambda: {"", ".log"} <= leaks(n3), "the canary in the unencrypted node", ignore=OSError)
 
     n4 = cluster.new_node()
-    with Runbook(cluster, PAGE, "Encrypt an existing cluster") as runbook, ThreadPoolExecutor() as pool:
+    with (
+        ServiceRunbook(cluster, PAGE, "Encrypt an existing cluster") as runbook,
+        ThreadPoolExecutor() as pool,
+    ):
         runbook.run("openssl", on=n4)
         replacing = pool.submit(runbook.run, "cluster replace", timeout=240)
         wait_until(
@@ -101,7 +104,8 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
             "the learner to be added",
             ignore=AssertionError,
         )
-        runbook.run("martlet start", wait=False)
+        runbook.run("martlet.yaml")
+        runbook.run("systemctl", wait=False)
         replacing.result()
     n3.kill()
     n4.wait_ready()
@@ -135,9 +139,10 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
 def test_both_keys_are_rotated_and_a_backup_is_restored(make_cluster):
     cluster = make_cluster(1, start=False)
     node = cluster.nodes[0]
-    with Runbook(cluster, PAGE, "Use a key file") as runbook:
+    with ServiceRunbook(cluster, PAGE, "Use a key file") as runbook:
         runbook.run("openssl")
-        runbook.run("martlet start")
+        runbook.run("martlet.yaml")
+        runbook.run("systemctl")
         cluster.etcd().put(b"before", CANARY)
         (node.folder / "old.key").write_text((node.folder / "wrapping.key").read_text())
         for command in ("status", "openssl", "rewrap", "mv"):
@@ -218,12 +223,13 @@ def test_vault_wraps_the_keys_and_its_failures_change_nothing(make_cluster, stor
     node = cluster.nodes[0]
     with Vault(node.folder) as vault:
         vault.wait_ready()
-        with Runbook(cluster, PAGE, "Use Vault") as runbook:
-            for step in runbook.steps:
-                step.command = step.command.replace("https://vault.example.com:8200", vault.address)
+        with ServiceRunbook(
+            cluster, PAGE, "Use Vault", {"https://vault.example.com:8200": vault.address}
+        ) as runbook:
             for command in ("secrets enable", "transit/keys", "policy write", "token create"):
                 runbook.run(command, env=vault.env)
-            runbook.run("martlet start")
+            runbook.run("martlet.yaml")
+            runbook.run("systemctl")
             cluster.etcd().put(b"key", CANARY)
             runbook.run("rotate", env=vault.env)
             runbook.run("rewrap")

@@ -71,6 +71,14 @@ import Testing
         return (Address(host: "10.0.0.1", port: 2380), .success(answer))
     }
 
+    @Test func aPeerPortIsNotSuggestedAsAnEndpoint() throws {
+        let join = ClusterJoin(node: try joining(), tls: nil)
+        let error = #expect(throws: CLIError.self) {
+            try join.admission(from: [reply(index: 1, ownID: 2)])
+        }
+        #expect(error?.fix.hasSuffix("martlet cluster add 10.0.0.4:2380") == true)
+    }
+
     @Test func theNewestMemberListDecides() throws {
         let join = ClusterJoin(node: try etcdNode(pair), tls: nil)
         let replies = [

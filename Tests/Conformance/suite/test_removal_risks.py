@@ -1,0 +1,146 @@
+"""No way of removing a node discards what only that node has, unless the user names it."""
+
+import json
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
+
+import pytest
+
+from harness import MARTLET, find_paths, run, wait_until
+from harness.damage import flip_record
+from harness.diagnosis import wait_for_check
+from harness.mistakes import OUTAGES, WRONG_SETTINGS, Mistakes, Operation, advice
+from harness.service_runbook import ServiceRunbook
+from test_damage import FLAGS, fill, marker, values
+from test_tiered_damage import FAST, tier
+
+PAGE = "docs/operations/remove-node.md"
+
+
+def members(cluster, node=None):
+    listed = json.loads(cluster.etcdctl("member", "list", "-w", "json", node=node).stdout)["members"]
+    return {member.get("name", ""): f"{member['ID']:x}" for member in listed}
+
+
+def risks(cluster, name):
+    plan = json.loads(cluster.cli("cluster", "remove", name, "--dry-run", "-o", "json").stdout)["plan"]
+    return {risk["name"]: risk["kind"] for risk in plan["risks"]}
+
+
+def delete_node(node, target):
+    with closing(HTTPConnection(node.http, timeout=30)) as connection:
+        connection.request("DELETE", f"/api/v1/nodes/{target}", headers={"Content-Type": "application/json"})
+        response = connection.getresponse()
+        return response.status, json.loads(response.read() or "{}")
+
+
+def grow(make_cluster, size, *flags):
+    """A cluster whose first node tiered a record and took a backup while it was alone."""
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous", *flags])
+    cluster.cli(*FAST)
+    tier(cluster, "events", [b"first"])
+    cluster.cli("backup", "create")
+    for _ in range(size - 1):
+        cluster.join()
+    return cluster
+
+
+def test_objects_on_the_node_block_its_removal_until_they_are_copied(make_cluster, tmp_path):
+    cluster = grow(make_cluster, 2)
+    first, second = cluster.nodes
+    member = members(cluster)["n1"]
+    for done in (
+        cluster.cli("cluster", "remove", "n1", "--force", "--accept", "backups", check=False),
+        cluster.cli("cluster", "replace", "n1", second.http, check=False),
+        cluster.etcdctl("member", "remove", member, node=second, check=False),
+    ):
+        assert done.returncode == 1 and "--accept tiered-records" in done.stderr, done.stderr
+    status, body = delete_node(second, member)
+    assert (status, [risk["name"] for risk in body["plan"]["risks"]]) == (409, ["tiered-records", "backups"])
+    assert set(members(cluster)) == {"n1", "n2"}
+
+    with ServiceRunbook(cluster, PAGE, "Objects on the node", {"/mnt": tmp_path}) as book:
+        book.run("object-store copy")
+        book.run("martlet.yaml")
+    for node in cluster.nodes:
+        node.flags += ["--config", "martlet.yaml"]
+        node.kill()
+    cluster.start()
+    find_paths(tmp_path / "objects/tiered", "*.0")[0].write_bytes(b"truncated")
+    assert risks(cluster, "n1") == {"tiered-records": "loss"}
+    run(MARTLET, "object-store", "copy", first.data / "objects", "--object-store", tmp_path / "objects")
+    with ServiceRunbook(cluster, PAGE, "Remove a node", {"n3": "n1"}) as book:
+        for command in ("--dry-run", "cluster remove", "systemctl"):
+            book.run(command)
+    shutil.rmtree(first.data)
+    assert values(cluster, "events") == [b"first"]
+    (backup,) = (tmp_path / "objects/backups/manifests").iterdir()
+    run(MARTLET, "backup", "verify", backup.name, "--object-store", tmp_path / "objects")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("flags", [(), ("--object-store", "same-path-on-each-disk")])
+def test_a_dead_nodes_objects_must_be_named(make_cluster, flags):
+    cluster = grow(make_cluster, 3, *flags)
+    cluster.cli("cluster", "rebalance")
+    assert risks(cluster, "n1") == {"tiered-records": "loss", "backups": "loss"}
+    assert risks(cluster, "n2") == {}
+    member = members(cluster)["n1"]
+    cluster.nodes[0].kill()
+    cluster.wait_for_brokers()
+    assert risks(cluster, "n1") == {"tiered-records": "unknown", "backups": "unknown"}
+    if flags:
+        assert delete_node(cluster.nodes[1], f"{member}?accept=tiered-records,backups")[0] == 204
+    else:
+        cluster.cli(*advice(cluster.etcdctl("member", "remove", member, check=False).stderr)[-1].split()[1:])
+    wait_until(lambda: "n1" not in members(cluster), "the removal")
+
+
+@pytest.mark.long
+def test_the_only_intact_replica_must_be_named(make_cluster):
+    cluster = make_cluster(3, flags=FLAGS)
+    fill(cluster, "orders")
+    cluster.nodes[2].kill()
+    for node in cluster.running:
+        flip_record(node, marker(20))
+    wait_for_check(cluster, "integrity", "critical")
+    wait_until(lambda: risks(cluster, "n3") == {"damaged-replicas": "unknown"}, "the risk")
+    assert cluster.etcdctl("member", "remove", members(cluster)["n3"], check=False).returncode == 1
+    cluster.start()
+    wait_until(lambda: risks(cluster, "n3") == {}, "the repair")
+
+
+@pytest.mark.long
+def test_a_lost_node_is_replaced_by_the_runbook(make_cluster):
+    cluster = make_cluster(3, secured=True)
+    cluster.nodes[2].kill()
+    cluster.wait_for_brokers()
+    book = ServiceRunbook(cluster, "docs/operations/node-lost.md", "If its disk is lost, or the machine")
+    with ThreadPoolExecutor() as pool:
+        replacing = pool.submit(book.run, "cluster replace", timeout=240)
+        wait_until(lambda: replacing.done() or "" in members(cluster), "the learner")
+        book.run("martlet.yaml")
+        book.run("systemctl", wait=False)
+        replacing.result()
+    assert set(members(cluster)) == {"n1", "n2", "n4"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("last", ["killed", *OUTAGES])
+def test_removal_under_mistakes(make_cluster, last):
+    cluster = make_cluster(3, secured=True, start=False)
+    with Mistakes(cluster) as mistakes:
+
+        def names():
+            return set(members(cluster, cluster.nodes[1]))
+
+        # Without n1, the cluster needs n3 for its quorum.
+        removal = Operation("martlet cluster remove n3", names, {"n1", "n2"}, may_refuse=True)
+        replacement = Operation(f"martlet cluster replace n3 {cluster.nodes[2].http}", names, None)
+        for mistake in (*WRONG_SETTINGS, "piped", "dry-run") if last == "killed" else ():
+            mistakes.check(mistake, removal)
+            mistakes.check(mistake, replacement)
+        with mistakes.outage(last):
+            mistakes.check(last, removal)
