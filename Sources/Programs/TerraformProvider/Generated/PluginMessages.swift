@@ -360,9 +360,11 @@ extension SchemaEntry: WireMessage {
 }
 
 public struct ServerCapabilities: Sendable, Equatable {
+    public var plansDestroy: Bool
     public var isSchemaCallOptional: Bool
 
-    public init(isSchemaCallOptional: Bool = false) {
+    public init(plansDestroy: Bool = false, isSchemaCallOptional: Bool = false) {
+        self.plansDestroy = plansDestroy
         self.isSchemaCallOptional = isSchemaCallOptional
     }
 }
@@ -373,6 +375,7 @@ extension ServerCapabilities: WireMessage {
         try WireReader.read(bytes) { reader throws(DecodeError) in
             while let tag = try reader.nextTag() {
                 switch tag {
+                case 8: try reader.read(&plansDestroy)
                 case 16: try reader.read(&isSchemaCallOptional)
                 default: try reader.skip(tag)
                 }
@@ -382,11 +385,13 @@ extension ServerCapabilities: WireMessage {
 
     public var encodedLength: Int {
         var length = 0
+        length += WireLength.field(1, plansDestroy)
         length += WireLength.field(1, isSchemaCallOptional)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
+        writer.field(8, plansDestroy)
         writer.field(16, isSchemaCallOptional)
     }
 }
