@@ -9,7 +9,9 @@ extension MetadataImage {
 
     public func topic(_ id: TopicID) -> TopicRecord? { topicTable[id] }
 
-    public func topic(coordinatorKey key: String) -> TopicRecord? { topicTable[coordinatorKey: key] }
+    public func topic(coordinatorKey key: String) -> TopicRecord? {
+        topicTable[coordinatorKey: key]
+    }
 
     public var partitionCount: Int { topicTable.partitionCount }
 

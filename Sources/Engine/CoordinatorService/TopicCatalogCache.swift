@@ -20,7 +20,9 @@ struct TopicCatalogCache {
         let changes = current.changes(since: records)
         let remaining = Set(changes.compactMap(\.new?.id))
         for (old, new) in changes {
-            if let old, !remaining.contains(old.id) { deleted.append(ByteSlice(old.coordinatorKey)) }
+            if let old, !remaining.contains(old.id) {
+                deleted.append(ByteSlice(old.coordinatorKey))
+            }
             guard old?.id != new?.id || old?.partitions.count != new?.partitions.count,
                 let record = old ?? new, !record.isDeleted
             else { continue }

@@ -132,6 +132,7 @@ import Testing
         .trashChanged(.deleted(TrashItem.Deletion(.topic, "orders", at: 1, until: 2))),
         .trashChanged(.restored(TrashID(1), name: "a", existingName: "b")),
         .trashChanged(.restored(TrashID(1), name: "a", existingName: nil)),
+        .trashChanged(.replaced(TrashItem.Deletion(.keyspace, "a", at: 1, until: 2), copy: "b")),
         .trashChanged(.purged(TrashID(1))), .trashChanged(.expired(TrashID(1))),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),

@@ -56,7 +56,8 @@ import Testing
         case .dropKeyspace, .setUser, .deleteUser, .describeTenant, .addACLs, .listACLs,
             .removeACLs:
             admins
-        case .listUsers, .listTenants, .collectReports, .restoreTrash, .purgeTrash: admins.union([.otherTenant])
+        case .listUsers, .listTenants, .collectReports, .restoreTrash, .purgeTrash:
+            admins.union([.otherTenant])
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
             .planRemoval,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,

@@ -26,7 +26,8 @@ struct TrashCommand: AsyncParsableCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the deleted topics and keyspaces that can be restored.",
-            discussion: "SIZE is what counts against the storage quota; a dash means little or unknown."
+            discussion:
+                "SIZE is what counts against the storage quota; a dash means little or unknown."
         )
 
         @OptionGroup var output: OutputOptions
@@ -54,7 +55,10 @@ struct TrashCommand: AsyncParsableCommand {
         @Argument(help: "The name that it had, or NAME~ID from the list.")
         var item: String
 
-        @Option(name: .customLong("as"), help: .init("Restore it under this name.", valueName: "name"))
+        @Option(
+            name: .customLong("as"),
+            help: .init("Restore it under this name.", valueName: "name")
+        )
         var newName: String?
 
         @Option(
@@ -133,12 +137,17 @@ struct TrashCommand: AsyncParsableCommand {
                 if isApproved { try await purge(found, isDryRun: false, client) }
                 output.show(
                     ["items": .list(found.map(\.value)), "purged": .flag(isApproved)],
-                    message: "\(isApproved ? "purged" : "would purge") \(Count.of(found.count, "item"))"
+                    message:
+                        "\(isApproved ? "purged" : "would purge") \(Count.of(found.count, "item"))"
                 )
             }
         }
 
-        private func purge(_ items: [TrashSummary], isDryRun: Bool, _ client: EtcdClient) async throws {
+        private func purge(
+            _ items: [TrashSummary],
+            isDryRun: Bool,
+            _ client: EtcdClient
+        ) async throws {
             for item in items {
                 let request = PurgeTrashRequest(id: item.id, dryRun: isDryRun)
                 let _: PurgeTrashResponse = try await client.call(.purgeTrash, request)

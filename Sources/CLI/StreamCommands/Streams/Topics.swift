@@ -134,9 +134,11 @@ struct Topics: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let partitions = try await client.topic(name).partitions
+                let topic = try await client.topic(name)
+                let partitions = topic.partitions
                 let recovery = await recoverability(client)
-                guard try confirmation.approve(.deleting(topic: name, recovery), typing: name) else {
+                guard try confirmation.approve(.deleting(topic: name, recovery), typing: name)
+                else {
                     let ends = try await client.offsets(of: .end, in: name)
                     let starts = try await client.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
@@ -150,6 +152,10 @@ struct Topics: AsyncParsableCommand {
                                 + " \(Count.of(Int(records), "record"))"
                         )
                     }
+                }
+                if confirmation.isInteractive, try await client.topic(name).topicID != topic.topicID
+                {
+                    throw CommandFailure(recreated: "topic \(name)")
                 }
                 try await client.deleteTopic(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
@@ -223,7 +229,10 @@ struct Topics: AsyncParsableCommand {
                     settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
                 )
                 try await client.update(update, isDryRun: true)
-                let plan = LossPlan.changing(topic: name, losses: try await client.losses(of: update))
+                let plan = LossPlan.changing(
+                    topic: name,
+                    losses: try await client.losses(of: update)
+                )
                 if try confirmation.approve(plan) { try await client.update(update) }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
                 value.show(as: output.format) {

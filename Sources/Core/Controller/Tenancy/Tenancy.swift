@@ -129,7 +129,10 @@ extension MetadataImage {
     }
 
     /// Sorted by name.
-    public func keyspaces(of tenant: TenantRecord, includingDeleted: Bool = false) -> [KeyspaceRecord] {
+    public func keyspaces(
+        of tenant: TenantRecord,
+        includingDeleted: Bool = false
+    ) -> [KeyspaceRecord] {
         keyspaces.records(of: tenant).filter { includingDeleted || !$0.isDeleted }
     }
 

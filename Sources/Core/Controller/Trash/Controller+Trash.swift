@@ -4,7 +4,8 @@ internal import MartletModel
 extension Controller {
     mutating func changeTrash(_ change: TrashChange) -> MetadataDelta {
         switch change {
-        case .deleted(let deletion): return moveToTrash(deletion)
+        case .deleted(let deletion): return moveToTrash(deletion.name, as: deletion)
+        case .replaced(let deletion, let copy): return moveToTrash(copy, as: deletion)
         case .restored(let id, let name, let existingName):
             let former = image
             guard let refusal = restore(id, as: name, existingName: existingName) else {
@@ -19,8 +20,11 @@ extension Controller {
         }
     }
 
-    private mutating func moveToTrash(_ deletion: TrashItem.Deletion) -> MetadataDelta {
-        if let refusal = refusal(ofVacating: deletion.name, deletion.kind) {
+    private mutating func moveToTrash(
+        _ name: String,
+        as deletion: TrashItem.Deletion
+    ) -> MetadataDelta {
+        if let refusal = refusal(ofVacating: name, deletion.kind) {
             return .refused(refusal)
         }
         let held = image.tenancy.owner(of: deletion.name).map(image.trash.items(of:)) ?? []
@@ -30,7 +34,7 @@ extension Controller {
         image.trash.lastID = TrashID(image.trash.lastID.number + 1)
         let item = TrashItem(id: image.trash.lastID, deletion)
         image.trash.items.put(item)
-        rename(deletion.kind, deletion.name, to: item.storedName)
+        rename(deletion.kind, name, to: item.storedName)
         return .trashChanged
     }
 

@@ -84,6 +84,9 @@ public struct Trash: Sendable, Equatable {
 public enum TrashChange: Sendable, Equatable {
     case deleted(TrashItem.Deletion)
 
+    /// The keyspace `copy` goes to the trash under the name of the one whose former contents it has.
+    case replaced(TrashItem.Deletion, copy: String)
+
     /// Both names are without the tenant's prefix; what has `name` now gets `existingName`.
     case restored(TrashID, name: String, existingName: String?)
 

@@ -171,7 +171,8 @@ extension GroupCoordinator {
         let results = places.map {
             PartitionResult(
                 place: $0,
-                error: group.mayRead(settings.subscriptionName(of: $0)) ? .groupSubscribedToTopic : nil
+                error: group.mayRead(settings.subscriptionName(of: $0))
+                    ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)
@@ -193,7 +194,8 @@ extension GroupCoordinator {
         let results = places.map { place in
             PartitionResult(
                 place: place,
-                error: subscribed.contains(settings.subscriptionName(of: place)) ? .groupSubscribedToTopic : nil
+                error: subscribed.contains(settings.subscriptionName(of: place))
+                    ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)

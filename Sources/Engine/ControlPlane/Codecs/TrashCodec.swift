@@ -8,7 +8,7 @@ enum TrashCodec {
 
     private enum Tag: UInt8 {
         case deleted = 1
-        case restored, purged, expired
+        case restored, purged, expired, replaced
     }
 
     static func encode(_ change: TrashChange, into writer: inout ByteWriter) {
@@ -16,6 +16,10 @@ enum TrashCodec {
         case .deleted(let deletion):
             writer.byte(Tag.deleted.rawValue)
             encode(deletion, into: &writer)
+        case .replaced(let deletion, let copy):
+            writer.byte(Tag.replaced.rawValue)
+            encode(deletion, into: &writer)
+            writer.lengthPrefixed(ByteSlice(copy))
         case .restored(let id, let name, let existingName):
             writer.byte(Tag.restored.rawValue)
             writer.varint(id.number)
@@ -33,6 +37,8 @@ enum TrashCodec {
     static func change(from reader: inout ByteReader) throws(DecodeError) -> TrashChange {
         switch Tag(rawValue: try reader.byte()) {
         case .deleted: return .deleted(try deletion(from: &reader))
+        case .replaced:
+            return .replaced(try deletion(from: &reader), copy: try reader.lengthPrefixed().text)
         case .restored:
             let (id, name) = (TrashID(try reader.varint()), try reader.lengthPrefixed().text)
             let existing = try reader.lengthPrefixed().text

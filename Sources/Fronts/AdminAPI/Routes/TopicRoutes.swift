@@ -55,7 +55,9 @@ enum TopicRoutes {
             try await client.update(change, isDryRun: true)
             if update.dryRun == true {
                 let losses = try await client.withKafka { try await $0.losses(of: change) }
-                return try .json(Preview(losses: losses, plan: .changing(topic: name, losses: losses)))
+                return try .json(
+                    Preview(losses: losses, plan: .changing(topic: name, losses: losses))
+                )
             }
             try await client.update(change)
             return .done
@@ -65,7 +67,10 @@ enum TopicRoutes {
             let client = try await caller.client(forTopicsOf: request["tenant"])
             let deletion = DeleteTopic(ByteSlice(try request.topic))
             let retention = try await client.perform(DeletionPreview(deletion))
-            let plan = LossPlan.deleting(topic: try request.topic, Recoverability(retention: retention))
+            let plan = LossPlan.deleting(
+                topic: try request.topic,
+                Recoverability(retention: retention)
+            )
             return try await Consent(request).perform(plan) {
                 try await client.perform(deletion)
                 return .done

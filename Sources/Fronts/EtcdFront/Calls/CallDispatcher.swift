@@ -337,7 +337,8 @@ final class CallDispatcher {
     /// The call that removed a keyspace still gets its response.
     private func endCalls(in groups: Set<GroupID>) {
         guard !groups.isEmpty else { return }
-        for call in calls.all where groups.contains(call.group) && call.method.family != .keyspaces {
+        for call in calls.all where groups.contains(call.group) && call.method.family != .keyspaces
+        {
             calls.end(call, ErrorMapping.keyspaceGone)
         }
     }

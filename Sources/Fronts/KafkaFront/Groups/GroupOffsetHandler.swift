@@ -22,7 +22,10 @@ struct GroupOffsetHandler: CoordinatorHandler {
             for partition in topic.partitions where entry.group(of: partition.index) != nil {
                 commits.append(
                     OffsetCommit(
-                        place: TopicPartition(topic: entry.coordinatorKey, partition: partition.index),
+                        place: TopicPartition(
+                            topic: entry.coordinatorKey,
+                            partition: partition.index
+                        ),
                         offset: Offset(partition.committedOffset),
                         leaderEpoch: LeaderEpoch(partition.committedLeaderEpoch),
                         metadata: partition.committedMetadata ?? .empty
@@ -83,7 +86,8 @@ struct GroupOffsetHandler: CoordinatorHandler {
         guard let image = shard.metadata, image.trash.wasUsed || image.trashRetention != nil,
             shard.controlPlane.cluster.readiness != .cutOff
         else { return coordinators.confirmLeadership(for: ids, completion: completion) }
-        context.syncMetadata { _ in coordinators.confirmLeadership(for: ids, completion: completion) }
+        context.syncMetadata { _ in coordinators.confirmLeadership(for: ids, completion: completion)
+        }
     }
 
     private func answer(
@@ -142,7 +146,8 @@ struct GroupOffsetHandler: CoordinatorHandler {
             lookup.isDenied || byID && lookup.entry == nil
         }
         let places = wanted?.filter { !isFailed($0.1) }.flatMap { topic, lookup in
-            let name = lookup.entry?.coordinatorKey ?? authorizer.coordinatorKey(ofTopic: topic.name)
+            let name =
+                lookup.entry?.coordinatorKey ?? authorizer.coordinatorKey(ofTopic: topic.name)
             return topic.partitions.map { TopicPartition(topic: name, partition: $0) }
         }
         let fetch = FetchOffsetsRequest(

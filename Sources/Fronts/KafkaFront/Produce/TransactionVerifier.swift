@@ -70,7 +70,10 @@ final class TransactionVerifier: RequestHandler {
             // It shares the earlier batch's verification, which says nothing about later markers.
             batch.lastMarker = earlier.lastMarker
         } else {
-            let partition = TopicPartition(topic: append.topic.coordinatorKey, partition: append.index)
+            let partition = TopicPartition(
+                topic: append.topic.coordinatorKey,
+                partition: append.index
+            )
             request.unverified.append((key, partition))
         }
         held[key, default: []].append(batch)

@@ -147,7 +147,8 @@ extension OperationError {
                 "no keyspace \(name); create it (martlet keyspace create \(name)), or see "
                     + "the existing ones (martlet keyspace list)"
             )
-        case .notInTrash(let id): (.notFound, "the trash has no item \(id.number); see martlet trash list")
+        case .notInTrash(let id):
+            (.notFound, "the trash has no item \(id.number); see martlet trash list")
         case .defaultKeyspaceStays: (.failedPrecondition, "the default keyspace cannot be dropped")
         case .replicaLimitExceeded(let excess): (.exhausted, "\(excess)")
         case .tooManyKeyspaces(let limit): (.exhausted, "more than \(limit) keyspaces")

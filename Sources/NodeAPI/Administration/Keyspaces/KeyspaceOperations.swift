@@ -38,7 +38,8 @@ extension DropKeyspaceRequest: AdminOperation {
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofKeyspace: name, for: .delete)
         // A restore drops only what it has staged.
-        let record = context.authority.identity.isBackup ? nil : context.trashRecord(.keyspace, stored)
+        let record =
+            context.authority.identity.isBackup ? nil : context.trashRecord(.keyspace, stored)
         return Plan(record ?? .keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
     }
 }

@@ -131,7 +131,9 @@ final class MetadataShares {
     }
 
     private var ownTopics: [TopicRecord] { image.topics(of: tenant, includingDeleted: true) }
-    private var ownKeyspaces: [KeyspaceRecord] { image.keyspaces(of: tenant, includingDeleted: true) }
+    private var ownKeyspaces: [KeyspaceRecord] {
+        image.keyspaces(of: tenant, includingDeleted: true)
+    }
 
     private func usage(of resource: MetadataResource) -> Usage {
         func ofTenants(_ limit: Int, _ amount: (TenantRecord) -> Int) -> Usage {

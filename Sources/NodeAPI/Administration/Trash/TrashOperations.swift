@@ -55,7 +55,8 @@ extension RestoreTrashRequest: AdminOperation {
         )
         try context.preview(record)
         let details = ["as \(target)"] + (aside.map { ["any other \(target) as \($0)"] } ?? [])
-        let wasFree = aside.map { !context.image.contains(kind, named: tenant.qualify($0)) } ?? false
+        let wasFree =
+            aside.map { !context.image.contains(kind, named: tenant.qualify($0)) } ?? false
         return Plan(record, item.auditSubject, details) { [dryRun] image, _ in
             // A producer may have created the topic since this was planned.
             let isRenamed =
@@ -67,13 +68,37 @@ extension RestoreTrashRequest: AdminOperation {
     }
 }
 
+/// Moves the copy of a keyspace that a restore is about to replace to the trash, under the original's name.
+public struct TrashKeyspaceCopy: AdminOperation {
+    private let copy: String
+    private let original: String
+
+    /// Both are stored names in the same tenant.
+    public init(_ copy: String, of original: String) {
+        self.copy = copy
+        self.original = original
+    }
+
+    public var action: String { "DropKeyspace" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Void> {
+        try context.requireClusterAdmin()
+        let record = context.deletion(.keyspace, original).map {
+            ClusterRecord.trashChanged(.replaced($0, copy: copy))
+        }
+        return Plan(record ?? .keyspaceDropped(copy), "keyspace \(copy)") { _, _ in }
+    }
+}
+
 extension OperationContext {
     /// The record that moves a topic or keyspace to the trash; nil if deletions are permanent.
     func trashRecord(_ kind: TrashItem.Kind, _ name: String) -> ClusterRecord? {
+        deletion(kind, name).map { .trashChanged(.deleted($0)) }
+    }
+
+    fileprivate func deletion(_ kind: TrashItem.Kind, _ name: String) -> TrashItem.Deletion? {
         let now = node.wallClock.milliseconds
-        return image.trashRetention.map {
-            .trashChanged(.deleted(TrashItem.Deletion(kind, name, at: now, until: now + $0)))
-        }
+        return image.trashRetention.map { TrashItem.Deletion(kind, name, at: now, until: now + $0) }
     }
 
     fileprivate var isAdmin: Bool { authority.isTenantAdmin || authority.isClusterAdmin }
