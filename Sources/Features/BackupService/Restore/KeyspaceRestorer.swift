@@ -50,6 +50,9 @@ struct KeyspaceRestorer: Sendable {
             let exists = image.keyspace(named: name) != nil
             if exists { try await checkNotMirrored(in: image) }
             let changes = try await keepsAccess(in: image) ? [] : accessChanges()
+            if isReplacement, !restorer.isDryRun {
+                try await ReplacedKeyspaceCopy(of: name, in: image, restorer)?.make()
+            }
             do {
                 if !restorer.isDryRun { try await fill(exists: exists) }
             } catch let error as ClientError where error.isKeyspaceNotEmpty {

@@ -22,8 +22,9 @@ struct QuotaHeadroom: Sendable {
             return try await body()
         }
         let partitions = tenant.topics.reduce(0) { $0 + $1.partitions.count }
+        // A keyspace that is replaced has a copy on its way to the trash.
         let keyspaces = tenant.keyspaces.count {
-            image.keyspace(named: tenant.qualify($0.name)) == nil
+            image.trashRetention != nil || image.keyspace(named: tenant.qualify($0.name)) == nil
         }
         let counts: [(QuotaKind, used: Int, added: Int)] = [
             (.partitions, image.partitionCount(of: record), partitions),

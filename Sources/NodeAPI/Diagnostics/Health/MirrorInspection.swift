@@ -54,7 +54,8 @@ struct MirrorInspection: Sendable {
                 candidates.append((topic, statuses))
             }
         }
-        for record in image.keyspaces where !record.isDeleted && shard.servingTerm(record.group) != nil {
+        for record in image.keyspaces
+        where !record.isDeleted && shard.servingTerm(record.group) != nil {
             guard let machine = shard.keyspace(record.group), machine.keyspace.isMirror else {
                 continue
             }

@@ -1,0 +1,76 @@
+internal import MartletAdministration
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
+
+/// Puts a keyspace's contents in the trash, because a restore replaces them without deleting it.
+struct ReplacedKeyspaceCopy: Sendable {
+    private let restorer: Restorer
+    private let original: KeyspaceRecord
+    private let tenant: TenantRecord
+
+    /// Nil if the trash is off, or the keyspace does not exist.
+    init?(of name: String, in image: MetadataImage, _ restorer: Restorer) {
+        guard image.trashRetention != nil, let original = image.keyspace(named: name),
+            let tenant = image.tenancy.owner(of: name)
+        else { return nil }
+        self.restorer = restorer
+        self.original = original
+        self.tenant = tenant
+    }
+
+    private var cluster: ClusterAccess { restorer.cluster }
+
+    /// The name while it is filled, by which a resumed job finds an unfinished copy.
+    private var name: String {
+        tenant.qualify("replaced-\(original.group.number)-\(restorer.record.importID)")
+    }
+
+    func make() async throws {
+        do {
+            try await discard()
+            try await fill()
+            try await cluster.client().perform(TrashKeyspaceCopy(name, of: original.name))
+        } catch {
+            await restorer.cleanUp("keyspace \(name)") { try await discard() }
+            try Task.checkCancellation()
+            throw BackupError(
+                failure: "it was left as it is",
+                cause: "its contents could not be copied to the trash: \(error)",
+                fix: "remove the cause, or set \(Trash.retentionSetting) to 0 during the restore"
+            )
+        }
+    }
+
+    private func fill() async throws {
+        let policy = original.policy == PlacementPolicy() ? nil : KeyspacePolicy(original.policy)
+        let local = TenantName.localName(of: original.name)
+        try await cluster.client().withEtcdConnector(timeoutSeconds: ClusterAccess.timeoutSeconds) {
+            _ = try await KeyspaceImporter.run(
+                into: name,
+                options: .init(policy: policy),
+                connect: $0
+            ) { importer in
+                try await cluster.withEtcd(in: tenant.id, keyspace: local) { source in
+                    // This read brings the local replica, which serves the snapshot, up to date.
+                    let probe = RangeRequest(key: "\0", countOnly: true)
+                    let _: RangeResponse = try await source.call(.range, probe)
+                    try await source.stream(.snapshot, SnapshotRequest()) {
+                        (response: SnapshotResponse) in
+                        try await importer.write(response.blob)
+                    }
+                }
+            }
+        }
+    }
+
+    private func discard() async throws {
+        guard try await cluster.metadata().keyspace(named: name) != nil else { return }
+        try await cluster.client().perform(DropKeyspaceRequest(name: name))
+    }
+}
