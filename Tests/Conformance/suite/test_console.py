@@ -415,6 +415,20 @@ def test_a_backup_is_taken_restored_from_and_deleted(console, tenants, root, nam
     console.confirm({"Name": name, "New name": f"{name}-copy"})
     expect(console.stat("State")).to_have_text("Succeeded")
     assert [record.value() for record in consume(root, f"{name}-copy")] == [b"kept"]
+    produce(root, name, [b"bad"])
+    console.open(f"/backups/{backup}")
+    console.click(f"Restore topic {name}")
+    dialog = console.page.get_by_role("dialog")
+    dialog.get_by_label("Replace what exists").check()
+    dialog.get_by_role("button", name="Restore").click()
+    expect(dialog).to_contain_text("loses everything")
+    console.confirm()
+    expect(console.stat("State")).to_have_text("Succeeded")
+    assert [record.value() for record in consume(root, name)] == [b"kept"]
+    console.open(f"/backups/{backup}")
+    console.click("Verify")
+    console.confirm()
+    expect(console.stat("State")).to_have_text("Succeeded")
 
     (manifest,) = (tenants.cluster.folder / "backups").rglob(f"manifests/{backup}*")
     damaged = manifest.with_name(manifest.name.replace(backup, "1999"))

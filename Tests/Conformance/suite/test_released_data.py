@@ -157,7 +157,7 @@ def test_a_cluster_backup_restores(make_cluster, commit):
         ]
         check_services(tenants, commit, prefix, is_restored=True)
         admin = tenants.certificate(f"{prefix}/admin")
-        services.resume_system_keyspaces(admin)
+        services.resume_system_keyspaces(admin, is_restored=True)
         assert produce(admin, "cold", [b"three"])[0].offset() == 2
 
     for_each_prefix(check)

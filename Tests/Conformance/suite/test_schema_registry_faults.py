@@ -56,7 +56,7 @@ def test_a_restored_tenant_has_its_schemas_records_and_validation(tenants, acme)
     assert [message.value() for message in consume(restored, "legacy")] == [b"plain"]
     assert rejection(restored, "legacy", [b"plain"]) == KafkaError.INVALID_RECORD
     schema_id = Registry(restored).register("legacy-value", avro("AfterRestore"))
-    assert schema_id == source.register("legacy-value", avro("AfterRestore"))
+    assert schema_id > source.register("legacy-value", avro("AfterRestore"))
     produce(restored, "legacy", [framed(schema_id)])
 
 

@@ -34,6 +34,38 @@ import Testing
         #expect(found == [added, stored])
     }
 
+    @Test func aStoredRestoreKnowsWhatItReplaces() throws {
+        let stored = TopicSetting(
+            name: "restore.job.ff",
+            value: #"{"hasBegun":true,"job":"ff","node":1,"request":{"backup":"1","newName":"b","#
+                + #""replace":true,"topic":"acme/a"},"started":5}"#
+        )
+        let record = try #require(RestoreRecord.all(in: [stored]).first)
+        #expect(try record.settingValue() == stored.value)
+        #expect(record.replaces("topic acme/b", of: "acme"))
+        #expect(!record.replaces("topic acme/a", of: "acme"))
+        var keeping = record.request
+        keeping.replace = nil
+        #expect(record.isSuperseded(by: record.request) && !record.isSuperseded(by: keeping))
+    }
+
+    @Test func concurrentIdentifierResetsMerge() {
+        let name = "identifier.resets.__martlet_schemas"
+        let change = ClusterConfigChange(settings: [TopicSetting(name: name, value: "1:1,2:1")])
+        let merged = change.applied(to: [TopicSetting(name: name, value: "0:1,2:3")])
+        #expect(merged.map(\.value) == ["0:1,1:1,2:3"])
+    }
+
+    @Test func expiryKeepsTheLastCopyOfWhatLaterBackupsLack() {
+        let lacking: [[UInt64]?] = [nil, nil, [1], [1], [1, 2], [1, 2]]
+        let backups = lacking.enumerated().map { (index, groups) -> BackupSummary in
+            var backup = BackupSummary(cluster: "a", created: 0, isScheduled: true)
+            (backup.id, backup.unavailable, backup.omitted) = ("\(index)", groups, groups?.count)
+            return backup
+        }
+        #expect(backups.expired(of: backups[0].owner, keeping: 1) == ["0", "2", "4"])
+    }
+
     @Test func aDeclaredVolumeMustBeMounted() throws {
         let table = MountTable(
             mounted:

@@ -26,8 +26,8 @@ import Testing
         let plan = try RestorePlan(request, from: catalog, nodeCount: 1)
         #expect(plan.catalog.settings == ["num.partitions": "6"])
         #expect(plan.catalog.tenants[0].topics[0].replicas == nil)
-        #expect(plan.catalog.tenants[0].topics[0].settings == ["placement.regions": "eu"])
-        #expect(plan.notes.count == 3)
+        #expect(plan.catalog.tenants[0].topics[0].settings == catalog.tenants[0].topics[0].settings)
+        #expect(plan.notes.count == 2)
     }
 
     @Test func regionsAreDroppedOnlyOnRequest() throws {

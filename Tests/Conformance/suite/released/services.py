@@ -202,13 +202,14 @@ def resume(tenants, name):
     assert set(wait_until(lambda: values(admin, "dead"), "the dead letter")) == {b"rejected"}
 
 
-def resume_system_keyspaces(admin):
+def resume_system_keyspaces(admin, is_restored=False):
     api, registry = AdminAPI.of(admin), Registry(admin)
     # A stored schema is recognized by its canonical text, and keeps its ID.
     ids = [registry.register(*each) for each in [*SCHEMAS, ("new", avro("New"))]]
-    assert ids == [1, 2, 3, 4, 5], ids
-    api.put("flag-sets/default", _flags("on"), if_version=2)
-    assert api.get("flag-sets/default/definition", version=3) == _flags("on")
+    assert ids[:4] == [1, 2, 3, 4] and (ids[4] > 5 if is_restored else ids[4] == 5), ids
+    version = api.put("flag-sets/default", _flags("on"), if_version=2)["version"]
+    assert version > 3 if is_restored else version == 3
+    assert api.get("flag-sets/default/definition", version=version) == _flags("on")
     _eventually(cache.client(admin).set, "user:2", "Grace")
     # The stored CA is valid for ten years.
     ca = admin.folder / f"{admin.login.replace('/', '-')}-ca.pem"

@@ -1,0 +1,306 @@
+"""Restores that resume, identifiers that are not reused, and backups of a cluster that is partly offline."""
+
+import itertools
+import json
+import os
+import signal
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicCollection, TopicPartition
+from confluent_kafka.admin import AdminClient
+
+from harness import consume, create_topic, produce, run, wait_until
+from harness.admin import AdminAPI, with_admin_api
+from harness.cluster import MARTLET
+from harness.damage import flip_record
+from harness.mistakes import MISTAKES, Mistakes, Operation, advice
+from harness.schemas import avro
+from harness.system import Process
+
+OPEN = ["--admin-api", "anonymous"]
+SYSTEM = ("__martlet_schemas", "__martlet_flags")
+NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    return tmp_path_factory.mktemp("store")
+
+
+@pytest.fixture(scope="module")
+def site(make_module_cluster, store):
+    return make_module_cluster(1, flags=[*OPEN, "--backup-store", store])
+
+
+def command(cluster, *words):
+    endpoints = ",".join(node.http for node in cluster.running)
+    return [MARTLET, "backup", *words, "-o", "json", "--endpoints", endpoints, "--timeout", "30"]
+
+
+def backup(cluster, *words):
+    return json.loads(run(*command(cluster, *words)).stdout)
+
+
+def failure(cluster, *words):
+    done = run(*command(cluster, *words), check=False)
+    assert done.returncode == 1, done.stdout + done.stderr
+    return done.stderr
+
+
+def resume_as_advised(output):
+    step = advice(output)[-1]
+    assert step.startswith("martlet backup resume"), output
+    run("bash", "-c", step.replace("martlet", str(MARTLET), 1))
+    return step.split()[3]
+
+
+def values(cluster, topic):
+    return [message.value() for message in consume(cluster, topic)]
+
+
+def value(cluster, keyspace):
+    return cluster.cli("kv", "get", "k", "--values-only", "--keyspace", keyspace).stdout.strip()
+
+
+def write(cluster, names, text):
+    """Write to the topic and the keyspace of each name."""
+    for name in names:
+        produce(cluster, name, [f"{text} {name}"])
+        cluster.cli("kv", "put", "k", f"{text} {name}", "--keyspace", name)
+
+
+def create(cluster, *names):
+    for name in names:
+        create_topic(cluster, name)
+        cluster.cli("keyspace", "create", name)
+    write(cluster, names, "good")
+
+
+def test_a_failed_replace_resumes_and_keeps_what_was_written_to_finished_items(site, store):
+    create(site, "early", "late")
+    saved = backup(site, "create")["id"]
+    write(site, ["early", "late"], "bad")
+    objects = {path: path.read_bytes() for path in (store / "backups/data" / saved).iterdir()}
+    for path, data in objects.items():
+        path.write_bytes(data.replace(b"good late", b"gone late"))
+    assert "wrong checksum" in failure(site, "verify", saved)
+    output = failure(site, "restore", saved, "--replace")
+    for path, data in objects.items():
+        path.write_bytes(data)
+    assert "topic late" in backup(site, "verify", saved)["resources"]
+    assert "--accept unfinished-replace" in failure(site, "restore", saved, "--skip-existing")
+    assert "--accept unfinished-restore" in failure(site, "delete", saved)
+    write(site, ["early"], "new")
+    job = resume_as_advised(output)
+    assert (values(site, "late"), value(site, "late")) == ([b"good late"], "good late")
+    assert (values(site, "early"), value(site, "early")) == ([b"good early", b"new early"], "new early")
+    assert [each["state"] for each in backup(site, "jobs") if each["id"] == job] == ["succeeded"]
+    backup(site, "delete", saved)
+    assert "no such backup" in failure(site, "delete", saved)
+
+
+def test_a_deleted_topic_is_restored_from_latest_up_to_a_time(site):
+    create_topic(site, "timed", config={"retention.ms": "-1", "min.insync.replicas": "3"})
+    producer = Producer(site.kafka_config({"compression.type": "zstd", "linger.ms": 1000}))
+    producer.list_topics("timed", 60)
+    for second in (2, 1, 3, 1):
+        producer.produce("timed", str(second) * 100, timestamp=second * 1000)
+    assert producer.flush(60) == 0
+    with closing(Consumer(site.kafka_config({"group.id": "timer"}))) as consumer:
+        consumer.commit(offsets=[TopicPartition("timed", 0, 4)], asynchronous=False)
+        saved = backup(site, "create")["id"]
+        (item,) = (each for each in backup(site, "show", "latest")["items"] if each["name"] == "timed")
+        assert (item["kind"], item["partitions"], item["groups"]) == ("topic", 1, 1)
+        site.cli("topic", "delete", "timed", "--yes")
+        backup(site, "create")
+        result = backup(site, "restore", "latest", "--topic", "timed", "--to", "1970-01-01T00:00:02Z")
+        assert consumer.committed([TopicPartition("timed", 0)], 60)[0].offset == 2
+    assert (result["id"], values(site, "timed")) == (saved, [b"2" * 100, b"1" * 100])
+    assert produce(site, "timed", [b"next"])[0].offset() == 2
+    described = site.cli("topic", "describe", "timed").stdout
+    assert "min.insync.replicas" in described and "restored.by" not in described
+    (job,) = (each for each in backup(site, "jobs") if each["id"] == result["job"])
+    assert job["bytes"] == job["expected_bytes"] == item["bytes"]
+
+
+def service_identifiers(cluster):
+    """Issue schema IDs and flag versions, more of them than seconds pass."""
+    api, issued = AdminAPI(f"http://{cluster.nodes[0].http}"), []
+    for number in itertools.islice(NUMBERS, 10):
+        schema, headers = json.dumps(avro(f"R{number}")), {"Content-Type": "application/json"}
+        body = api.send("POST", f"/subjects/s{number}/versions", schema, headers)[2]
+        flag = {"state": "ENABLED", "variants": {"v": number}, "defaultVariant": "v"}
+        version = api.put("flag-sets/app", {"flags": {"f": flag}})["version"]
+        issued.append((json.loads(body)["id"], version))
+    assert [last - first for first, last in zip(issued[0], issued[-1], strict=True)] == [9, 9]
+    return {each for pair in issued for each in zip(("schema", "flags"), pair, strict=True)}
+
+
+def test_services_reuse_no_identifier_whatever_happens_to_their_keyspaces(site, tmp_path):
+    seen = service_identifiers(site)
+    saved = backup(site, "create")["id"]
+    for name in SYSTEM:
+        site.cli("snapshot", "save", tmp_path / name, "--keyspace", name)
+    seen |= service_identifiers(site)
+    for event in ("replace", "replace", "drop", "drop import", "drop restore", "drop"):
+        for name in SYSTEM:
+            if "drop" in event:
+                site.cli("keyspace", "drop", name, "--yes")
+            if "import" in event:
+                site.cli("keyspace", "import", name, tmp_path / name)
+            elif event != "drop":
+                backup(site, "restore", saved, "--keyspace", name, "--replace")
+        issued = service_identifiers(site)
+        assert not issued & seen, event
+        seen |= issued
+
+
+def producer_id(cluster, config):
+    reports = []
+    producer = Producer(
+        cluster.kafka_config(config | {"statistics.interval.ms": 50, "stats_cb": reports.append})
+    )
+    if "transactional.id" in config:
+        producer.init_transactions(60)
+    wait_until(lambda: producer.poll(0.1) and json.loads(reports[-1])["eos"]["producer_id"] >= 0, "an ID")
+    return json.loads(reports[-1])["eos"]["producer_id"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("used_before", [False, True])
+def test_no_identifier_is_reused_after_a_disaster(make_cluster, tmp_path, used_before):
+    def identifiers(cluster):
+        admin = AdminClient(cluster.kafka_config())
+        return service_identifiers(cluster) | {
+            ("producer", producer_id(cluster, {"enable.idempotence": True})),
+            ("producer", producer_id(cluster, {"transactional.id": "app"})),
+            ("lease", cluster.etcdctl("lease", "grant", "60").stdout),
+            ("revision", cluster.etcd().put(b"k", b"v").header.revision),
+            ("topic", str(admin.describe_topics(TopicCollection(["orders"]))["orders"].result(60).topic_id)),
+        }
+
+    old, new = (make_cluster(1, flags=[*OPEN, "--backup-store", tmp_path]) for _ in range(2))
+    create_topic(old, "orders")
+    seen = identifiers(old) if used_before else set()
+    backup(old, "create")
+    seen |= identifiers(old)
+    backup(new, "restore", "latest", "--bump-revision", "1000", "--mark-compacted")
+    assert not identifiers(new) & seen
+    backup(new, "create")
+    assert "several clusters" in failure(new, "restore", "latest", "--replace")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("size", "victim"), [(1, "cli"), (1, "node"), (3, "node")])
+def test_a_replace_that_is_killed_in_any_phase_resumes(make_cluster, s3, tmp_path, size, victim):
+    """A single node restarts; one of three stays down."""
+    proxy = s3.proxy()
+    cluster = make_cluster(size, flags=[*OPEN, *proxy.flags(f"killed-{victim}{size}")])
+    create(cluster, "orders")
+    saved = backup(cluster, "create")["id"]
+    downloads, limit = [], 1000
+
+    def rule(verb, path):
+        if verb != "GET" or "/backups/data/" not in path:
+            return "pass"
+        downloads.append(path)
+        return "stall" if len(downloads) >= limit else "pass"
+
+    proxy.mode = rule
+    backup(cluster, "restore", saved, "--replace")
+    # The catalog, a keyspace and the topic.
+    for limit in (1, len(downloads) - 1, len(downloads)):
+        write(cluster, ["orders"], "bad")
+        downloads.clear()
+        proxy.mode = rule
+        with Process(command(cluster, "restore", saved, "--replace"), tmp_path / f"{limit}.log") as cli:
+            wait_until(lambda n=limit: len(downloads) >= n and advice(cli.log), "the download")
+            if victim == "cli":
+                os.kill(cli.pid, signal.SIGKILL)
+            else:
+                owner = backup(cluster, "jobs")[-1]["node"]
+                next(node for node in cluster.nodes if node.name == owner).kill()
+            proxy.mode = "pass"
+            if size == 1:
+                cluster.start()
+            assert cli.wait(120) != 0
+        if victim == "node":
+            assert "unfinished-replace" in failure(cluster, "restore", saved, "--skip-existing")
+        resume_as_advised(cli.log)
+        assert (values(cluster, "orders"), value(cluster, "orders")) == ([b"good orders"], "good orders")
+        cluster.start()
+
+
+@pytest.mark.long
+def test_a_backup_names_what_is_offline_and_has_the_rest(make_cluster, tmp_path):
+    cluster = make_cluster(3, flags=[*OPEN, "--backup-store", tmp_path])
+    create(cluster, "safe")
+    produce(cluster, create_topic(cluster, "lonely", 3, replicas=1), [b"only copy"])
+    for number in range(3):
+        cluster.cli("keyspace", "create", f"lonely{number}", "--replicas", "1")
+    complete = backup(cluster, "create")["id"]
+    cluster.nodes[2].kill()
+    cluster.wait_for_brokers()
+    output = failure(cluster, "create")
+    assert "is incomplete" in output and "topic lonely" in output and "keyspace lonely" in output
+    contents = backup(cluster, "show", "latest")
+    assert {each["name"][:6] for each in contents["items"] if each["omitted"]} == {"lonely"}
+    assert [each["unavailable"] > 0 for each in backup(cluster, "list")] == [False, True]
+    assert "--accept last-copy" in failure(cluster, "delete", complete)
+    assert "--accept incomplete-backup" in failure(
+        cluster, "restore", "latest", "--tenant", "default", "--replace"
+    )
+    for topic, source, record in (("safe", contents["id"], b"good safe"), ("lonely", complete, b"only copy")):
+        assert backup(cluster, "restore", "latest", "--topic", topic, "--as", f"{topic}2")["id"] == source
+        assert values(cluster, f"{topic}2") == [record]
+
+
+@pytest.mark.long
+def test_a_backup_leaves_out_a_damaged_topic(make_cluster):
+    cluster = make_cluster(1, flags=OPEN)
+    (node,) = cluster.nodes
+    create(cluster, "safe")
+    produce(cluster, create_topic(cluster, "broken"), [b"to be damaged", *[os.urandom(500_000)] * 200])
+    node.stop()
+    flip_record(node, b"to be damaged")
+    cluster.start()
+    assert "it lacks topic broken\n" in failure(cluster, "create")
+    backup(cluster, "restore", "latest", "--topic", "safe", "--as", "copy")
+    assert values(cluster, "copy") == [b"good safe"]
+
+
+@pytest.mark.long
+def test_restore_and_delete_under_each_mistake(make_cluster, tmp_path):
+    cluster = make_cluster(3, secured=True, start=False, flags=["--backup-store", tmp_path])
+    with Mistakes(cluster, with_admin_api) as mistakes:
+
+        def martlet(words):
+            return mistakes.shell.run(f"martlet {words}").stdout
+
+        def check(mistake, saved):
+            def is_listed(backup_id):
+                return lambda: (tmp_path / "backups/manifests" / backup_id).exists()
+
+            for operation in (
+                Operation(
+                    f"martlet backup restore {saved[0]} --keyspace default --replace",
+                    lambda: martlet("kv get k --values-only"),
+                    "good\n",
+                ),
+                Operation(f"martlet backup delete {saved[0]}", is_listed(saved[0]), False),
+                Operation(
+                    f"martlet backup delete {saved[1]} --object-store {tmp_path}",
+                    is_listed(saved[1]),
+                    False,
+                    folder=tmp_path if os.geteuid() == 0 else None,
+                ),
+            ):
+                mistakes.check(mistake, operation)
+
+        for mistake in MISTAKES:
+            martlet("kv put k good")
+            saved = [json.loads(martlet("backup create -o json"))["id"] for _ in range(2)]
+            martlet("kv put k bad")
+            with mistakes.outage(mistake):
+                check(mistake, saved)
