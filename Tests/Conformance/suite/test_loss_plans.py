@@ -50,7 +50,7 @@ DESTRUCTIVE = {
     "DELETE services/{name}/policy": (None, {}),
     "DELETE backups/{name}": (None, {}),
     "POST restores": ({"topic": "x", "replace": True}, {}),
-    "POST apply": ({"tenants": [{"name": "default", "topics": []}], "prune": True}, {}),
+    "POST apply": ({"tenants": [{"name": "default", "topics": [], "acls": []}], "prune": True}, {}),
 }
 WITHOUT_PLAN = {
     "only reads": "POST query, POST flag-sets/{name}/evaluate, POST backups/{name}/verify",
@@ -67,6 +67,20 @@ WITHOUT_PLAN = {
         PUT services/{name}/policy, PUT services/{name}/instances/{id},
         PATCH services/{name}/instances/{id}""",
 }
+COMMANDS = [
+    "apply --prune -f <(echo 'topics: []')",
+    "group delete x",
+    "queue delete q",
+    "topic trim x --before end",
+    "tenant update x --admin other",
+    "user set-group x other",
+    f"user revoke id {TOKEN}",
+    "flag delete --set x",
+    "service policy delete x",
+    "cache flush",
+    "cache prefix set k --mode volatile",
+    "cluster deletion resume",
+]
 STATE = (
     "export cluster/deletion upgrade groups/x queues/q flag-sets/x cache/prefixes cache/key?key=volatile "
     "keyspaces/x/key?key=k tenants/x revocations user-groups services/x"
@@ -128,7 +142,7 @@ def shell(tenants):
 
 def state(api):
     return {path: api.get(path) for path in STATE.split()} | {
-        "nodes": {node["id"]: node["leaving"] for node in api.items("nodes")},
+        "nodes": {node["id"]: node["leaving"] for node in api.get("cluster")["nodes"]},
         "backups": [backup["id"] for backup in api.items("backups")],
         "trash": [str(item["id"]) for item in api.items("trash")],
         "records": api.get("topics/x/messages")["items"],
@@ -169,21 +183,7 @@ def test_a_dry_run_needs_permission_and_changes_nothing(tenants, api, route):
 
 
 @pytest.mark.parametrize(
-    "command",
-    [
-        "apply --prune -f <(echo 'topics: []')",
-        "group delete x",
-        "queue delete q",
-        "topic trim x --before end",
-        "tenant update x --admin other",
-        "user set-group x other",
-        f"user revoke id {TOKEN}",
-        "flag delete --set x",
-        "service policy delete x",
-        "cache flush",
-        "cache prefix set k --mode volatile",
-        "cluster deletion resume",
-    ],
+    "command", [COMMANDS[0], *(pytest.param(each, marks=pytest.mark.long) for each in COMMANDS[1:])]
 )
 def test_the_prompt_shows_the_dry_runs_plan_although_all_output_is_redirected(api, shell, command):
     before = state(api)
