@@ -148,9 +148,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? Keyspace else { return false }
         keyspace = restored
-        clock = ClockRecorder()
         watches.reset(to: restored)
         hasChanges = true
+        clock = ClockRecorder()
         account?.measureAccess(of: restored)
         account?.view?.reset()
         return true

@@ -1,0 +1,204 @@
+"""The history of deleted keys, and reverts in the CLI, the admin API and the console."""
+
+import json
+import re
+import time
+from datetime import UTC, datetime
+
+import pytest
+from playwright.sync_api import expect
+
+from harness import Process, rpc, run, wait_until
+from harness.admin import AdminAPI, console_url, with_admin_api
+from harness.console import Console, chromium
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    return with_admin_api(make_module_cluster(3, secured=True, start=False)).degrade()
+
+
+def contents(etcd, prefix):
+    return {pair.key: pair.value for pair in etcd.prefix(prefix)}
+
+
+def quiet_moment():
+    """Return a time that shares no span of the timeline with earlier or later writes."""
+    time.sleep(0.5)
+    moment = datetime.now(UTC).isoformat()
+    time.sleep(0.3)
+    return moment
+
+
+def follow(cluster, text, purpose, env=None, check=True):
+    """Run a suggested command as it was printed."""
+    (command,) = re.findall(rf"{purpose}: (martlet .*)", text)
+    return run("bash", "-c", f'martlet() {{ "$0" "$@"; }}; {command}', cluster.binary, env=env, check=check)
+
+
+def refusal(account, *words, code=1):
+    done = account.cli("kv", "revert", *words, check=False)
+    assert done.returncode == code, done.stderr
+    return done.stderr
+
+
+def test_a_deleted_prefix_is_found_and_reverted(tenants):
+    root, etcd = tenants.root, tenants.root.etcd()
+    prefix = "it's $(a) \\ \x1b/"
+    first, second, new = (f"{prefix}{each}".encode() for each in "abc")
+    etcd.put(first, b"1")
+    etcd.put(second, b"2")
+    moment = quiet_moment()
+    deletion = root.cli("kv", "del", prefix, "--prefix")
+    etcd.put(new, b"3")
+    deleted = json.loads(root.cli("kv", "deleted", prefix, "-o", "json").stdout)["kvs"]
+    assert len(deleted) == 2 and all(item["time"] < item["deleted_time"] for item in deleted)
+    assert re.findall("DELETE|PUT", root.cli("kv", "history", first.decode()).stdout) == ["DELETE", "PUT"]
+
+    revert = ("kv", "revert", prefix, "--prefix", "--to", moment)
+    assert "would revert 3 keys" in root.cli(*revert, "--dry-run").stdout
+    assert contents(etcd, b"it") == {new: b"3"}
+    done = root.cli(*revert)
+    assert contents(etcd, b"it") == {first: b"1", second: b"2"}
+    assert "\x1b" not in done.stdout + done.stderr
+    assert "reverted 0 keys" in follow(tenants.cluster, deletion.stderr, "undo this", root.env).stdout
+
+    etcd.put(first, b"newer")
+    undone = follow(tenants.cluster, done.stderr, "undo this", root.env, check=False)
+    assert undone.returncode == 1 and "skipped 1 key" in undone.stderr
+    assert contents(etcd, b"it") == {first: b"newer", new: b"3"}
+
+
+def test_the_console_restores_deleted_keys(tenants):
+    etcd = tenants.root.etcd()
+    for key in (b"web/a", b"web/b", b"web/<i>"):
+        revision = etcd.put(key, b"precious").header.revision
+    tenants.root.cli("kv", "del", "web/", "--prefix")
+    with chromium() as browser, Console(browser, console_url(tenants.cluster.running[0])) as console:
+        console.open("/keyspaces/default?prefix=web/")
+        console.log_in(tenants.root)
+        console.follow("Deleted")
+        console.row("Deleted keys", "web/<i>").get_by_role("button").click()
+        expect(console.dialog).to_contain_text("recreates 1 key")
+        assert console.accessibility_violations() == []
+        console.confirm()
+        assert list(contents(etcd, b"web/")) == [b"web/<i>"]
+
+        console.follow("web/a")
+        console.follow("History")
+        console.click("Version 1")
+        console.click("Restore this version")
+        expect(console.dialog).to_contain_text("recreates 1 key")
+        console.confirm()
+        assert etcd.get(b"web/a") == b"precious"
+
+        console.follow("web/")
+        console.click("Revert")
+        console.submit({"Revert to": "A revision", "Revision": str(revision)})
+        expect(console.rows("Changes")).to_have_count(1)
+        etcd.put(b"web/b", b"newer")
+        console.submit()
+        expect(console.dialog.get_by_role("alert")).to_contain_text("changed meanwhile")
+        assert etcd.get(b"web/b") == b"newer"
+
+
+@pytest.mark.long
+def test_refusals_change_nothing(tenants):
+    acme = tenants.create_tenant("acme")
+    etcd, api = acme.etcd(), AdminAPI.of(acme)
+    etcd.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=7, TTL=600))
+    to = etcd.put(b"k", b"v", lease=7).header.revision
+    assert "--accept leased-keys" in refusal(acme, "k", "--to", 1)
+    assert api.delete("keyspaces/default/key", key="k", dry_run="true")["plan"]["effects"]
+    assert etcd.get(b"k") == b"v"
+    etcd.lease.LeaseRevoke(rpc.LeaseRevokeRequest(ID=7))
+    assert "--accept ended-leases" in refusal(acme, "k", "--to", to)
+    acme.cli("kv", "revert", "k", "--to", to, "--accept", "ended-leases")
+    assert "future" in refusal(acme, "k", "--to", 1_700_000_000_000)
+    assert "future" in refusal(acme, "k", "--to", "2999-01-01")
+    assert "record" in refusal(acme, "k", "--to", "1h")
+    assert "--yes" in refusal(acme, "", "--prefix", "--to", to, code=64)
+    api.post("subjects/s/versions", {"schema": '"int"'})
+    assert "schema IDs" in refusal(acme, "registry", "--to", 1, "--keyspace", "__martlet_schemas")
+    assert api.status("DELETE", "keyspaces/__martlet_schemas/key", key="registry") == 409
+    reader = tenants.create_user("acme/reader")
+    tenants.allow("acme/reader", "--keyspace", "default", "--operation", "read")
+    assert "may not write" in refusal(reader, "k", "--to", to, "--dry-run", code=77)
+    assert AdminAPI.of(reader).status("DELETE", "keyspaces/default/key", key="k", dry_run="true") == 403
+    assert etcd.get(b"k") is None
+
+    body = {"key": {"data": "k"}, "to_revision": to}
+    assert api.status("POST", "keyspaces/default/revert", body) == 409
+    done = api.post("keyspaces/default/revert", body | {"drop_ended_leases": True})
+    assert done["undo"] == {"to_revision": to + 1, "from_revision": to + 2}
+    assert [(pair.value, pair.lease) for pair in etcd.prefix(b"k")] == [(b"v", 0)]
+    acme.cli("keyspace", "compact", "default")
+    assert api.status("POST", "keyspaces/default/revert", body) == 410
+
+
+@pytest.mark.long
+def test_a_keyspaces_own_user_is_limited_to_its_roles(make_cluster):
+    cluster = make_cluster(1)
+    for line in (
+        *("put a/1 v", "put a/2 v", "put b v", "del a c", "user add root:p", "user grant-role root root"),
+        *("user add ann:p", "role add r", "user grant-role ann r", "role grant-permission r write a/1"),
+        *("role grant-permission r read a/ --prefix", "auth enable"),
+    ):
+        cluster.etcdctl(*line.split())
+    for line, code in {
+        "history b": 77,
+        "deleted": 77,
+        "deleted a/": 0,
+        "revert a/ --prefix --to 4 --dry-run": 77,
+        "revert a/1 --to 4": 0,
+    }.items():
+        command = cluster.cli_command("kv", *line.split(), "--user", "ann")
+        assert run(*command, env={"MARTLET_PASSWORD": "p"}, check=False).returncode == code, line
+
+
+@pytest.mark.long
+def test_times_survive_leader_changes_and_restarts(make_cluster):
+    cluster, moments = make_cluster(3), {}
+    for value in "abc":
+        cluster.cli("kv", "put", "k", value)
+        moments[value] = quiet_moment()
+        stopped = cluster.nodes if value == "b" else [cluster.leader()]
+        for node in stopped:
+            node.kill()
+        for node in stopped:
+            node.start(wait=False)
+        for node in cluster.nodes:
+            node.wait_ready()
+    for node, (value, moment) in zip(cluster.nodes, moments.items(), strict=True):
+        cluster.cli("kv", "revert", "k", "--to", moment, node=node)
+        assert cluster.etcd().get(b"k") == value.encode()
+
+
+@pytest.mark.long
+def test_a_large_revert_continues_after_a_kill(make_cluster, tmp_path):
+    cluster = make_cluster(1)
+    etcd, (node,) = cluster.etcd(), cluster.nodes
+    for start in range(0, 100_000, 125):
+        puts = [rpc.PutRequest(key=b"k/%06d" % each, value=b"v") for each in range(start, start + 125)]
+        etcd.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_put=put) for put in puts]))
+    largest = rpc.PutRequest(key=b"k/large", value=bytes((3 << 19) - 13))
+    assert largest.ByteSize() == 3 << 19
+    etcd.kv.Put(largest)
+    moment = quiet_moment()
+    cluster.cli("kv", "del", "k/", "--prefix")
+    # These fill the log and change nothing, so the timeline must come back from a snapshot.
+    filler = rpc.RequestOp(request_put=rpc.PutRequest(key=b"x", value=bytes(1 << 20)))
+    for _ in range(260):
+        etcd.kv.Txn(rpc.TxnRequest(failure=[filler]))
+    wait_until(lambda: any(path.stat().st_size > 3 << 20 for path in cluster.folder.rglob("*.snap")))
+    node.restart()
+    etcd = cluster.etcd()
+
+    def count():
+        return etcd.kv.Range(rpc.RangeRequest(key=b"k/", range_end=b"k0", count_only=True)).count
+
+    with Process(cluster.cli_command("kv", "revert", "k/", "--prefix", "--to", moment), tmp_path / "log"):
+        wait_until(count)
+    assert count() < 100_000
+    follow(cluster, (tmp_path / "log").read_text(), "continue with")
+    assert count() == 100_001 and etcd.get(largest.key) == largest.value
