@@ -1,6 +1,7 @@
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletKafkaWire
 internal import MartletModel
 internal import Synchronization
 
@@ -35,6 +36,9 @@ final class Omissions: Sendable {
         while self[group] == nil {
             do {
                 return try await body()
+            } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
+                // It was deleted, or is so new that a node has not heard of it.
+                throw Interference(message)
             } catch  where error is ClientError || error is KafkaClientError {
                 try await Task.sleep(for: Self.retryPause)
                 let since = firstFailure ?? .now

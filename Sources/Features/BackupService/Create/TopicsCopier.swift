@@ -218,6 +218,8 @@ struct TopicsCopier {
                         updated,
                         isComplete ? nil : "retention overtook the copy of \(partition.topic)"
                     )
+                } catch let interference as Interference {
+                    return (item, interference.cause)
                 } catch is Omissions.Omitted {
                     return (item, nil)
                 } catch let error as KafkaClientError {
