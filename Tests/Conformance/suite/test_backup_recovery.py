@@ -137,13 +137,22 @@ def service_identifiers(cluster):
     return {each for pair in issued for each in zip(("schema", "flags"), pair, strict=True)}
 
 
-def test_services_reuse_no_identifier_whatever_happens_to_their_keyspaces(site, tmp_path):
+@pytest.mark.parametrize(
+    "events",
+    [
+        ["replace"],
+        pytest.param(
+            ["replace", "replace", "drop", "drop import", "drop restore", "drop"], marks=pytest.mark.long
+        ),
+    ],
+)
+def test_services_reuse_no_identifier_whatever_happens_to_their_keyspaces(site, tmp_path, events):
     seen = service_identifiers(site)
     saved = backup(site, "create")["id"]
     for name in SYSTEM:
         site.cli("snapshot", "save", tmp_path / name, "--keyspace", name)
     seen |= service_identifiers(site)
-    for event in ("replace", "replace", "drop", "drop import", "drop restore", "drop"):
+    for event in events:
         for name in SYSTEM:
             if "drop" in event:
                 site.cli("keyspace", "drop", name, "--yes")
@@ -234,13 +243,15 @@ def test_a_replace_that_is_killed_in_any_phase_resumes(make_cluster, s3, tmp_pat
 
 @pytest.mark.long
 def test_a_backup_names_what_is_offline_and_has_the_rest(make_cluster, tmp_path):
-    cluster = make_cluster(3, flags=[*OPEN, "--backup-store", tmp_path])
-    create(cluster, "safe")
-    produce(cluster, create_topic(cluster, "lonely", 3, replicas=1), [b"only copy"])
-    for number in range(3):
-        cluster.cli("keyspace", "create", f"lonely{number}", "--replicas", "1")
+    cluster = make_cluster(5, flags=[*OPEN, "--backup-store", tmp_path])
+    cluster.cli("cluster", "config", "set", "control.voters=5")
+    produce(cluster, create_topic(cluster, "safe", replicas=5), [b"good safe"])
+    produce(cluster, create_topic(cluster, "lonely", 5, replicas=1), [b"only copy"])
+    for number in range(5):
+        cluster.cli("keyspace", "create", f"lonely{number}", "--replicas", "3")
     complete = backup(cluster, "create")["id"]
-    cluster.nodes[2].kill()
+    for node in cluster.nodes[3:]:
+        node.kill()
     cluster.wait_for_brokers()
     output = failure(cluster, "create")
     assert "is incomplete" in output and "topic lonely" in output and "keyspace lonely" in output
@@ -248,9 +259,8 @@ def test_a_backup_names_what_is_offline_and_has_the_rest(make_cluster, tmp_path)
     assert {each["name"][:6] for each in contents["items"] if each["omitted"]} == {"lonely"}
     assert [each["unavailable"] > 0 for each in backup(cluster, "list")] == [False, True]
     assert "--accept last-copy" in failure(cluster, "delete", complete)
-    assert "--accept incomplete-backup" in failure(
-        cluster, "restore", "latest", "--tenant", "default", "--replace"
-    )
+    cluster.start()
+    assert "--accept incomplete-backup" in failure(cluster, "restore", "latest", "--skip-existing")
     for topic, source, record in (("safe", contents["id"], b"good safe"), ("lonely", complete, b"only copy")):
         assert backup(cluster, "restore", "latest", "--topic", topic, "--as", f"{topic}2")["id"] == source
         assert values(cluster, f"{topic}2") == [record]
