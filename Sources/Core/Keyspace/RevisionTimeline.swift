@@ -50,7 +50,7 @@ public struct RevisionTimeline: Sendable, Equatable {
     /// Nil until the first reading.
     public private(set) var clock: Clock?
 
-    /// Revisions increase, and times never decrease. The first span dates only its own revision.
+    /// Revisions increase, and times never decrease; the first span dates only its own revision.
     public private(set) var spans: [Span]
 
     public init(clock: Clock? = nil, spans: [Span] = []) {

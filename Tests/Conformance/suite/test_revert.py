@@ -92,7 +92,7 @@ def test_the_console_restores_deleted_keys(tenants):
         console.confirm()
         assert etcd.get(b"web/a") == b"precious"
 
-        console.follow("web/")
+        console.open("/keyspaces/default?prefix=web/")
         console.click("Revert")
         console.submit({"Revert to": "A revision", "Revision": str(revision)})
         expect(console.rows("Changes")).to_have_count(1)
