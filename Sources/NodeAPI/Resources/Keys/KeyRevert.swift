@@ -28,7 +28,7 @@ public struct KeyRevert: Sendable {
     /// The revision whose values return.
     public let toRevision: Int64
 
-    /// The last revision that is undone. A key that has changed after it is a conflict.
+    /// The last revision that is undone; a key that has changed after it is a conflict.
     public let fromRevision: Int64
 
     /// The time that the target was rounded down to; nil if it is a revision.
@@ -40,7 +40,7 @@ public struct KeyRevert: Sendable {
     /// What a run would do if nothing else were written.
     public private(set) var expected = RevertTally()
 
-    /// Plans a revert, and changes nothing. Without `from`, it undoes every change up to now.
+    /// Plans a revert, and changes nothing; without `from`, it undoes every change up to now.
     ///
     /// - Throws: `RevertError`, or the store's error.
     public init(

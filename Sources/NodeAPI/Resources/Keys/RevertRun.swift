@@ -5,7 +5,7 @@ internal import MartletKeyspaceModel
 public struct RevertRun: Sendable {
     public let revert: KeyRevert
 
-    /// What is known to be done. After an error, one more transaction may have been applied.
+    /// What is known to be done; after an error, one more transaction may have been applied.
     public private(set) var done = RevertTally()
 
     /// The revisions of the first and the last write.

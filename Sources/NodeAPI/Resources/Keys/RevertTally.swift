@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import MartletKeyspaceModel
 
-/// What a revert does with a key. The raw values appear in JSON.
+/// What a revert does with a key; the raw values appear in JSON.
 public enum RevertAction: String, Sendable, CaseIterable, Encodable {
     case recreate, overwrite, delete
 
