@@ -207,6 +207,9 @@ public struct MirrorReport: Sendable {
         }
         await keyspaces?.inspect(into: &self)
         await addOmissions(settings, depth: depth)
+        if sourceProblem != nil, settings.source.kafka == nil, settings.source.etcd == nil {
+            sourceProblem = "no source was given"
+        }
         for (index, copy) in copies.enumerated() where !copy.isBeingPromoted {
             copies[index].isInDoubt = copy.state == .blocked || copy.state == .incomplete
         }
