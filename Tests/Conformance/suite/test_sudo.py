@@ -27,7 +27,7 @@ def test_every_writer_keeps_the_owner(make_cluster, tmp_path):
     (node,) = cluster.nodes
     data, copy, restored = map(service_folder, (node.data, tmp_path / "copy", tmp_path / "restored"))
     old, new, marker = new_key(tmp_path / "old.key"), new_key(tmp_path / "new.key"), tmp_path / "marker"
-    node.flags = ["--marker-file", marker / "started", KEY_FILE, old]
+    node.flags = ["--marker-file", marker / "started", KEY_FILE, old, "--admin-api", "anonymous"]
     cluster.start().cli(*FAST)
     tier(cluster, "events", [b"first"])
     cluster.cli("backup", "create")
@@ -43,7 +43,10 @@ def test_every_writer_keeps_the_owner(make_cluster, tmp_path):
 
     shell = Shell(tmp_path / "shell", MARTLET, {"--endpoints": node.etcd})
     keys, store = f"{KEY_FILE} {old} --new-key-file {new}", f"--object-store {data}/objects"
+    (history,) = data.glob("objects/tiered/*/manifests/*/*")
+    run("cp", "-a", history, f"{history}.before-rollback")
     for command in (
+        f"martlet object-store release {history.parents[2].name}/{history.name}.before-rollback {store}",
         f"martlet encryption rewrap --data-dir {data} {keys}",
         f"martlet object-store rewrap {store} {keys}",
         f"martlet object-store adopt {'a' * 32} {'b' * 32} {store}",

@@ -73,19 +73,19 @@ def test_a_lost_abort_marker_is_rebuilt_but_a_missing_mount_loses_nothing(make_c
 
 
 @pytest.mark.long
-def test_accept_loss_under_mistakes(make_cluster, tmp_path):
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_accept_loss_under_mistakes(make_cluster, tmp_path, mistake):
     store = tmp_path / "store"
     cluster = make_cluster(3, secured=True, start=False, flags=["--object-store", store])
     with Mistakes(cluster) as mistakes:
         cluster.cli(*FAST)
-        for mistake in MISTAKES:
-            tier(cluster, mistake, [mistake.encode()])
-            part_with(store, mistake.encode()).unlink()
-            words = ["topic", "accept-loss", mistake, "-p", "0", "--offsets", "0-0"]
+        tier(cluster, mistake, [mistake.encode()])
+        part_with(store, mistake.encode()).unlink()
+        words = ["topic", "accept-loss", mistake, "-p", "0", "--offsets", "0-0"]
 
-            def is_readable(words=words):
-                done = cluster.cli(*words, "--dry-run", node=cluster.nodes[1], check=False)
-                return "is not lost" in done.stderr
+        def is_readable():
+            done = cluster.cli(*words, "--dry-run", node=cluster.nodes[1], check=False)
+            return "is not lost" in done.stderr
 
-            with mistakes.outage(mistake):
-                mistakes.check(mistake, Operation(f"martlet {' '.join(words)}", is_readable, True))
+        with mistakes.outage(mistake):
+            mistakes.check(mistake, Operation(f"martlet {' '.join(words)}", is_readable, True))
