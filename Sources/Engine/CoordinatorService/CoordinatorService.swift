@@ -224,11 +224,7 @@ public final class CoordinatorService {
         }
         guard let term, let state = shard.coordinator(id) else { return nil }
         let log = log(id)
-        var settings = host.transactionSettings
-        let position = coordinatorIDs.firstIndex(of: id) ?? 0
-        settings.producerIDBase =
-            Int64(position) * Limits.producersPerCoordinator
-            + (shard.metadata?.producerIDOrigin ?? 0)
+        let settings = transactionSettings(of: id)
         let groups = GroupCoordinatorRuntime(log, term: term, state: state)
         let budget = CoordinatorBudget(log, groups: groups)
         active[id] = Active(
@@ -248,6 +244,14 @@ public final class CoordinatorService {
         return active[id]
     }
 
+    /// A coordinator can become active before the cluster has the identity that sets the origin.
+    private func transactionSettings(of id: GroupID) -> TransactionSettings {
+        var settings = host.transactionSettings
+        let start = Int64(coordinatorIDs.firstIndex(of: id) ?? 0) * Limits.producersPerCoordinator
+        settings.producerIDBase = (shard.metadata?.producerIDOrigin ?? 0) + start
+        return settings
+    }
+
     /// Passes changed settings to the coordinators, and deletes the offsets of deleted topics.
     private func refreshMetadata() {
         let version = shard.metadataVersion
@@ -259,7 +263,7 @@ public final class CoordinatorService {
         let settings = host.groupSettings
         for id in coordinatorIDs {
             active[id]?.groups.configure(settings)
-            active[id]?.transactions.configure(host.transactionSettings)
+            active[id]?.transactions.configure(transactionSettings(of: id))
         }
         guard !deleted.isEmpty else { return }
         for id in coordinatorIDs where active[id] != nil {

@@ -242,24 +242,31 @@ def test_a_replace_that_is_killed_in_any_phase_resumes(make_cluster, s3, tmp_pat
 
 
 @pytest.mark.long
-def test_a_backup_names_what_is_offline_and_has_the_rest(make_cluster, tmp_path):
+def test_a_backup_leaves_out_keyspaces_without_a_quorum(make_cluster, tmp_path):
     cluster = make_cluster(5, flags=[*OPEN, "--backup-store", tmp_path])
     cluster.cli("cluster", "config", "set", "control.voters=5")
-    produce(cluster, create_topic(cluster, "safe", replicas=5), [b"good safe"])
-    produce(cluster, create_topic(cluster, "lonely", 5, replicas=1), [b"only copy"])
     for number in range(5):
-        cluster.cli("keyspace", "create", f"lonely{number}", "--replicas", "3")
-    complete = backup(cluster, "create")["id"]
+        cluster.cli("keyspace", "create", f"small{number}", "--replicas", "3")
     for node in cluster.nodes[3:]:
         node.kill()
+    assert "it lacks keyspace small" in failure(cluster, "create")
+    assert "keyspace default" in backup(cluster, "verify", "latest")["resources"]
+
+
+@pytest.mark.long
+def test_a_backup_names_an_offline_topic_and_has_the_rest(make_cluster, tmp_path):
+    cluster = make_cluster(3, flags=[*OPEN, "--backup-store", tmp_path])
+    create(cluster, "safe")
+    produce(cluster, create_topic(cluster, "lonely", 3, replicas=1), [b"only copy"])
+    complete = backup(cluster, "create")["id"]
+    cluster.nodes[2].kill()
     cluster.wait_for_brokers()
     output = failure(cluster, "create")
-    assert "is incomplete" in output and "topic lonely" in output and "keyspace lonely" in output
+    assert "is incomplete" in output and "topic lonely" in output
     contents = backup(cluster, "show", "latest")
-    assert {each["name"][:6] for each in contents["items"] if each["omitted"]} == {"lonely"}
+    assert {each["name"] for each in contents["items"] if each["omitted"]} == {"lonely"}
     assert [each["unavailable"] > 0 for each in backup(cluster, "list")] == [False, True]
     assert "--accept last-copy" in failure(cluster, "delete", complete)
-    cluster.start()
     assert "--accept incomplete-backup" in failure(cluster, "restore", "latest", "--skip-existing")
     for topic, source, record in (("safe", contents["id"], b"good safe"), ("lonely", complete, b"only copy")):
         assert backup(cluster, "restore", "latest", "--topic", topic, "--as", f"{topic}2")["id"] == source

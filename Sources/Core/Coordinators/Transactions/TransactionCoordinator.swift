@@ -59,11 +59,9 @@ public struct TransactionCoordinator: Sendable {
         return min(check.timeoutsAt, check.idsAt)
     }
 
-    /// Replaces all settings but the producer ID range; shorter check intervals count from `now`.
+    /// Replaces the settings, but keeps the reserved producer IDs; shorter check intervals count from `now`.
     public mutating func configure(_ new: TransactionSettings, now: GroupTime) {
-        let base = settings.producerIDBase
         settings = new
-        settings.producerIDBase = base
         check.timeoutsAt = min(check.timeoutsAt, now + new.timeoutCheckInterval)
         check.idsAt = min(check.idsAt, now + new.idCheckInterval)
     }
