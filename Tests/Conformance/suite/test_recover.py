@@ -107,11 +107,11 @@ def test_mistakes_lose_nothing(make_cluster, tmp_path):
     cluster = make_cluster(5, flags=[KEY, tmp_path / "key", "--record-memory-bytes", "8MiB"], start=False)
     own, other, *lost = cluster.nodes
     for node in cluster.nodes:
-        node.flags += ["--region", "west" if node is own else "east"]
+        node.flags += ["--region", "west" if node in (own, lost[0]) else "east"]
     cluster.start()
     create_topic(cluster, "orders", replicas=5)
     create_on(other, "foreign")
-    far = ("keyspace", "create", "far", "--replicas", "4", "--regions", "east")
+    far = ("keyspace", "create", "far", "--replicas", "3", "--regions", "east")
     wait_until(lambda: cluster.cli(*far), ignore=AssertionError)
     records = [os.urandom(100_000) for _ in range(300)]
     produce(cluster, "orders", records[:150])
@@ -130,7 +130,7 @@ def test_mistakes_lose_nothing(make_cluster, tmp_path):
     other.stop()
     assert find_paths(other.data, "*.log"), "the test needs segments"
 
-    (stranger,) = make_cluster(1).nodes
+    stranger = make_cluster(2).nodes[1]
     stranger.stop()
     partial = shutil.copytree(other.data, tmp_path / "partial", ignore=shutil.ignore_patterns("journal-*"))
     for path, text in (

@@ -67,7 +67,9 @@ public struct ForcedRecovery: Sendable {
     private let survivors: [Survivor]
     private let firstProducer: Int64
 
-    /// The term of groups without a log. It is the control group's, which grows with every recovery.
+    /// The term of groups without a log.
+    ///
+    /// It is the control group's, which grows with every recovery.
     private let firstTerm: Term
 
     private var node: NodeID { survivors[0].node }

@@ -6,7 +6,9 @@ public enum IdentifierGap {
     /// and detect a truncated log only if the epoch is new to them.
     static let terms: UInt64 = 1_000
 
-    /// Revisions are fencing tokens and watch positions. This is a day of over 10,000 writes a second.
+    /// Revisions are fencing tokens and watch positions.
+    ///
+    /// This is a day of over 10,000 writes a second.
     public static let revisions: Int64 = 1_000_000_000
 
     /// Group IDs name a partition's objects in the object store.

@@ -9,7 +9,9 @@ public protocol SurvivorStorage {
     func run(_ job: JournalJob, on shard: ShardID) async -> StorageCompletion?
 }
 
-/// Carries out a forced recovery. It only reads the other survivors' storage.
+/// Carries out a forced recovery.
+///
+/// It only reads the other survivors' storage.
 public struct RecoveryWriter {
     /// The payload bytes after which the next group begins another journal batch.
     private static let batchBytes = 16 << 20
@@ -22,7 +24,9 @@ public struct RecoveryWriter {
         self.others = others
     }
 
-    /// Everything is durable on return. A partition that cannot be copied does not hold up the others.
+    /// Everything is durable on return.
+    ///
+    /// A partition that cannot be copied does not hold up the others.
     public func write(_ recovery: ForcedRecovery) async throws(ForcedRecoveryError) {
         var failures: [String] = []
         for (number, erased) in recovery.erased.enumerated() {
@@ -65,7 +69,9 @@ public struct RecoveryWriter {
         return failures
     }
 
-    /// Returns why it failed. The receiver verifies checksums, and skips the segments that it has.
+    /// Returns why it failed.
+    ///
+    /// The receiver verifies checksums, and skips the segments that it has.
     private func transfer(_ takeover: Takeover, from source: GroupCopy) async -> String? {
         let (group, mark) = (takeover.group, takeover.mark)
         var offset: UInt64 = 0
