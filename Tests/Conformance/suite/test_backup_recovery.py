@@ -287,37 +287,37 @@ def test_a_backup_leaves_out_a_damaged_topic(make_cluster):
     assert values(cluster, "copy") == [b"good safe"]
 
 
+@pytest.fixture(scope="module")
+def mistakes(make_module_cluster, store):
+    (store / "swept").mkdir()
+    cluster = make_module_cluster(3, secured=True, start=False, flags=["--backup-store", store / "swept"])
+    with Mistakes(cluster, with_admin_api) as started:
+        yield started
+
+
 @pytest.mark.long
-def test_restore_and_delete_under_each_mistake(make_cluster, tmp_path):
-    cluster = make_cluster(3, secured=True, start=False, flags=["--backup-store", tmp_path])
-    with Mistakes(cluster, with_admin_api) as mistakes:
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_restore_and_delete_under_each_mistake(mistakes, store, mistake):
+    def martlet(words):
+        return mistakes.shell.run(f"martlet {words}").stdout
 
-        def martlet(words):
-            return mistakes.shell.run(f"martlet {words}").stdout
-
-        def check(mistake, saved):
-            def is_listed(backup_id):
-                return lambda: (tmp_path / "backups/manifests" / backup_id).exists()
-
-            for operation in (
-                Operation(
-                    f"martlet backup restore {saved[0]} --keyspace default --replace",
-                    lambda: martlet("kv get k --values-only"),
-                    "good\n",
-                ),
-                Operation(f"martlet backup delete {saved[0]}", is_listed(saved[0]), False),
-                Operation(
-                    f"martlet backup delete {saved[1]} --object-store {tmp_path}",
-                    is_listed(saved[1]),
-                    False,
-                    folder=tmp_path if os.geteuid() == 0 else None,
-                ),
-            ):
-                mistakes.check(mistake, operation)
-
-        for mistake in MISTAKES:
-            martlet("kv put k good")
-            saved = [json.loads(martlet("backup create -o json"))["id"] for _ in range(2)]
-            martlet("kv put k bad")
-            with mistakes.outage(mistake):
-                check(mistake, saved)
+    martlet("kv put k good")
+    first, second = (json.loads(martlet("backup create -o json"))["id"] for _ in range(2))
+    martlet("kv put k bad")
+    folder, manifests = store / "swept", store / "swept/backups/manifests"
+    with mistakes.outage(mistake):
+        for operation in (
+            Operation(
+                f"martlet backup restore {first} --keyspace default --replace",
+                lambda: martlet("kv get k --values-only"),
+                "good\n",
+            ),
+            Operation(f"martlet backup delete {first}", (manifests / first).exists, False),
+            Operation(
+                f"martlet backup delete {second} --object-store {folder}",
+                (manifests / second).exists,
+                False,
+                folder=folder if os.geteuid() == 0 else None,
+            ),
+        ):
+            mistakes.check(mistake, operation)
