@@ -177,6 +177,7 @@ final class ShardHost: Sendable {
             started.front(TunnelFront.self).kafka = started.front(KafkaFront.self)
             return started
         }
+        if id == .home { health.homeShardStarted() }
     }
 
     /// Transfers leadership if asked to, and answers pending requests.

@@ -12,6 +12,9 @@ final class NodeHealthService: Sendable {
     let board = ConditionBoard()
     private let tasks = Mutex<[Task<Void, Never>?]>([])
 
+    /// The jobs that use the home shard, until it has started.
+    private let waiting = Mutex<[@Sendable () async -> Void]>([])
+
     func start(
         _ configuration: NodeConfiguration,
         _ diagnostics: DiagnosticsService,
@@ -29,13 +32,21 @@ final class NodeHealthService: Sendable {
         )
         let started: [Task<Void, Never>?] = [
             Task { await monitor.run() },
-            Task { await jobs.run(reportingTo: board) },
             Task { await KeyWatch(node: configuration).run(reportingTo: board) },
             Task { await AddressWatch(node: configuration).run(reportingTo: board) },
-            Task { await backups.run() },
             VaultTokenRenewal.start(for: configuration.wrappingKey, log: log, board: board),
         ]
         tasks.withLock { $0 = started }
+        waiting.withLock {
+            $0 = [{ await jobs.run(reportingTo: board) }, { await backups.run() }]
+        }
+    }
+
+    func homeShardStarted() {
+        for job in waiting.withLock({ exchange(&$0, with: []) }) {
+            let task = Task { await job() }
+            tasks.withLock { $0.append(task) }
+        }
     }
 
     /// Call it before the shards stop.
