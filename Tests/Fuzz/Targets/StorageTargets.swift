@@ -149,6 +149,7 @@ extension FuzzTarget {
             .membersFounded([MemberRecord(id: node.id, peerURLs: [])]), .nodeRegistered(node),
             .nodeLocated(node.id, region: "eu"),
             .topicCreated(topic), .keyspaceCreated("k"),
+            .trashChanged(.deleted(TrashItem.Deletion(.topic, topic.name, at: 1, until: 2))),
         ] as [ClusterRecord] + tenancyRecords {
             _ = controller.apply(record)
         }

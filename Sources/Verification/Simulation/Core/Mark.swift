@@ -34,7 +34,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     // What operators do.
     case transferAsked, recordMissed, leaderLostAtRest, alarmRaised, alarmDisarmed
     case keyspaceCreationAsked, keyspaceDropAsked, keyspaceCreated, keyspaceDropped
-    case passingKeyspaceWritten, passingKeyspaceRead
+    case passingKeyspaceWritten, passingKeyspaceRead, trashChanged
     case accessChanged, authenticationEnabled, upgraded, memberChangeSent
 
     // What nodes come to.

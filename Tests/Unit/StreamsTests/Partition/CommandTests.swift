@@ -41,6 +41,18 @@ struct CommandTests {
         #expect(throws: DecodeError.self) { try PartitionCommand(decoding: ByteSlice(longer)) }
     }
 
+    @Test func aRenameForgetsSequencesOnce() throws {
+        var (partition, renamed) = (Partition(), PartitionConfiguration())
+        renamed.renameCount = 2
+        try partition.take(sequenced(0))
+        for configuration in [renamed, PartitionConfiguration(), renamed] {
+            let bytes = PartitionCommand.configure(configuration).encoded
+            _ = partition.apply(try .init(decoding: bytes), epoch: LeaderEpoch(1), at: .zero)
+            _ = partition.append(sequenced(0), epoch: LeaderEpoch(1), at: .zero)
+            #expect(partition.highWatermark == Offset(2))
+        }
+    }
+
     @Test func aConfigurationCounts() throws {
         var partition = Partition()
         let configuration = PartitionConfiguration(producerExpirationMilliseconds: 1_000)

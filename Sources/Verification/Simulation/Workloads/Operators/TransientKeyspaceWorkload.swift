@@ -7,11 +7,12 @@ internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
 
-/// Creates, writes, reads and drops keyspaces, and checks that they stay isolated from each other.
+/// Creates, writes, reads, drops and restores keyspaces, and checks that they stay whole and isolated.
 final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserver {
     private enum Request {
         case create(String)
         case drop(String)
+        case trash(TrashChange)
         case put(GroupID, key: ByteSlice)
         /// A read must find as many keys as were acknowledged when it began.
         case read(GroupID, acknowledged: Int)
@@ -61,6 +62,11 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
         guard image.isFounded else { return }
         if let keyspace = image.keyspace(named: name) {
             use(keyspace, on: process)
+        } else if let item = image.trash.items.first(where: { $0.deletion.name == name }),
+            random.below(3) > 0
+        {
+            let restore = TrashChange.restored(item.id, name: name, existingName: nil)
+            propose(random.below(4) > 0 ? restore : .purged(item.id), on: process)
         } else {
             process.home.call { $0.propose(.keyspaceCreated(name), for: begin(.create(name))) }
             mark(.keyspaceCreationAsked)
@@ -73,6 +79,13 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
         case 0:
             process.home.call { $0.propose(.keyspaceDropped(name), for: begin(.drop(name))) }
             mark(.keyspaceDropAsked)
+        case 1 where process.home.shard.controlPlane.cluster.commonLevel >= .integrity:
+            // An item that is due at once makes its expiry race with a restore.
+            let deadline: Int64 = random.below(2) == 0 ? .min : .max
+            propose(
+                .deleted(TrashItem.Deletion(.keyspace, name, at: 0, until: deadline)),
+                on: process
+            )
         case 1...6:
             let key = ByteSlice("\(group)/\(lastRequest + 1)")
             let body = PutRequest(key: key, value: "value").encoded
@@ -82,6 +95,10 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
             let waiter = begin(.read(group, acknowledged: records[group]?.acknowledged.count ?? 0))
             process.owner(of: group).call { $0.read(group, for: waiter) }
         }
+    }
+
+    private func propose(_ change: TrashChange, on process: NodeProcess) {
+        process.home.call { $0.propose(.trashChanged(change), for: begin(.trash(change))) }
     }
 
     private func begin(_ request: Request) -> Waiter {
@@ -94,9 +111,25 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
         guard options.keyspacePause > 0, let image = host.shard.metadata else { return }
         for group in effects.droppedGroups { catalog.dropKeyspace(group) }
+        try checkTrash(of: image)
         for keyspace in image.keyspaces where Self.names.contains(keyspace.name) {
             try note(keyspace)
             if host.owns(keyspace.group) { try checkInitialVoters(of: keyspace.group, host.shard) }
+        }
+    }
+
+    /// Checks that each deleted keyspace is listed in the trash, under the name that it had.
+    private func checkTrash(of image: MetadataImage) throws(Violation) {
+        guard image.trash.wasUsed else { return }
+        let listed = image.trash.items.map(\.storedName).sorted()
+        let deleted = image.keyspaces.filter(\.isDeleted).map(\.name)
+        guard listed == deleted else {
+            throw Violation(.keyspaceAgreement, "the trash lists \(listed), and holds \(deleted)")
+        }
+        for item in image.trash.items {
+            for group in image.groups(of: item) {
+                try note(KeyspaceRecord(name: item.deletion.name, group: group))
+            }
         }
     }
 
@@ -132,9 +165,10 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
                 }
                 records[keyspace.group]?.isClaimed = true
                 mark(.keyspaceCreated)
-            case (.drop, .metadataChanged(.keyspaceDropped(let keyspace))):
+            case (_, .metadataChanged(.keyspaceDropped(let keyspace))):
                 catalog.dropKeyspace(keyspace.group)
                 mark(.keyspaceDropped)
+            case (.trash, .metadataChanged(.trashChanged)): mark(.trashChanged)
             case (.put(let group, let key), .applied(.success)):
                 records[group]?.acknowledged.append(key)
                 mark(.passingKeyspaceWritten)
@@ -180,6 +214,11 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
     func pendingConvergence() throws(Violation) -> Violation? {
         let members = cluster.healedMembers
         guard options.keyspacePause > 0, let image = members.first?.metadata else { return nil }
+        if let item = image.trash.items.first(where: { $0.deletion.deadline == .min }),
+            image.expiryPause(of: item) == nil
+        {
+            return Violation(.keyspaceAgreement, "\(item.storedName) has not expired")
+        }
         let expected = image.keyspaces.map(\.group).filter(isTransient).sorted()
         for node in members {
             let open = node.process?.shards.flatMap(\.shard.groupIDs).filter(isTransient).sorted()

@@ -1,0 +1,254 @@
+"""Deleted topics and keyspaces stay recoverable, on three secured nodes of which one is down (ADR 96)."""
+
+import itertools
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import grpc
+import pytest
+from confluent_kafka import KafkaException, Producer
+from confluent_kafka.admin import AdminClient
+from playwright.sync_api import expect
+
+from harness import PASSWORD, ROOT, USER, consume, create_topic, produce, rpc, wait_until
+from harness.admin import AdminAPI, console_url, with_admin_api
+from harness.console import Console, chromium
+from harness.consumers import commit_offset, committed_offset
+from harness.mistakes import Shell
+from harness.runbook import section, steps
+from harness.share import configure, drain
+from harness.tiering import TIERED, local_start
+
+RUNBOOK = (ROOT / "docs/operations/deleted.md").read_text()
+
+
+def keep_for(account, time):
+    words = ("cluster", "config", "set", f"trash.retention.ms={time}")
+    wait_until(lambda: account.cli(*words), "the feature level", ignore=AssertionError)
+
+
+def trash(account):
+    return {item["name"]: item for item in json.loads(account.cli("trash", "list", "-o", "json").stdout)}
+
+
+def values(account, topic):
+    return [message.value() for message in consume(account, topic)]
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster, tmp_path_factory):
+    flags = ["--backup-store", tmp_path_factory.mktemp("backups")]
+    tenants = with_admin_api(make_module_cluster(3, secured=True, start=False, flags=flags))
+    keep_for(tenants.admin, "1h")
+    return tenants.degrade()
+
+
+@pytest.fixture(scope="module")
+def acme(tenants):
+    return tenants.create_tenant("acme")
+
+
+@contextmanager
+def producing(account, topic, creates=True):
+    """Yields the growing list of the values that an idempotent producer had acknowledged."""
+    config = {
+        "enable.idempotence": True,
+        "allow.auto.create.topics": creates,
+        "topic.metadata.refresh.interval.ms": 200,
+        "topic.metadata.propagation.max.ms": 0,
+    }
+    producer, acknowledged, stop = Producer(account.kafka_config(config)), [], threading.Event()
+
+    def note(error, message):
+        if not error:
+            acknowledged.append(message.value())
+
+    def run():
+        for number in itertools.takewhile(lambda _: not stop.wait(0.02), itertools.count()):
+            try:
+                producer.produce(topic, b"%d" % number, key=b"%d" % number, on_delivery=note)
+            except KafkaException as error:
+                assert error.args[0].name() in ("_UNKNOWN_TOPIC", "_UNKNOWN_PARTITION")
+            producer.poll(0)
+        assert producer.flush(60) == 0
+
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(run)
+        try:
+            yield acknowledged
+        finally:
+            stop.set()
+            running.result()
+
+
+def await_more(acknowledged):
+    count = len(acknowledged) + 25
+    wait_until(lambda: len(acknowledged) >= count, "the producer to go on")
+
+
+def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
+    admin, cluster = tenants.admin, tenants.cluster
+    (tmp_path / "password").write_text(PASSWORD)
+    flags = {"--endpoints": cluster.endpoints, "--cacert": cluster.ca.cert, "--user": USER}
+    shell = Shell(tmp_path / "shell", cluster.binary, flags | {"--password-file": tmp_path / "password"})
+
+    def follow(heading, revision=0):
+        commands = [step.command for step in steps(section(RUNBOOK, heading))]
+        return "".join(shell.run(line.replace("REVISION", str(revision))).stdout for line in commands)
+
+    create_topic(admin, "orders", 3, config={"retention.ms": "123456789"})
+    with producing(admin, "orders") as acknowledged:
+        await_more(acknowledged)
+        commit_offset(admin, "billing", "orders", 2)
+        backed_up = set(acknowledged)
+        shell.run("martlet backup create")
+        assert "for 1 hour" in admin.cli("topic", "delete", "orders").stderr
+        wait_until(lambda: trash(admin)["orders"]["name_taken"], "the producer to create the topic")
+        await_more(acknowledged)
+        assert committed_offset(admin, "billing", "orders") is None
+        commit_offset(admin, "billing", "orders", 1)
+        assert "--rename-existing" in admin.cli("trash", "restore", "orders", check=False).stderr
+        assert "123456789" in follow("A topic")
+        await_more(acknowledged)
+    assert set(values(admin, "orders")) >= set(acknowledged)
+    assert [committed_offset(admin, "billing", topic) for topic in ("orders", "orders-recreated")] == [2, 1]
+    follow("From a backup")
+    assert set(values(admin, "orders-restored")) >= backed_up
+
+    admin.cli("keyspace", "create", "settings")
+    etcd = admin.etcd(keyspace="settings")
+    etcd.put(b"k", b"v")
+    watch = etcd.watch.Watch(iter([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"k"))]))
+    assert next(watch).created
+    admin.cli("keyspace", "drop", "settings")
+    with pytest.raises(grpc.RpcError, match="was dropped"):
+        next(watch)
+    with pytest.raises(grpc.RpcError, match="no keyspace"):
+        etcd.get(b"k")
+    assert "settings" not in admin.cli("keyspace", "list").stdout
+    follow("A keyspace")
+    tenants.sync()
+    assert etcd.get(b"k") == b"v"
+
+    etcd = admin.etcd()
+    revision = etcd.put(b"config/db", b"v").header.revision
+    admin.cli("kv", "del", "config/db")
+    follow("Keys", revision)
+    assert etcd.get(b"config/db") == b"v"
+
+
+@pytest.mark.long
+def test_a_producer_that_saw_its_topic_vanish_loses_no_acknowledged_record(tenants, acme, name):
+    writer = tenants.create_user("acme/writer")
+    tenants.allow("acme/writer", "--topic", name, "--operation", "write")
+    create_topic(acme, name)
+    with producing(writer, name, creates=False) as acknowledged:
+        await_more(acknowledged)
+        acme.cli("topic", "delete", name)
+        assert name in trash(writer)
+        for action in ("restore", "purge"):
+            assert writer.cli("trash", action, name, check=False).returncode == 77
+        acme.cli("trash", "restore", name)
+        await_more(acknowledged)
+    assert set(values(acme, name)) >= set(acknowledged)
+
+
+@pytest.mark.long
+def test_transactions_end_and_queues_continue_under_another_name(tenants, acme, name):
+    create_topic(acme, name)
+    configure(
+        acme, "queue", {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+    )
+    produce(acme, name, [b"done"])
+    assert drain(acme, "queue", name, 1) == [(b"done", 1)]
+    commit_offset(acme, "group", name, 1)
+    producers = {end: Producer(acme.kafka_config({"transactional.id": end})) for end in ("abort", "commit")}
+    for end, producer in producers.items():
+        producer.init_transactions(60)
+        producer.begin_transaction()
+        producer.produce(name, end)
+        assert producer.flush(60) == 0
+    acme.cli("topic", "delete", name)
+    tenants.sync()
+    for words in (("topic", "list"), ("group", "describe", "group")):
+        assert name not in acme.cli(*words).stdout
+    create_topic(acme, name)
+    producers["abort"].abort_transaction(60)
+    producers["commit"].commit_transaction(60)
+    tenants.admin.cli("trash", "restore", f"acme/{name}", "--as", "renamed")
+    tenants.sync()
+    assert drain(acme, "queue", "renamed", 1) == [(b"commit", 1)]
+    assert (values(acme, "renamed"), values(acme, name)) == ([b"done", b"commit"], [])
+    assert committed_offset(acme, "group", "renamed") == 1
+
+
+@pytest.mark.long
+def test_what_a_restore_replaces_is_kept(tenants, name):
+    owner = tenants.create_tenant("replaced")
+    tenants.admin.cli("quota", "set", "--tenant", "replaced", "keyspaces=1")
+    create_topic(owner, name)
+    owner.etcd().put(b"k", b"earlier")
+    tenants.admin.cli("backup", "create", role="http")
+    produce(owner, name, [b"later"])
+    owner.etcd().put(b"k", b"later")
+    tenants.admin.cli(
+        "backup", "restore", "latest", "--tenant", "replaced", "--replace", "--yes", role="http"
+    )
+    tenants.admin.cli("quota", "set", "--tenant", "replaced", "keyspaces=2")
+    assert set(trash(owner)) == {name, "default"}
+    for item in (name, "default"):
+        owner.cli("trash", "restore", item, "--as", "before")
+    tenants.sync()
+    assert (values(owner, name), values(owner, "before")) == ([], [b"later"])
+    assert [owner.etcd(keyspace=each).get(b"k") for each in ("default", "before")] == [b"earlier", b"later"]
+
+
+@pytest.mark.long
+def test_the_console_restores_and_purges_only_its_tenants_items(tenants, acme, tmp_path):
+    api, stranger = AdminAPI.of(acme), AdminAPI.of(tenants.create_tenant("stranger"))
+    flag = {"state": "ENABLED", "variants": {"on": True}, "defaultVariant": "on"}
+    (tmp_path / "flags.json").write_text(json.dumps({"flags": {"dark": flag}}))
+    acme.cli("flag", "apply", "-f", tmp_path / "flags.json", role="http-tls")
+    create_topic(acme, "junk")
+    assert "feature flags" in str(api.delete("keyspaces/__martlet_flags", dry_run="true"))
+    api.delete("keyspaces/__martlet_flags")
+    api.delete("topics/junk")
+    assert (api.items("flag-sets"), stranger.items("trash")) == ([], [])
+    assert stranger.status("DELETE", f"trash/{trash(acme)['junk']['id']}") == 404
+    with chromium() as browser, Console(browser, console_url(tenants.cluster.nodes[0])) as console:
+        console.open("/trash")
+        console.log_in(acme)
+        console.click("Restore __martlet_flags")
+        console.confirm()
+        console.click("Purge junk")
+        console.confirm({"Type junk to confirm": "junk"})
+        expect(console.page.get_by_text("The trash is empty")).to_be_visible()
+    assert len(api.items("flag-sets")) == 1
+    events = {"RestoreTrash", "PurgeTrash"}
+    audit = AdminAPI.of(tenants.admin)
+    wait_until(lambda: events <= {event["action"] for event in audit.items("audit")}, "the audit events")
+
+
+@pytest.mark.long
+def test_a_tiered_topic_outlasts_its_node_and_expires_only_without_a_pause(make_cluster, tmp_path):
+    cluster = make_cluster(3, flags=["--object-store", tmp_path])
+    keep_for(cluster, "1ms")
+    create_topic(cluster, "tiered", replicas=1, config=TIERED)
+    records = [b"%030000d" % number for number in range(150)]
+    produce(cluster, "tiered", records)
+    wait_until(lambda: local_start(cluster, "tiered"), "records that are only in the store", 120)
+    admin = AdminClient(cluster.kafka_config())
+    holder = cluster.brokers()[admin.list_topics(timeout=30).topics["tiered"].partitions[0].leader]
+    cluster.cli("cluster", "deletion", "pause")
+    cluster.cli("topic", "delete", "tiered")
+    cluster.replace(holder)
+    for node in cluster.running:
+        node.restart()
+    assert trash(cluster)["tiered"]["paused"]
+    cluster.cli("trash", "restore", "tiered")
+    assert values(cluster, "tiered") == records
+    cluster.cli("topic", "delete", "tiered")
+    cluster.cli("cluster", "deletion", "resume")
+    wait_until(lambda: not trash(cluster), "the expiry")
