@@ -644,7 +644,7 @@ def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     visitor.log_in(acme)
     expect(visitor.column("Topics", 1)).to_have_text(["private", "public"])
     data_pages = ["Topics", "Consumer groups", "Queues", "Schemas", "Keyspaces", "Query"]
-    data_pages += ["Feature flags", "Services", "Cache"]
+    data_pages += ["Feature flags", "Services", "Cache", "Trash"]
     expect(menu).to_have_text(["Overview", "Mirrors", *data_pages, "Tenants", "Users", "ACLs"])
     visitor.open("/tenants")
     expect(visitor.column("Tenants", 1)).to_have_text(["acme"])
