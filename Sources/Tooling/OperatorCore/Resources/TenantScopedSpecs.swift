@@ -24,7 +24,7 @@ extension CustomResource where Spec: TenantScopedSpec {
 
     /// Throws if the plan deletes records, unless the object's annotation allows this plan or every one.
     public func requireApproval(of plan: ApplyResponse) throws(Outcome) {
-        let losses = LossPlan(applying: plan.changes).effects
+        let losses = (plan.plan ?? LossPlan(applying: plan.changes, .unknown)).effects
         let approval = metadata.annotations?[Marks.allowDataLoss]
         guard !losses.isEmpty, approval != plan.planId, approval != "always" else { return }
         throw Outcome(
