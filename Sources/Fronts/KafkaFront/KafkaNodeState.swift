@@ -20,6 +20,9 @@ public final class KafkaNodeState: Sendable {
     let tenantConnections: SharedBudget
     let addresses = AddressCounts()
 
+    /// The connections from the node's own address that `addresses` leaves out.
+    let localReserve = AddressCounts()
+
     /// Requests that are being served, such as fetches that wait for records.
     let pendingBudget: SharedBudget
 

@@ -104,6 +104,9 @@ public enum Limits {
     /// How often a delayed request is checked, because its quota may have been raised.
     static let throttleRecheckNanoseconds: UInt64 = 500_000_000
 
+    /// Connections from a node's own address that `max.connections` does not count: enough for an admin's tools.
+    static let reservedLocalConnections = 16
+
     /// Callers whose visible topics are cached for their subscription patterns.
     static let visibleCatalogsMax = 1_000
 

@@ -44,11 +44,15 @@ public struct SystemKeyspace: Sendable {
         return try await client.withEtcd(keyspace: name.rawValue, body)
     }
 
+    /// Throws if the caller has lost a permission while its request waited, for its turn or for the keyspace.
     public func write<Value>(
         for caller: Caller,
         _ body: (EtcdClient) async throws -> Value
     ) async throws -> Value {
-        try await write(as: caller.identity, from: caller.host, body)
+        try await write(as: caller.identity, from: caller.host) { client in
+            try await caller.confirmUnchanged()
+            return try await body(client)
+        }
     }
 
     public func read<Value>(

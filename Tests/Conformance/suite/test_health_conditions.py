@@ -296,7 +296,7 @@ def test_a_node_tries_no_host_but_its_own(make_cluster):
 
 
 def test_the_connection_limit_of_an_address(tmp_path):
-    """Loopback is exempt, so the node and its client get a network of their own."""
+    """The node's own address has a reserve, so the node and its client get a network of their own."""
     connect = "import socket; socket.create_connection(('10.9.0.1', 9092), 30, ('10.9.0.2', 0)).recv(1)"
     with Network(tmp_path / "network.log") as network:
         client = SimpleNamespace(cli=partial(network.run, MARTLET))

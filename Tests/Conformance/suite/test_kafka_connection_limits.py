@@ -13,7 +13,8 @@ import socket
 kept = []
 for _ in range(4):
     kept.append(socket.create_connection(("10.9.0.1", 9092), 30))
-    assert socket.create_connection(("10.9.0.1", 9092), 30, ("10.9.0.2", 0)).recv(1) == b""
+    for source in ("10.9.0.2", "127.0.0.6"):  # The second is Istio's sidecar.
+        assert socket.create_connection(("10.9.0.1", 9092), 30, (source, 0)).recv(1) == b""
 """
 
 

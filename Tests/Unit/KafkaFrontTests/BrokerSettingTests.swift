@@ -135,7 +135,7 @@ extension Broker {
         )
     }
 
-    @Test func connectionsAreLimitedExceptFromThisMachine() throws {
+    @Test func connectionsAreLimitedExceptForALocalReserve() throws {
         try broker.configure([
             "max.connections": "3", "max.connections.per.ip": "1",
             "max.connections.per.ip.overrides": "[fd00::2]:2",
@@ -144,6 +144,10 @@ extension Broker {
             Client(broker, from: $0)
         }
         #expect(clients.map(\.isOpen) == [true, false, true, true, false, true])
+        let local = (0..<Limits.reservedLocalConnections).map { _ in
+            Client(broker, from: "127.0.0.1")
+        }
+        #expect(local.map(\.isOpen).firstIndex(of: false) == local.count - 1)
         clients[0].session.abort()
         #expect(Client(broker, from: "10.0.0.1").isOpen)
     }

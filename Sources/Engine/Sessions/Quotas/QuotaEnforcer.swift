@@ -56,9 +56,12 @@ public struct TenantUsage: Sendable, Equatable {
 
 /// Applies the quotas of tenants and users to the requests of one shard, and meters them.
 ///
-/// A front either rejects requests with ``check(_:_:_:)``, or serves them, calls
+/// A front either rejects requests with ``check(_:_:_:returnsData:)``, or serves them, calls
 /// ``charge(_:client:_:_:)`` and pauses the connection for ``delay(_:client:_:_:)``, as Kafka does.
 /// `client` is the Kafka client ID; it is evaluated only in a tenant that has quotas for client IDs.
+///
+/// What only the execution reveals is charged afterwards, and delays the caller's next requests: the bytes
+/// returned, and those stored beyond the request's own.
 ///
 /// Of a service's calls to its system keyspace only the written bytes count. The request that caused them,
 /// and its response, are charged where they cross the network.
@@ -157,14 +160,22 @@ public final class QuotaEnforcer {
     }
 
     /// Admits and charges a request, or says why it must be rejected.
+    ///
+    /// `returnsData` subjects it to the read quota whatever its `transfer`. It is evaluated only while that
+    /// quota is used up, so it may decode the request.
     public func check(
         _ identity: Identity,
         _ priority: RequestPriority,
-        _ transfer: Transfer = .none
+        _ transfer: Transfer = .none,
+        returnsData: @autoclosure () -> Bool = false
     ) -> QuotaVerdict {
         let caller = caller(identity)
         let verdict: QuotaVerdict
         if case let delay = rateDelay(caller, priority, transfer), delay > 0 {
+            verdict = .throttled(nanoseconds: delay)
+        } else if caller.readRate != .max, case let delay = rateDelay(caller, priority, .read),
+            delay > 0, returnsData()
+        {
             verdict = .throttled(nanoseconds: delay)
         } else if shedder.isExhausted(caller.load, priority) {
             shedder.reject(transfer.units, caller.load, priority)
@@ -185,6 +196,21 @@ public final class QuotaEnforcer {
         _ transfer: Transfer
     ) {
         charge(caller(identity, client), priority, transfer)
+    }
+
+    /// Charges what an admitted request has stored beyond its own size, and the commands that it has called.
+    public func charge(
+        _ identity: Identity,
+        client: @autoclosure () -> ByteSlice? = nil,
+        storedBytes byteCount: Int,
+        requests: Int = 0
+    ) {
+        charge(
+            caller(identity, client),
+            .interactive,
+            .write(byteCount: byteCount),
+            requests: requests
+        )
     }
 
     /// Charges the data of a response or of a watch event.
@@ -329,23 +355,28 @@ public final class QuotaEnforcer {
         return delay
     }
 
-    private func charge(_ caller: Caller, _ priority: RequestPriority, _ transfer: Transfer) {
-        let isRequest = !caller.identity.isService
-        if isRequest { caller.meter.usage.requests += 1 }
+    private func charge(
+        _ caller: Caller,
+        _ priority: RequestPriority,
+        _ transfer: Transfer,
+        requests: Int = 1
+    ) {
+        let isRequest = requests > 0 && !caller.identity.isService
+        if isRequest { caller.meter.usage.requests += UInt64(requests) }
         caller.meter.usage.writtenBytes += UInt64(transfer.writtenBytes)
-        if priority != .control { caller.load.add(transfer.units, priority) }
+        if priority != .control { caller.load.add(transfer.units + requests - 1, priority) }
         guard !caller.limited.isEmpty else { return }
         let now = clock.now
         for (account, quotas) in caller.limited {
             if isRequest, let rate = quotas[.requestsPerSecond] {
                 if priority == .control {
                     account.controlRequests.charge(
-                        1,
+                        requests,
                         perSecond: max(rate, Self.controlRateMin),
                         at: now
                     )
                 } else {
-                    account.requests.charge(1, perSecond: rate, at: now)
+                    account.requests.charge(requests, perSecond: rate, at: now)
                 }
             }
             if transfer.writtenBytes > 0, let rate = quotas[.writeBytesPerSecond] {

@@ -192,7 +192,6 @@ public enum BatchResult: Sendable, Equatable {
     public func write(to writer: inout ByteWriter) {
         switch self {
         case .replies(let lengths, let bytes, let surcharge):
-            // A node that does not know surcharges sends no scripts.
             writer.byte(surcharge == .zero ? 0 : 4)
             writer.counts(lengths)
             writer.lengthPrefixed(bytes)
@@ -205,8 +204,13 @@ public enum BatchResult: Sendable, Equatable {
         }
     }
 
+    /// Always zero without replies.
     public var surcharge: Surcharge {
-        if case .replies(_, _, let surcharge) = self { surcharge } else { .zero }
+        get { if case .replies(_, _, let surcharge) = self { surcharge } else { .zero } }
+        set {
+            guard case .replies(let lengths, let bytes, _) = self else { return }
+            self = .replies(lengths: lengths, bytes: bytes, surcharge: newValue)
+        }
     }
 
     /// The same error for each of `count` operations.

@@ -24,6 +24,7 @@ extension Store {
         where reply.count < Batch.softReplyBytes && workBytes &- formerWork < Batch.softWorkBytes {
             let (unit, start) = (operations[lengths.count..<lengths.count + count], reply.count)
             guard unit.contains(where: \.isScript) else {
+                let formerBytes = generatedBytes
                 execute(unit, reply: &reply, lengths: &lengths) {
                     if $0.command == .partcount, $0.database == 0, !uncounted.isEmpty {
                         $1.array(1)
@@ -34,6 +35,7 @@ extension Store {
                         execute($0, of: batch.tenant, now: now, scripts: scripts, reply: &$1)
                     }
                 }
+                surcharge.writtenBytes += generatedBytes &- formerBytes
                 continue
             }
             // The batches of a round share the soft limit, as the tenant is charged only afterwards.

@@ -107,6 +107,7 @@ struct CompoundCommand {
             let value = try withKey(1, { slot throws(CommandError) in try slot.exported() })
         else { return false }
         try withKey(2) { slot throws(CommandError) in try slot.restore(value) }
+        store.generatedBytes &+= value.count
         return true
     }
 
@@ -204,5 +205,6 @@ struct CompoundCommand {
                 slot.set(.empty, container: .set(set), expiresAt: 0)
             }
         }
+        store.generatedBytes &+= byteCount
     }
 }

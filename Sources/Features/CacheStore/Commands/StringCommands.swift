@@ -140,7 +140,9 @@ extension KeySlot {
     /// Returns the new length.
     private mutating func write(_ part: ByteSlice, at offset: Int) throws(CommandError) -> Int {
         try requireRoom(forString: min(offset, Store.valueBytesMax + 1) + part.count)
-        store.workBytes &+= max(0, offset - (try string()?.count ?? 0))
+        let padding = max(0, offset - (try string()?.count ?? 0))
+        store.workBytes &+= padding
+        store.generatedBytes &+= padding
         return update {
             $0.write(part, at: offset)
             return $0.value.count

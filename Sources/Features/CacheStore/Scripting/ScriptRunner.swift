@@ -51,6 +51,8 @@ struct ScriptRunner {
     /// Writes exactly one reply; without `script`, the source is the operation's first argument.
     mutating func execute(_ operation: Operation, script: Script? = nil, reply: inout RESPWriter) {
         do throws(CommandError) { try scope.begin(operation) } catch { return reply.error(error) }
+        let formerBytes = store.generatedBytes
+        defer { surcharge.writtenBytes += store.generatedBytes &- formerBytes }
         guard operation.isScript else {
             return store.execute(operation, of: tenant, now: now, scripts: engine, reply: &reply)
         }
@@ -83,8 +85,7 @@ struct ScriptRunner {
         let (start, mayWrite) = (reply.count, operation.isWrite && !script.isReadOnly)
         let keys = 3..<3 + operation.uses.count
         var database = operation.database
-        let paidBytes = operation.request.byteCount - operation.request[1].count
-        var owed = Surcharge(requests: -1, writtenBytes: -paidBytes)
+        var owed = Surcharge(requests: -1, writtenBytes: -operation.paidBytes)
         let outcome = engine.run(
             script,
             operation.request,

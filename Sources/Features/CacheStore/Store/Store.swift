@@ -77,6 +77,11 @@ public final class Store {
     /// It wraps around.
     public internal(set) var workBytes = 0
 
+    /// The bytes that commands have stored although their requests did not carry them: padding and copies.
+    ///
+    /// It wraps around.
+    public internal(set) var generatedBytes = 0
+
     /// `workBytes` at the start of the current command, and of its transaction or script if it has one.
     var commandStartWork = 0
     var unitStartWork: Int?

@@ -89,6 +89,7 @@ public final class Coordinator {
     private var exchange = Exchange()
     private var lockedNodes: [NodeID] = []
     private var hasWritten = false
+    private var ownersSurcharge = Surcharge.zero
 
     /// Takes a batch of one unit, in which the checks of watched keys come first.
     public init(
@@ -109,7 +110,13 @@ public final class Coordinator {
         workspace = needsValues ? Workspace(operations, of: batch, in: context) : nil
     }
 
-    public var surcharge: Surcharge { workspace?.surcharge ?? .zero }
+    public var surcharge: Surcharge {
+        guard let workspace else { return ownersSurcharge }
+        return workspace.surcharge.covering(
+            storedBytes: ownersSurcharge.writtenBytes,
+            by: workspace.operations
+        )
+    }
 
     /// Takes the results of the previous batches in their order, which at first are none.
     public func advance(
@@ -121,6 +128,7 @@ public final class Coordinator {
         for (part, result) in zip(exchange.parts, results) where part.action == .finish {
             if case .replies = result { lockedNodes.removeAll { $0 == part.site.node } }
         }
+        for result in results { ownersSurcharge.add(result.surcharge) }
         let isAnswered = exchange.receive(results)
         if case .tryingToRead = phase, !results.contains(.unknown),
             !isAnswered || now >= startedAt + Self.overlapNanoseconds

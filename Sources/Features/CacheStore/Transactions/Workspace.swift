@@ -46,7 +46,7 @@ final class Workspace: ScriptScope {
     /// What the unit keeps between its runs, or after the last one.
     private(set) var heldBytes = 0
 
-    private let operations: [Operation]
+    let operations: [Operation]
     private let batch: Batch
     private let context: any CoordinatorContext
     private let lockedForWriting: Set<CacheKey>

@@ -106,7 +106,7 @@ final class Backing: Sendable {
             keyspace: rule.keyspace,
             timeoutSeconds: KeyspaceCalls.timeoutSeconds
         ) {
-            try await body(KeyspaceCalls(client: $0), identity)
+            try await body(KeyspaceCalls(client: $0, areCharged: identity.isAnonymous), identity)
         }
     }
 

@@ -96,4 +96,39 @@ struct BackingRound {
         }
         return (results, writes)
     }
+
+    /// Adds to the jobs' results what the keyspace stores beyond their requests, such as all of an appended value.
+    ///
+    /// The jobs that write a key share its cost. A write that replaces one in `buffer` costs only its growth.
+    func charge(
+        _ writes: [KeyspaceCalls.Write],
+        after buffer: WriteBuffer,
+        to results: inout [BatchResult]
+    ) {
+        guard !writes.isEmpty, !jobs.allSatisfy(\.isBlind) else { return }
+        let executed = zip(jobs, results).map { job, result -> ArraySlice<Operation> in
+            guard case .replies(let lengths, _, _) = result else { return [] }
+            return job.operations.prefix(lengths.count)
+        }
+        var writers: [ByteSlice: [Int]] = [:]
+        for (index, operations) in executed.enumerated() {
+            for (key, access) in operations.lazy.flatMap(\.uses) where access.contains(.write) {
+                writers[key.bytes, default: []].append(index)
+            }
+        }
+        var stored = jobs.map { _ in 0 }
+        for case (let key, let value?) in writes {
+            let replaced = buffer.writes[key]?.value.map { key.count + $0.bytes.count } ?? 0
+            let (byteCount, payers) = (
+                max(0, key.count + value.bytes.count - replaced), writers[key] ?? []
+            )
+            for index in payers { stored[index] += byteCount / payers.count }
+        }
+        for index in results.indices {
+            results[index].surcharge = results[index].surcharge.covering(
+                storedBytes: stored[index],
+                by: executed[index]
+            )
+        }
+    }
 }

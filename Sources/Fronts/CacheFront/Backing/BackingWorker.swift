@@ -166,13 +166,14 @@ actor BackingWorker {
         guard let fence else { return nil }
         let before = readings.compactMapValues(\.value)
             .merging(buffered: buffer, among: readings.keys)
-        let outcome = round.execute(
+        var outcome = round.execute(
             on: before,
             readings,
             entryBytesMax: entryBytesMax,
             node: node
         )
         try await upkeep.requireRoom(for: outcome.writes, after: buffer, calls)
+        if !calls.areCharged { round.charge(outcome.writes, after: buffer, to: &outcome.results) }
         var committed: Int64?
         if backing.rule.mode == .writeBack {
             // A handover or a stop may have drained the buffer during the wait.

@@ -70,6 +70,9 @@ struct KeyspaceCalls: Sendable {
 
     let client: EtcdClient
 
+    /// Whether the etcd front charges the calls to the tenant, as it does in an open cluster.
+    var areCharged = false
+
     /// The first key after those with a prefix, which must have a byte other than 0xff.
     static func end(of prefix: ByteSlice) -> ByteSlice {
         var end = prefix.array

@@ -59,6 +59,7 @@ struct Dispatch {
                 round.isTransaction ? pending : pending.prefix { round.steps[$0].call == call }
             pending = pending.dropFirst(unit.count)
             do throws(CommandError) {
+                try authorizeOnCache(unit)
                 sites.removeAll(keepingCapacity: true)
                 for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
                 let mode = try mode(of: unit)
@@ -83,6 +84,18 @@ struct Dispatch {
             units: group.units,
             body: group.body.bytes
         )
+    }
+
+    /// The login and the ACLs may have changed since the unit was queued.
+    private func authorizeOnCache(_ unit: ArraySlice<Int>) throws(CommandError) {
+        if let rejection = access.rejection { throw rejection }
+        guard !access.isUnrestricted else { return }
+        var allowed: Command?
+        for index in unit where round.steps[index].key == nil {
+            let command = round.steps[index].command
+            if command != allowed, let denial = access.denialOnCache(of: command) { throw denial }
+            allowed = command
+        }
     }
 
     private func authorizedSite(of step: Round.Step) throws(CommandError) -> Site? {

@@ -102,6 +102,8 @@ final class Round {
 
     var hasChecks: Bool { !checks.isEmpty }
 
+    var hasReads: Bool { steps.contains { $0.access.contains(.read) } }
+
     /// Adds a command whose reply is known.
     func add(reply: ByteSlice) { add(reply: reply, afterScriptChange: [], on: []) }
 

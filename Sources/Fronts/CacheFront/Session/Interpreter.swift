@@ -120,6 +120,8 @@ final class Interpreter {
         if isOnConnection || followsScripts || command == .watch, sealRound() {
             return (.proceeded, false)
         }
+        // Replies are charged when they are sent, which must happen before their user is logged out.
+        if command == .reset, output.count > 0 { return (.sleeps, false) }
         if !isOnConnection || ![.auth, .hello, .quit, .reset].contains(command) {
             if let outcome = admit(command, request, signature.access) { return outcome }
         }
@@ -213,11 +215,21 @@ final class Interpreter {
         guard
             !isAudited
                 || !front.context.audit.throttles(access.identity, isAdmin: access.isClusterAdmin),
-            front.context.quotas.check(access.identity, .interactive, transfer) == .admitted
+            front.context.quotas.check(
+                access.identity,
+                .interactive,
+                transfer,
+                returnsData: reads(command, request)
+            ) == .admitted
         else {
             return (sealRound() ? .proceeded : .sleeps, false)
         }
         return nil
+    }
+
+    private func reads(_ command: Command, _ request: Request) -> Bool {
+        command == .exec
+            ? transaction.queue?.hasReads == true : command.access(for: request).contains(.read)
     }
 
     private func reject(_ error: CommandError) -> Outcome {
@@ -286,6 +298,8 @@ final class Interpreter {
             else { return false }
         }
         let store = front.view
+        let formerBytes = store.generatedBytes
+        defer { access.charge(Surcharge(writtenBytes: store.generatedBytes &- formerBytes)) }
         return node.state.withStripes(1 << store.stripe(of: key.partition), of: store) { state in
             guard state.serves(key, isWrite: needs.contains(.write), by: routing, at: now),
                 backing == nil || store.contains(key, of: tenant, now: now.milliseconds)

@@ -78,13 +78,14 @@ final class SessionAccess {
         return permit != nil
     }
 
-    /// A script cannot wait halfway, so the caller's next commands wait for what it has used.
+    /// A command cannot wait halfway, so the caller's next commands wait for what it has used.
     func charge(_ surcharge: Surcharge) {
         guard surcharge != .zero else { return }
-        let quotas = front.context.quotas
-        // The quotas take written bytes only together with a request.
-        quotas.charge(identity, .interactive, .write(byteCount: surcharge.writtenBytes))
-        for _ in 1..<max(1, surcharge.requests) { quotas.charge(identity, .interactive, .none) }
+        front.context.quotas.charge(
+            identity,
+            storedBytes: surcharge.writtenBytes,
+            requests: surcharge.requests
+        )
     }
 
     /// Checks a command's ACLs on the cache; those of keyspaces are checked when its keys are routed.
@@ -106,17 +107,27 @@ final class SessionAccess {
         case .connection where command == .script && request.keyword(1) == "flush":
             let isAllowed = permissions.allows(.alter, .cacheKey(ACLBinding.wildcard))
             return isAllowed ? nil : deny(command, "cache", "flush the scripts")
-        case .connection where command == .script, .script:
+        case .script, .partitions, .partition, .connection: return denialOnCache(of: command)
+        }
+    }
+
+    /// Checks what a command, or one partition's share of it, needs of the cache as a whole.
+    func denialOnCache(of command: Command) -> CommandError? {
+        guard !isUnrestricted, let permissions else { return nil }
+        let signature = command.signature
+        switch signature.target {
+        case .connection where command == .script, .partition where command == .partscript, .script:
             // The commands of a script are checked as well.
             let isAllowed = permissions.allows(.describe, onAny: .cacheKey)
             return isAllowed ? nil : deny(command, "cache", "use scripts")
-        case .partitions where access == .read:
+        case .partitions where signature.access == .read,
+            .partition where signature.access == .read:
             let isAllowed = permissions.allows(.describe, onAny: .cacheKey)
             return isAllowed ? nil : deny(command, "cache", "list keys")
-        case .partitions:
+        case .partitions, .partition:
             let isAllowed = permissions.allows(.alter, .cacheKey(ACLBinding.wildcard))
             return isAllowed ? nil : deny(command, "cache", "flush the cache")
-        case .partition, .connection: return nil
+        case .key, .keys, .pairs, .compound, .connection: return nil
         }
     }
 
@@ -223,7 +234,24 @@ final class SessionAccess {
     }
 
     private func deny(_ command: Command, _ resource: String, _ attempt: String) -> CommandError {
-        audit((command == .getstring ? "mget" : command.name).uppercased(), resource)
+        audit(command.whole.name.uppercased(), resource)
         return CommandError("NOPERM No permissions to \(attempt)")
+    }
+}
+
+extension Command {
+    /// The client's command that an internal one is a part of.
+    fileprivate var whole: Command {
+        switch self {
+        case .getstring: .mget
+        case .keyversion, .checkversion: .watch
+        case .partflush: .flushall
+        case .partclear: .flushdb
+        case .partscan: .scan
+        case .partkeys: .keys
+        case .partcount, .partusage: .dbsize
+        case .partscript: .script
+        default: self
+        }
     }
 }

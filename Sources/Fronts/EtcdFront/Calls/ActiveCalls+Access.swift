@@ -105,8 +105,19 @@ extension ActiveCalls {
     }
 
     /// Charges a request to its caller's quotas, or rejects the call and returns false.
-    func charge(_ call: Call, _ priority: RequestPriority, _ transfer: Transfer) -> Bool {
-        if context.quotas.check(call.request.identity, priority, transfer) == .admitted {
+    func charge(
+        _ call: Call,
+        _ priority: RequestPriority,
+        _ transfer: Transfer,
+        returnsData: @autoclosure () -> Bool = false
+    ) -> Bool {
+        let verdict = context.quotas.check(
+            call.request.identity,
+            priority,
+            transfer,
+            returnsData: returnsData()
+        )
+        if verdict == .admitted {
             context.countRequest(of: call, transfer)
             return true
         }

@@ -180,7 +180,7 @@ final class CallDispatcher {
     func receive(_ id: SlotID, inPlace message: UnsafeRawBufferPointer) {
         guard let call = calls[id] else { return }
         if call.method.family == .kv, call.role == .local, !needsValueCheck(call, message.count) {
-            if admitRequest(of: call, byteCount: message.count) {
+            if admitRequest(of: call, ByteSlice(copying: message), byteCount: message.count) {
                 calls.tracer.didAdmit(call)
                 kv.receive(call, inPlace: message)
             }
@@ -238,7 +238,8 @@ final class CallDispatcher {
 
     /// Handles a request that has its own storage.
     func receive(_ call: Call, _ message: ByteSlice) {
-        guard call.role == .forwarding || admitRequest(of: call, byteCount: message.count) else {
+        guard call.role == .forwarding || admitRequest(of: call, message, byteCount: message.count)
+        else {
             return
         }
         if !Self.binaryFamilies.contains(call.method.family), message.hasLongCombiningRun {
@@ -369,7 +370,11 @@ final class CallDispatcher {
     }
 
     /// Authorizes one request and charges it to the quotas, or ends the call and returns false.
-    private func admitRequest(of call: Call, byteCount: Int) -> Bool {
+    private func admitRequest(
+        of call: Call,
+        _ message: @autoclosure () -> ByteSlice,
+        byteCount: Int
+    ) -> Bool {
         let (method, policy) = (call.method, call.method.policy)
         guard policy != .open else { return true }
         // The replica may have fallen behind since the call was opened. A renewal waits in its handler.
@@ -392,7 +397,12 @@ final class CallDispatcher {
             calls.end(call, ErrorMapping.throttled)
             return false
         }
-        return calls.charge(call, method.priority, method.transfer(requestBytes: byteCount))
+        return calls.charge(
+            call,
+            method.priority,
+            method.transfer(requestBytes: byteCount),
+            returnsData: method.asksForData(in: message())
+        )
     }
 
     /// A stream that has lost its access ends with `Unavailable`, so that its client logs in again.

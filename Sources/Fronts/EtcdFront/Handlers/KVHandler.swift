@@ -39,6 +39,9 @@ final class KVHandler: CallHandler {
             proposer.propose(call, .put, message) { (request: PutRequest) throws(KeyspaceError) in
                 try Keyspace.check(request)
                 if request.prevKv { try calls.require(.read, call) }
+                if request.ignoreValue {
+                    charge(call, keptBytes: valueBytes(of: request.key, call))
+                }
                 return Keyspace.cost(of: request)
             }
         case .deleteRange:
@@ -76,7 +79,14 @@ final class KVHandler: CallHandler {
         case .readable:
             switch pendingReads.remove(call.id) {
             case .range(let request): read(call, request)
-            case .txn(let request): read(call, request)
+            case .txn(let request):
+                // The method's policy, which has been checked again, does not include reading.
+                do throws(KeyspaceError) {
+                    try calls.require(KeyspaceRights(for: request), call)
+                    read(call, request)
+                } catch {
+                    calls.fail(call, error)
+                }
             case .history(let request): read(call, request)
             case nil: return
             }
@@ -178,9 +188,15 @@ final class KVHandler: CallHandler {
             return calls.requestRead(call, of: call.group)
         }
         guard calls.mayPropose(call),
-            calls.charge(call, .interactive, .write(byteCount: message.count)),
+            calls.charge(
+                call,
+                .interactive,
+                .write(byteCount: message.count),
+                returnsData: request.asksForData
+            ),
             proposer.admits(call, growth: Keyspace.cost(of: request))
         else { return }
+        charge(call, keptBytes: request.keptBytes { valueBytes(of: $0, call) })
         if Keyspace.isMirrorWrite(request) {
             guard let payload = proposer.prepare(call, .mirrorTxn, message) else { return }
             proposer.submit(call, payload)
@@ -189,6 +205,17 @@ final class KVHandler: CallHandler {
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
             proposer.submit(call, payload)
         }
+    }
+
+    /// A put with `ignore_value` adds a version of the whole value, which its request does not carry.
+    private func charge(_ call: Call, keptBytes: Int) {
+        guard keptBytes > 0 else { return }
+        calls.context.quotas.charge(call.request.identity, storedBytes: keptBytes)
+    }
+
+    private func valueBytes(of key: ByteSlice, _ call: Call) -> Int {
+        let response = try? calls.machine(call)?.keyspace.range(RangeRequest(key: key))
+        return response?.kvs.first?.value.count ?? 0
     }
 
     private func read(_ call: Call, _ request: TxnRequest) {

@@ -107,6 +107,16 @@ final class PartitionAppender: RequestHandler {
         )
     }
 
+    /// Checks the leadership and the producer's ACLs again for a batch that has waited.
+    private func readmit(_ append: PendingAppend) throws(ProduceError) {
+        guard shard.status(append.group)?.isLeader == true else { throw .notLeader(append.group) }
+        let call = append.request.options.call
+        // This shard's metadata may be older than that of the connection's shard.
+        guard context.quotas.tenancy.version > call.scope.tenancyVersion else { return }
+        guard authorizer(context.reauthorized(call)).authorize(.write, .topic(append.topic.name))
+        else { throw .code(.topicAuthorizationFailed) }
+    }
+
     private func validate(
         _ records: RecordsPayload?,
         for append: PendingAppend
@@ -151,9 +161,7 @@ final class PartitionAppender: RequestHandler {
     /// Continues a batch that has waited for the schema registry.
     private func release(_ validated: ValidatedBatch, for append: PendingAppend) {
         do throws(ProduceError) {
-            guard shard.status(append.group)?.isLeader == true else {
-                throw .notLeader(append.group)
-            }
+            try readmit(append)
             try propose(validated, for: append)
         } catch {
             append.fail(error)
@@ -171,6 +179,15 @@ final class PartitionAppender: RequestHandler {
         }
         context.counters.producedBytes &+= UInt64(validated.producedByteCount)
         context.counters.storedRecordBytes += batch.bytes.count
+        // The topic's codec can make a batch far larger than it was sent.
+        if case let growth = batch.bytes.count - validated.producedByteCount, growth > 0 {
+            let call = append.request.options.call
+            context.quotas.charge(
+                call.context.identity,
+                client: call.quotaClient,
+                storedBytes: growth
+            )
+        }
         // No other control batch passes validation.
         if batch.header.attributes.isControl {
             guard let envelope = try? ImportEnvelope(batch),
@@ -214,9 +231,8 @@ final class PartitionAppender: RequestHandler {
 
     private func finish(_ job: ValidationQueue.Job, _ outcomes: [ProducedBatch.Outcome]) {
         for (entry, outcome) in zip(job.entries, outcomes) {
-            let group = entry.append.group
             do throws(ProduceError) {
-                guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
+                try readmit(entry.append)
                 try checkSchemaIDs(outcome, for: entry.append)
             } catch {
                 entry.append.fail(error)

@@ -29,7 +29,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     /// Whether the client is a node's own, whose names are stored ones or were screened by another front.
     public var isInternal = false
 
-    /// Whether the client has the address that it connected to, and so runs on the node's machine.
+    /// Whether the client has the address that it connected to, as a program or a proxy on the node's machine does.
     public var isFromOwnAddress = false
 
     /// Non-nil while the session is in the ``SessionRegistry``.
@@ -206,11 +206,23 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             && (isInternal || gate.claimConnection(for: identity, context.quotas))
     }
 
-    /// Applies `max.connections` and its variants; local clients are exempt, so that an admin can undo them.
+    /// Applies `max.connections` and its variants.
+    ///
+    /// The node's own address has a reserve, so that an admin can undo a limit. It is not exempt, because a
+    /// proxy can bring any number of remote clients from there.
     private func claimAddress(of peer: SessionPeer?) -> Bool {
-        guard !isInternal, !isFromOwnAddress, let peer, !peer.isLoopback,
+        guard !isInternal, let peer,
             let address = HostAddress(String(peer.host.prefix { $0 != "%" }))
         else { return true }
+        // Linux connects to every loopback address from 127.0.0.1.
+        if isFromOwnAddress || ["127.0.0.1", "::ffff:127.0.0.1"].contains(peer.host) {
+            addressPermit = context.shared.localReserve.admit(
+                address,
+                limit: .max,
+                totalLimit: Limits.reservedLocalConnections
+            )
+            if addressPermit != nil { return true }
+        }
         addressPermit = context.shared.addresses.admit(
             address,
             limit: context.metadata.connectionLimit(of: address),
