@@ -102,6 +102,18 @@ public final class MirrorMonitor: Sendable {
         entries.withLock { $0[subject]?.problems[partition] ?? $0[subject]?.problems[-1] }
     }
 
+    /// Names the topics and keyspaces that have a problem and no position, briefly enough to be stored.
+    var unstarted: String? {
+        let subjects = entries.withLock { entries in
+            entries.filter {
+                !$1.problems.isEmpty && $1.lags.values.allSatisfy { $0.copied == nil }
+            }.map(\.key)
+        }.filter { $0.kind == .topic || $0.kind == .keyspace }
+        return subjects.min().map {
+            subjects.count == 1 ? "\($0)" : "\($0) and \(subjects.count - 1) more"
+        }
+    }
+
     /// Drops the subjects of a kind that are not in `names`.
     func retain(_ names: Set<String>, of kind: Subject.Kind) {
         entries.withLock { $0 = $0.filter { $0.key.kind != kind || names.contains($0.key.name) } }

@@ -83,6 +83,17 @@ public struct MirrorReport: Sendable {
         /// A keyspace's revision on the target.
         var targetRevision: Int64 = 0
 
+        /// How far the source is past the position at which the copy was promoted.
+        var lagAfterPromotion: Int64 = 0
+
+        /// What a promoted copy lacks; no mirror can add it, so it is not among the differences.
+        public var shortfall: String? {
+            lagAfterPromotion > 0
+                ? "it is promoted already; \(unit) not copied: \(lagAfterPromotion)" : nil
+        }
+
+        private var unit: String { kind == .topic ? "offsets" : "revisions" }
+
         /// What differs apart from the lag and the state.
         public var mismatches: [String] = []
 
@@ -104,7 +115,6 @@ public struct MirrorReport: Sendable {
                     found = [(.unreadSource, "the source's end is unknown")]
                 }
                 if let lag, lag > 0 {
-                    let unit = kind == .topic ? "offsets" : "revisions"
                     found.append((.uncopied, "\(unit) not copied: \(lag)"))
                 }
             }

@@ -25,13 +25,18 @@ extension MirrorReport {
         if let sourceProblem {
             reasons[.unreadSource] =
                 isFailover
-                ? "without --source nothing is compared, and its latest writes are lost"
+                ? "without --source nothing is compared: its latest writes are lost, and all that has no copy"
                 : "the source cannot be compared: \(sourceProblem)"
         }
         for kind in Difference.Kind.allCases {
             guard let text = reasons[kind] else { continue }
             kind.add(text, to: &plan)
             if isFailover, kind != .incomplete { plan.accept(plan.risks.suffix(1).map(\.name)) }
+        }
+        let behind = copies.compactMap { copy in copy.shortfall.map { "\(copy.subject): \($0)" } }
+        if !behind.isEmpty {
+            let fix = "repeat the source's last writes on the target, or select only other copies"
+            plan.add(.loss, "uncopied-data", behind.abridged(separator: "; "), fix: fix)
         }
         return plan
     }
@@ -64,9 +69,10 @@ extension MirrorReport.Difference.Kind {
 extension MirrorReport.Copy {
     /// The highest revision that the source may have given out.
     ///
-    /// It is nil for a topic, and for a service's keyspace, whose revisions no client sees.
+    /// It is nil for a topic. No client sees a service's revisions, but a jump tells it of lost writes.
     var revisionFloor: Int64? {
-        guard kind == .keyspace, !name.hasPrefix("__martlet"), let position = positions.first
+        guard kind == .keyspace, !name.hasPrefix("__martlet") || !differences.isEmpty,
+            let position = positions.first
         else { return nil }
         let known = max(position.copied, position.sourceEnd ?? 0)
         return differences.isEmpty ? known : known + Limits.revisionGap

@@ -14,7 +14,7 @@ from harness.etcd import rpc
 from harness.kafka import create_topic, produce
 from harness.mirror import Operator, side
 from harness.mistakes import MISTAKES, WRONG_SETTINGS, Mistakes, Operation
-from harness.regions import commit, group, keys, records, setting
+from harness.regions import commit, group, keys, producer_id, records, setting
 from harness.system import wait_until
 from ports import free_port
 
@@ -136,8 +136,9 @@ def test_an_unread_source_must_be_accepted_and_its_revisions_are_skipped(make_sw
 
 
 @long
-def test_a_failover_does_not_repeat_a_schema_id(make_switch):
-    switch = make_switch()
+@pytest.mark.parametrize("flags", [(), ("--keep-revisions",)])
+def test_a_failover_repeats_no_schema_id_or_producer_id(make_switch, flags):
+    switch = make_switch(*flags)
     copied = register(switch.east, "int")
     switch.operator.catch_up(*switch.both)
     switch.mirror.stop()
@@ -145,6 +146,46 @@ def test_a_failover_does_not_repeat_a_schema_id(make_switch):
     switch.operator.cli("mirror", "promote", *switch.target)
     assert register(switch.west, "int") == copied
     assert register(switch.west, "string") > lost
+    for config in ({"enable.idempotence": True}, {"transactional.id": "app"}):
+        assert producer_id(switch.east, config) != producer_id(switch.west, config)
+
+
+@long
+@pytest.mark.parametrize("flags", [(), ("--translate-offsets", "--keep-revisions")])
+def test_a_repeated_promotion_compares_what_is_promoted(make_switch, flags):
+    switch = make_switch(*flags)
+    for _ in range(2):
+        switch.operator.cli("mirror", "promote", *switch.both)
+    for cluster in (switch.east, switch.west):
+        produce(cluster, "orders", [b"late"])
+        cluster.etcd().put(b"key", b"late")
+    done = switch.run("promote", *switch.both)
+    assert done.returncode == 1
+    assert "offsets not copied: 1" in done.stderr and "revisions not copied: 1" in done.stderr
+    switch.operator.cli("mirror", "promote", *switch.both, "--accept", "uncopied-data")
+
+
+@long
+def test_only_a_command_without_source_flags_fails_over(make_switch):
+    switch = make_switch()
+    mistakes = [[flag] for flag in side("source", switch.east)]
+    for flag in ("--source", "--source-endpoints", "--source-kafka-endpoints", "--source-etcd-endpoints"):
+        mistakes += [[flag], [flag, ""], [f"{flag}="]]
+    for words in mistakes:
+        assert switch.run("promote", *words, *switch.target, "--yes").returncode != 0, words
+    assert setting(switch.west, "orders", "import.source")
+    assert "nothing is compared" in switch.run("promote", *switch.target, "--dry-run").stderr
+
+
+@long
+def test_a_failover_names_what_never_got_a_copy(make_switch):
+    switch = make_switch()
+    for cluster in (switch.west, switch.east):
+        create_topic(cluster, "taken")
+        cluster.cli("keyspace", "create", "taken")
+        cluster.cli("kv", "put", "k", "v", "--keyspace", "taken")
+    text = "cannot copy keyspace 'taken' and 1 more"
+    wait_until(lambda: text in switch.run("promote", *switch.target, "--dry-run").stderr, text, interval=1)
 
 
 @long

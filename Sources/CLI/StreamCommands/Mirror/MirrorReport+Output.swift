@@ -30,7 +30,7 @@ extension MirrorReport {
             )
         }
         for copy in copies {
-            for problem in [copy.problem].compactMap(\.self) + copy.mismatches {
+            for problem in [copy.problem, copy.shortfall].compactMap(\.self) + copy.mismatches {
                 Output.warn("\(copy.kind.rawValue) '\(copy.name)': \(problem)")
             }
         }

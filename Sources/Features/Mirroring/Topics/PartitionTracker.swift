@@ -19,6 +19,9 @@ final class PartitionTracker: Sendable {
 
         /// Nil until the copy has been compared with the source, and after they have diverged.
         var position: CopyPosition?
+
+        /// The offset of the last known position.
+        var lastCopied: Int64?
         var isCompacted: Bool
 
         /// The source's topic at the last refresh.
@@ -98,7 +101,11 @@ final class PartitionTracker: Sendable {
         continuation.yield()
     }
 
-    func update(_ position: CopyPosition?) { protected.withLock { $0.position = position } }
+    func update(_ position: CopyPosition?) {
+        protected.withLock {
+            ($0.position, $0.lastCopied) = (position, position?.copied ?? $0.lastCopied)
+        }
+    }
 
     /// Notes offsets without records, and returns true if they are the first that may have held tombstones.
     func observeGap() -> Bool {

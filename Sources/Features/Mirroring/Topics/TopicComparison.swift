@@ -55,6 +55,11 @@ struct TopicComparison {
         case .unrelated: throw MirrorError.topicExists
         case .promoted(let isTranslated):
             (copy.state, copy.isTranslated) = (.promoted, isTranslated)
+            guard let copied = try ledger.finalPositions(of: topic), let original else { return }
+            copy.lagAfterPromotion =
+                original.partitions.map { (partition) -> Int64 in
+                    max(0, (source?.ends[partition] ?? 0) - (copied[partition.index] ?? 0))
+                }.saturatingSum
             return
         case .copy(let identity, let isTranslated):
             (copy.state, copy.isTranslated, copy.isPromotable) = (.mirrored, isTranslated, true)

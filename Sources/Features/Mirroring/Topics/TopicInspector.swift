@@ -41,6 +41,11 @@ struct TopicInspector {
         report.groups = comparison.source?.groups ?? []
         report.groupBaseline = comparison.source?.baseline
         report.warnings += comparison.source?.warnings ?? []
+        if comparison.source == nil {
+            report.warnings += Set(mirrored.compactMap { ledger.notes(of: $0.name).unstarted })
+                .sorted()
+                .map { "the mirror last reported that it cannot copy \($0): see its log" }
+        }
         let sourceNames = comparison.source.map { Array($0.topics.keys) } ?? []
         for name in Set(copies.keys).union(settings.topics?.literals ?? []).union(sourceNames)
             .sorted()

@@ -14,6 +14,9 @@ struct TopicNotes: Codable, Equatable, Sendable {
 
     /// The names of the settings that the target has rejected.
     var rejected: [String] = []
+
+    /// The mirror's topics and keyspaces that it cannot start to copy, which may have no record of their own.
+    var unstarted: String?
 }
 
 /// What a mirror last knew about a source partition, for reports while the source is unreachable.
@@ -23,6 +26,9 @@ struct PartitionStatus: StoredJSON, Equatable {
 
     var version = 1
     var sourceEnd: Int64
+
+    /// A source offset that the copy has reached; after a promotion, the copy's own end no longer tells.
+    var copied: Int64?
 
     /// When the source reported that end, in milliseconds since 1970.
     var time: Int64
@@ -44,7 +50,7 @@ struct PartitionStatus: StoredJSON, Equatable {
     /// It is for the target's health check, which may run on a node that lacks the checkpoints.
     var unpromotedID: String?
 
-    var isValid: Bool { sourceEnd.isPosition && time.isPosition }
+    var isValid: Bool { [sourceEnd, copied ?? 0, time].allSatisfy(\.isPosition) }
 
     /// Ends the target's health check of a translated copy.
     static func notePromotion(of topic: String, on target: KafkaClient) async throws {
@@ -119,6 +125,41 @@ struct TopicLedger: Sendable {
             if state.target == topic.identity { found[partition.index] = (offset.offset, state) }
         }
         return found
+    }
+
+    /// How far a promoted topic's partitions were copied; nil if an older version did not record it.
+    func finalPositions(of topic: TopicDescription) throws -> [Int32: Int64]? {
+        var found = try checkpoints(of: topic).mapValues { max(0, $0.copied) }
+        for partition in topic.partitions where found[partition.index] == nil {
+            found[partition.index] = statuses[partition]?.copied
+        }
+        return found.isEmpty ? nil : found
+    }
+
+    /// Stores the positions of imported copies before their promotion.
+    ///
+    /// A status also tells a mirror that the topic is promoted, and not somebody else's.
+    static func recordPositions(of copies: [MirrorReport.Copy], on target: KafkaClient) async throws
+    {
+        guard !copies.isEmpty else { return }
+        let stored = try await target.groupOffsets(PartitionStatus.group)
+        var offsets: [TopicPartition: GroupOffset] = [:]
+        for copy in copies {
+            // The source may have partitions that the copy lacks.
+            for position in copy.positions where position.partition == 0 || position.copied > 0 {
+                let partition = TopicPartition(copy.name, position.partition ?? 0)
+                var status =
+                    PartitionStatus(decoding: stored[partition]?.metadata ?? .empty)
+                    ?? PartitionStatus(sourceEnd: 0, time: 0, isTranslated: false)
+                guard status.copied != position.copied else { continue }
+                status.copied = position.copied
+                offsets[partition] = GroupOffset(
+                    offset: position.copied,
+                    metadata: try status.encoded
+                )
+            }
+        }
+        if !offsets.isEmpty { try await target.commitOffsets(offsets, PartitionStatus.group) }
     }
 
     func notes(of topic: String) -> TopicNotes {

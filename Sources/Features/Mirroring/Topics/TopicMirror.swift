@@ -268,14 +268,17 @@ struct TopicMirror: Sendable {
         let checkpoints =
             settings.translatesOffsets
             ? try await target.groupOffsets(PartitionCheckpoint.group) : [:]
+        let unstarted = monitor.unstarted
         for tracker in trackers.all {
-            let state = tracker.state
+            var state = tracker.state
+            state.notes.unstarted = unstarted
             guard let source = state.source else { continue }
             let problem = monitor.problem(of: tracker.subject, partition: tracker.partition.index)
             let stored = tracker.partition.index == 0 ? checkpoints[tracker.partition] : nil
             let checkpoint = stored?.metadata.flatMap { PartitionCheckpoint(decoding: $0) }
             let status = PartitionStatus(
                 sourceEnd: source.end,
+                copied: state.lastCopied,
                 time: state.observedAt,
                 isTranslated: settings.translatesOffsets,
                 problem: problem?.text,

@@ -167,3 +167,14 @@ def copied(operator):
 def wait_for_progress(operator):
     before = copied(operator)
     wait_until(lambda: copied(operator) > before, "the mirror to copy more", 100)
+
+
+def producer_id(cluster, config):
+    reports = []
+    producer = Producer(
+        cluster.kafka_config(config | {"statistics.interval.ms": 50, "stats_cb": reports.append})
+    )
+    if "transactional.id" in config:
+        producer.init_transactions(60)
+    wait_until(lambda: producer.poll(0.1) and json.loads(reports[-1])["eos"]["producer_id"] >= 0, "an ID")
+    return json.loads(reports[-1])["eos"]["producer_id"]
