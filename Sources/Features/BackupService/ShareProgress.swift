@@ -11,6 +11,9 @@ internal import MartletKafkaWire
 struct ShareProgress {
     let kafka: KafkaClient
 
+    /// The topics in the backup; the others may be offline.
+    let topics: Set<String>
+
     /// The share groups that one broker coordinates, with their start offsets.
     func read(at broker: Int32) async throws -> [BackupCatalog.Group] {
         let listed: ListGroupsResponse = try await kafka.call(
@@ -27,7 +30,7 @@ struct ShareProgress {
             let failure = "the progress of share group \(group.groupID) cannot be read"
             try Self.require(group.errorCode, failure)
             var offsets: [BackupCatalog.GroupOffset] = []
-            for topic in group.topics {
+            for topic in group.topics where topics.contains(topic.name.text) {
                 for partition in topic.partitions {
                     try Self.require(partition.errorCode, failure)
                     guard partition.startOffset >= 0 else { continue }

@@ -62,7 +62,9 @@ struct FlagView: CountingView {
 
     private(set) var lineageEntry: KeyValue?
 
-    var ownRevision: Int64? { lineageEntry?.modRevision }
+    var ownRevision: Int64 {
+        lineageEntry?.modRevision ?? sets.values.map(\.modRevision).max() ?? 0
+    }
     var highestIdentifier: Int64 { sets.keys.map(lastNumber).max() ?? 0 }
 
     mutating func put(_ entry: KeyValue) {

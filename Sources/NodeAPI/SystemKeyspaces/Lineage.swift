@@ -53,7 +53,8 @@ public struct Lineage: Sendable {
         guard isAltered || !isContinuous else { return }
         // The clock separates recoveries in different clusters, and the count those in one.
         let clock = max(0, nowSeconds - Self.epochSeconds)
-        let reserved = (Int64(resets) + 1) * Self.gap
+        // A keyspace that is being replaced sees the same count before and after it is altered.
+        let reserved = (Int64(resets) + 1) * Self.gap + (isAltered ? Self.gap / 4 : 0)
         let known = min(max(floor, highest()), Self.floors.upperBound)
         floor =
             reserved + (known + Self.gap / 2 <= clock + reserved ? clock : known + clock % Self.gap)
@@ -77,8 +78,8 @@ public protocol CountingView: KeyspaceView {
     /// The entry of `Lineage.key`.
     var lineageEntry: KeyValue? { get }
 
-    /// The revision of the service's own last write; nil if it is unknown.
-    var ownRevision: Int64? { get }
+    /// The revision of the service's own last write, or an earlier one if that is unknown.
+    var ownRevision: Int64 { get }
     var highestIdentifier: Int64 { get }
 }
 
@@ -95,7 +96,7 @@ extension SystemKeyspace {
         return Lineage(
             stored: view.lineageEntry,
             // An empty keyspace has revision 1.
-            isAltered: view.ownRevision.map { snapshot.revision > max($0, 1) } ?? false,
+            isAltered: snapshot.revision > max(view.ownRevision, 1),
             origin: "\(image.identity ?? "")/\(tenant.number)",
             resets: image.identifierResets(of: name, in: tenant),
             highest: view.highestIdentifier,

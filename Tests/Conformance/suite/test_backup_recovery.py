@@ -4,10 +4,10 @@ import itertools
 import json
 import os
 import signal
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicCollection, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicCollection, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from harness import consume, create_topic, produce, run, wait_until
@@ -15,6 +15,7 @@ from harness.admin import AdminAPI, with_admin_api
 from harness.cluster import MARTLET
 from harness.damage import flip_record
 from harness.mistakes import MISTAKES, Mistakes, Operation, advice
+from harness.regions import commit, producer_id
 from harness.schemas import avro
 from harness.system import Process
 
@@ -124,15 +125,20 @@ def test_a_deleted_topic_is_restored_from_latest_up_to_a_time(site):
     assert job["bytes"] == job["expected_bytes"] == item["bytes"]
 
 
+def register(cluster, subject):
+    """Register a new schema that is compatible with the others, and return the answer."""
+    schema = json.dumps(avro(**{f"f{next(NUMBERS)}": ("int", 0)}))
+    api, headers = AdminAPI(f"http://{cluster.nodes[0].http}"), {"Content-Type": "application/json"}
+    return json.loads(api.send("POST", f"/subjects/{subject}/versions", schema, headers)[2])
+
+
 def service_identifiers(cluster):
     """Issue schema IDs and flag versions, more of them than seconds pass."""
     api, issued = AdminAPI(f"http://{cluster.nodes[0].http}"), []
     for number in itertools.islice(NUMBERS, 10):
-        schema, headers = json.dumps(avro(f"R{number}")), {"Content-Type": "application/json"}
-        body = api.send("POST", f"/subjects/s{number}/versions", schema, headers)[2]
         flag = {"state": "ENABLED", "variants": {"v": number}, "defaultVariant": "v"}
         version = api.put("flag-sets/app", {"flags": {"f": flag}})["version"]
-        issued.append((json.loads(body)["id"], version))
+        issued.append((register(cluster, f"s{number}")["id"], version))
     assert [last - first for first, last in zip(issued[0], issued[-1], strict=True)] == [9, 9]
     return {each for pair in issued for each in zip(("schema", "flags"), pair, strict=True)}
 
@@ -165,15 +171,52 @@ def test_services_reuse_no_identifier_whatever_happens_to_their_keyspaces(site, 
         seen |= issued
 
 
-def producer_id(cluster, config):
-    reports = []
-    producer = Producer(
-        cluster.kafka_config(config | {"statistics.interval.ms": 50, "stats_cb": reports.append})
-    )
-    if "transactional.id" in config:
-        producer.init_transactions(60)
-    wait_until(lambda: producer.poll(0.1) and json.loads(reports[-1])["eos"]["producer_id"] >= 0, "an ID")
-    return json.loads(reports[-1])["eos"]["producer_id"]
+def test_a_replace_reuses_no_subject_version_and_no_revision_of_a_dropped_keyspace(site):
+    def revision():
+        return json.loads(site.cli("kv", "put", "k", "v", "--keyspace=again", "-o", "json").stdout)[
+            "revision"
+        ]
+
+    site.cli("keyspace", "create", "again")
+    register(site, "evolving")
+    saved = backup(site, "create")["id"]
+    lost_version, lost_revision = register(site, "evolving")["version"], max(revision() for _ in range(5))
+    site.cli("keyspace", "drop", "again", "--yes")
+    site.cli("keyspace", "create", "again")
+    revision()
+    for name in ("again", SYSTEM[0]):
+        backup(site, "restore", saved, "--keyspace", name, "--replace")
+    first, second, *new = (register(site, name)["version"] for name in ["evolving"] * 2 + ["new"] * 2)
+    assert (first > lost_version, revision() > lost_revision) == (True, True)
+    assert (second, new) == (first + 1, [1, 2])
+
+
+@pytest.mark.long
+def test_no_identifier_from_during_a_replace_is_reused(site, tmp_path):
+    issued = [register(site, "busy")["id"]]
+    saved = backup(site, "create")["id"]
+    for _ in range(3):
+        with Process(
+            command(site, "restore", saved, "--keyspace", SYSTEM[0], "--replace"), tmp_path / "log"
+        ) as cli:
+            while cli.poll() is None:
+                issued.append(register(site, f"busy{len(issued)}")["id"])
+            assert cli.returncode == 0, cli.log
+        issued.append(register(site, "busy")["id"])
+    assert len(set(issued)) == len(issued)
+
+
+@pytest.mark.long
+def test_no_identifier_is_reused_around_the_trash(make_cluster):
+    cluster = make_cluster(1, flags=OPEN)
+    cluster.cli("cluster", "config", "set", "trash.retention.ms=1h")
+    seen = service_identifiers(cluster)
+    for words in ("keyspace drop {0} --yes", "trash restore {0} --rename-existing newer{0}"):
+        for name in SYSTEM:
+            cluster.cli(*words.format(name).split())
+        issued = service_identifiers(cluster)
+        assert not issued & seen, words
+        seen |= issued
 
 
 @pytest.mark.long
@@ -258,6 +301,7 @@ def test_a_backup_names_an_offline_topic_and_has_the_rest(make_cluster, tmp_path
     cluster = make_cluster(3, flags=[*OPEN, "--backup-store", tmp_path])
     create(cluster, "safe")
     produce(cluster, create_topic(cluster, "lonely", 3, replicas=1), [b"only copy"])
+    cluster.cli("queue", "reset", "jobs", "--topic=lonely", "--to=0")
     complete = backup(cluster, "create")["id"]
     cluster.nodes[2].kill()
     cluster.wait_for_brokers()
@@ -271,6 +315,39 @@ def test_a_backup_names_an_offline_topic_and_has_the_rest(make_cluster, tmp_path
     for topic, source, record in (("safe", contents["id"], b"good safe"), ("lonely", complete, b"only copy")):
         assert backup(cluster, "restore", "latest", "--topic", topic, "--as", f"{topic}2")["id"] == source
         assert values(cluster, f"{topic}2") == [record]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["commit", "coordinator"])
+def test_topics_are_saved_even_without_a_consistent_cut(make_cluster, tmp_path, fault):
+    cluster = make_cluster(3 if fault == "commit" else 5, flags=[*OPEN, "--backup-store", tmp_path])
+    size = len(cluster.nodes)
+    produce(cluster, create_topic(cluster, "safe", replicas=size), [b"kept"])
+    for number in range(5):
+        commit(cluster, f"group{number}", "safe", 1)
+    create_topic(cluster, "lonely", size, replicas=1)
+    complete = backup(cluster, "create")["id"]
+    producer = Producer(cluster.kafka_config({"transactional.id": "app"}))
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    for partition in range(size):
+        producer.produce("lonely", b"stuck", partition=partition)
+    assert producer.flush(60) == 0
+    for node in cluster.nodes[size // 2 + 1 :]:
+        node.kill()
+    cluster.wait_for_brokers()
+    if fault == "commit":
+        with suppress(KafkaException):
+            producer.commit_transaction(10)
+    assert "a consistent state" in failure(cluster, "create")
+    (item,) = (each for each in backup(cluster, "show", "latest")["items"] if each["name"] == "safe")
+    assert item["groups"] >= (5 if fault == "commit" else 1)
+    assert "--accept last-copy" in failure(cluster, "delete", complete)
+    cluster.start()
+    words = ("restore", "latest", "--topic", "safe", "--as", "copy")
+    assert "--accept incomplete-backup" in failure(cluster, *words)
+    assert backup(cluster, *words, "--accept", "incomplete-backup")["id"] != complete
+    assert values(cluster, "copy") == [b"kept"]
 
 
 @pytest.mark.long

@@ -29,7 +29,7 @@ import Testing
 
     @Test func everyBreakRaisesIt() {
         #expect(floor("b/0 0 0") == 1_020_000)
-        #expect(floor("a/0 0 0", isAltered: true) == 1_020_000)
+        #expect(floor("a/0 0 0", isAltered: true) == 1_025_000)
         #expect(floor("a/0 0 9223372036854775807") == 1_020_000)
         #expect(floor(nil, resets: 1) == 1_040_000)
         #expect(floor("a/0 1 0", resets: 2) == 1_060_000)

@@ -49,6 +49,9 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         /// Why some of `omitted` could not be read; the others were being restored or imported.
         public var unavailable: [String: String]?
 
+        /// Why the topics were copied without a cut, so that transactions may be split and groups missing.
+        public var inconsistency: String?
+
         public init(name: String) { self.name = name }
     }
 

@@ -9,7 +9,7 @@ public struct BackupContents: Codable, Sendable {
         /// The groups that have offsets in a topic.
         public var groups: Int?
 
-        /// Why it is not in the backup.
+        /// Why it is not in the backup; for a tenant, what the copy of its topics lacks.
         public var omitted: String?
     }
 
@@ -20,7 +20,7 @@ public struct BackupContents: Codable, Sendable {
     public init(_ reader: BackupReader) async throws {
         (id, createdMs) = (reader.manifest.summary.id, reader.manifest.summary.created)
         for tenant in try await reader.catalog().tenants {
-            items.append(Item(kind: "tenant", name: tenant.name))
+            items.append(Item(kind: "tenant", name: tenant.name, omitted: tenant.cutWarning))
             items += tenant.keyspaces.map {
                 Item(
                     kind: "keyspace",
@@ -71,6 +71,17 @@ extension BackupCatalog.Tenant {
     /// A sentence about each resource that is left out.
     public var omissions: [String] {
         (omitted ?? []).map { "\($0) is left out, because \(reason(forOmitting: $0))" }
+            + [cutWarning].compactMap(\.self)
+    }
+
+    /// What could not be read, and so makes the backup incomplete.
+    public var lacking: [String] {
+        let cut = "a consistent state of the transactions and groups of tenant \(name)"
+        return (unavailable?.keys.sorted() ?? []) + (inconsistency == nil ? [] : [cut])
+    }
+
+    fileprivate var cutWarning: String? {
+        inconsistency.map { "parts of transactions, and group offsets, may be missing: \($0)" }
     }
 }
 

@@ -28,10 +28,12 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     public internal(set) var keyspaces = 0
     public internal(set) var topics = 0
 
-    /// The number of topics and keyspaces that it leaves out; nil if there are none.
+    /// The number of topics, keyspaces and cuts that it leaves out; nil if there are none.
     public internal(set) var omitted: Int?
 
     /// The first Raft group of each of those that could not be read, which identifies it without its name.
+    ///
+    /// The control group stands for a tenant's cut.
     public internal(set) var unavailable: [UInt64]?
 
     /// The size of all its objects, and of those that no earlier backup had.

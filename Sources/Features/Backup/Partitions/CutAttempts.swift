@@ -6,6 +6,7 @@ public struct CutAttempts: Sendable {
     /// Between these counts, attempts end once they have wasted `patience`.
     private static let counts = 3...20
     private static let patience = Duration.seconds(60)
+    private static let patienceInOutage = Duration.seconds(10)
 
     private let tenant: String
     private var wasted = Duration.zero
@@ -17,11 +18,12 @@ public struct CutAttempts: Sendable {
     /// Records a spoiled attempt, and returns the delay before the next.
     ///
     /// `wasted` is the part of its time that the next attempt does not profit from, and `cut` the time
-    /// of a cut that failed.
+    /// of a cut that failed. In an outage, further attempts would only pause more commits.
     public mutating func fail(
         _ cause: String,
         wasted: Duration,
-        cut: Duration?
+        cut: Duration?,
+        isInOutage: Bool = false
     ) throws(BackupError) -> Duration {
         count += 1
         self.wasted += wasted
@@ -29,7 +31,8 @@ public struct CutAttempts: Sendable {
         pauseSeconds = UInt8(
             min(2 * max(Int64(pauseSeconds), cutSeconds + 1), Self.pauseSecondsMax)
         )
-        let countMax = self.wasted < Self.patience ? Self.counts.upperBound : Self.counts.lowerBound
+        let patience = isInOutage ? Self.patienceInOutage : Self.patience
+        let countMax = self.wasted < patience ? Self.counts.upperBound : Self.counts.lowerBound
         guard count >= countMax else { return .milliseconds(100 * count) }
         var error = BackupError(
             failure:

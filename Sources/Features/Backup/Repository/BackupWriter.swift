@@ -140,7 +140,7 @@ public actor BackupWriter {
         summary.tenants = catalog.tenants.count
         summary.keyspaces = catalog.tenants.reduce(0) { $0 + $1.keyspaces.count }
         summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
-        let omitted = catalog.tenants.flatMap { $0.omitted ?? [] }
+        let omitted = catalog.tenants.flatMap { Set($0.omitted ?? []).union($0.lacking) }
         summary.omitted = omitted.isEmpty ? nil : omitted.count
         summary.unavailable = unavailable.isEmpty ? nil : unavailable
         summary.bytes = objects.values.reduce(0) { $0 + $1.size }

@@ -150,7 +150,7 @@ public struct RestorePlan: Sendable {
         topic.name = newName
         // A restore must not continue an unfinished one that ends elsewhere.
         if let time = request.toMs { topic.id += "@\(time)" }
-        part.topics = [topic]
+        (part.topics, part.inconsistency) = ([topic], whole.inconsistency)
         let renamed = { (group: BackupCatalog.Group) in
             var offsets = group.offsets.filter { $0.topic == local }
             for index in offsets.indices { offsets[index].topic = newName }

@@ -48,7 +48,7 @@ struct BackupCreator: Sendable {
             }
         }
         for note in catalog.tenants.flatMap(\.omissions) { job.note(note) }
-        let lacking = catalog.tenants.flatMap { $0.unavailable?.keys.sorted() ?? [] }
+        let lacking = catalog.tenants.flatMap(\.lacking)
         job.update { $0.failures = Array(lacking.prefix(BackupJob.listedMax)) }
         return try await writer.finish(catalog, unavailable: lacking.isEmpty ? [] : unavailable)
     }
@@ -84,6 +84,8 @@ struct BackupCreator: Sendable {
             let contents = try await copier.run()
             (tenant.topics, tenant.groups) = (contents.topics, contents.groups)
             tenant.shareGroups = contents.shareGroups
+            tenant.inconsistency = copier.inconsistency
+            if tenant.inconsistency != nil { unavailable.append(GroupID.control.number) }
             for topic in contents.omitted {
                 omit("topic \(topic.name)", topic.firstGroup, from: &tenant)
             }

@@ -7,7 +7,7 @@ internal import Synchronization
 
 /// The topics and keyspaces that a backup has given up on, so that it can save the others.
 ///
-/// A topic is known by the group of its first partition.
+/// A topic is known by the group of its first partition, and a cut by the control group.
 final class Omissions: Sendable {
     /// Thrown instead of the error with which a resource was given up.
     struct Omitted: Error {}
@@ -17,7 +17,9 @@ final class Omissions: Sendable {
     private let reasons = Mutex<[GroupID: String]>([:])
 
     /// How long a resource may keep failing: at first enough for elections, but not again for each of many.
-    var patience: Duration { reasons.withLock { $0.isEmpty } ? .seconds(10) : .seconds(2) }
+    var patience: Duration { isEmpty ? .seconds(10) : .seconds(2) }
+
+    var isEmpty: Bool { reasons.withLock { $0.isEmpty } }
 
     subscript(group: GroupID) -> String? { reasons.withLock { $0[group] } }
 

@@ -19,6 +19,7 @@ struct TenantCut: Sendable {
     /// Reads a cut, and pauses the tenant's commits for at most `pauseSeconds`.
     struct Reader: Sendable {
         private typealias Stamps = [GroupID: (leader: NodeID, stamp: CommitStamp)]
+        private typealias Groups = ([BackupCatalog.Group], [BackupCatalog.Group])
 
         private static let parallelGroups = 32
 
@@ -68,6 +69,18 @@ struct TenantCut: Sendable {
             return found.cut
         }
 
+        /// Reads the groups that can be read, and then the ends; a transaction may be split by them.
+        func readWithoutHold() async throws -> TenantCut {
+            let image = try await cluster.metadata()
+            let brokers = try await kafka.metadata(of: []).brokers.map(\.nodeID)
+            let found = try await brokers.concurrentMap(limit: Self.parallelGroups) {
+                (broker) -> Groups in
+                async let shared = try? shareGroups(at: broker, in: image)
+                return (await (try? groups(at: broker)) ?? [], await shared ?? [])
+            }
+            return try await readEnds(in: image, after: found)
+        }
+
         /// A commit that was under way when the hold began changes a stamp, and the read is repeated.
         private func readWhileHeld() async throws -> (cut: TenantCut, stamps: Stamps) {
             let deadline = ContinuousClock.now + .seconds(Int(pauseSeconds))
@@ -103,14 +116,30 @@ struct TenantCut: Sendable {
             _ = try await kafka.metadata(of: [])
             let brokers: [Int32] = leaders.map { image.node($0)?.broker.number ?? -1 }
             let found = try await brokers.concurrentMap(limit: Self.parallelGroups) { broker in
-                async let shared = ShareProgress(kafka: kafka).read(at: broker)
+                async let shared = shareGroups(at: broker, in: image)
                 return (try await self.groups(at: broker), try await shared)
             }
+            return try await readEnds(in: image, after: found)
+        }
+
+        private func readEnds(
+            in image: MetadataImage,
+            after found: [Groups]
+        ) async throws -> TenantCut {
             let (groups, shareGroups) = (found.flatMap(\.0), found.flatMap(\.1))
             let topics = omissions.remainingTopics(of: tenant, in: image)
             let (ends, offline) = try await kafka.offsets(of: .end, in: topics)
             if let cause = offline.values.min() { throw Interference(cause) }
             return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)
+        }
+
+        private func shareGroups(
+            at broker: Int32,
+            in image: MetadataImage
+        ) async throws -> [BackupCatalog.Group] {
+            let topics = omissions.remainingTopics(of: tenant, in: image)
+            let names = Set(topics.map { TenantName.localName(of: $0.name) })
+            return try await ShareProgress(kafka: kafka, topics: names).read(at: broker)
         }
 
         private func groups(at broker: Int32) async throws -> [BackupCatalog.Group] {

@@ -7,7 +7,8 @@ internal import MartletModel
 
 /// Copies one tenant's topics and group offsets: the bulk, then a cut, then the records up to the cut.
 ///
-/// If an attempt is spoiled, the next one keeps the bulk and takes another cut.
+/// If an attempt is spoiled, the next one keeps the bulk and takes another cut. If none succeeds, the
+/// topics are still copied, without the coordinators' help.
 struct TopicsCopier {
     typealias Contents = (
         topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group],
@@ -66,6 +67,9 @@ struct TopicsCopier {
     private var copiers: [GroupID: PartitionCopier] = [:]
     private var stage = Stage.bulk
 
+    /// Why no consistent cut could be taken; nil if one was.
+    private(set) var inconsistency: String?
+
     init(
         _ cluster: ClusterAccess,
         _ writer: BackupWriter,
@@ -108,7 +112,18 @@ struct TopicsCopier {
                 case .rest(let start): (start.duration(to: .now), nil)
                 }
             do {
-                try await Task.sleep(for: attempts.fail(cause, wasted: wasted, cut: cut))
+                try await Task.sleep(
+                    for: attempts.fail(
+                        cause,
+                        wasted: wasted,
+                        cut: cut,
+                        isInOutage: !omissions.isEmpty
+                    )
+                )
+            } catch let error as BackupError where inconsistency == nil {
+                inconsistency = "\(error); \(error.fix)"
+                omissions.add(.control, error.cause)
+                attempts = CutAttempts(tenant: tenant.name)
             } catch let error as BackupError {
                 let topics = try await cluster.metadata().topics(of: tenant)
                 for topic in topics { omissions.add(topic.firstGroup, "\(error); \(error.fix)") }
@@ -131,14 +146,15 @@ struct TopicsCopier {
         let coordinators = image.coordinators.map(\.group)
         let cutStart = ContinuousClock.now
         stage = .cut(cutStart)
-        let cut = try await TenantCut.Reader(
+        let reader = TenantCut.Reader(
             cluster,
             kafka,
             of: tenant,
             coordinators: coordinators,
             pauseSeconds: pauseSeconds,
             omissions: omissions
-        ).read()
+        )
+        let cut = try await inconsistency == nil ? reader.read() : reader.readWithoutHold()
         stage = .rest(cutStart)
         let topics = omissions.remainingTopics(of: tenant, in: cut.image)
         let partitions = try await copies(in: cut.image, kafka)

@@ -16,6 +16,9 @@ struct KeyspaceRestorer: Sendable {
     /// The key that marks a mirror's copy until it is promoted.
     private static let mirrorCheckpoint: ByteSlice = "__martlet_mirror/checkpoint"
 
+    /// The replaced keyspace may be a new one, which knows nothing of the revisions since the backup.
+    private static let replacementBump: Int64 = 1_000_000_000
+
     private let restorer: Restorer
     private let keyspace: BackupCatalog.Keyspace
     private let tenant: BackupCatalog.Tenant
@@ -79,9 +82,10 @@ struct KeyspaceRestorer: Sendable {
         )
         let isPlaced =
             policy.replicas != 0 || !policy.regions.isEmpty || !policy.leaderRegion.isEmpty
+        let bump = restorer.request.bumpRevision ?? (isReplacement ? Self.replacementBump : 0)
         var options = KeyspaceImporter.Options(
-            revisionBump: restorer.request.bumpRevision ?? 0,
-            marksCompacted: restorer.request.markCompacted == true,
+            revisionBump: bump,
+            marksCompacted: bump > 0,
             policy: isPlaced ? policy : nil
         )
         options.id = importID

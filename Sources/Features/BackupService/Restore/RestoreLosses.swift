@@ -58,7 +58,7 @@ struct RestoreLosses {
     }
 
     private func addRisks(keeping kept: [String: [String]], to losses: inout LossPlan) {
-        let lacking = plan.catalog.tenants.flatMap { $0.unavailable?.keys.sorted() ?? [] }
+        let lacking = plan.catalog.tenants.flatMap(\.lacking)
         if !lacking.isEmpty {
             losses.add(
                 .loss,
@@ -81,7 +81,7 @@ struct RestoreLosses {
         }
     }
 
-    /// A keyspace that is replaced continues above its own revision.
+    /// A keyspace that is replaced is compacted anyway, and gets a bump by default.
     private func noteRevisions(besides replaced: Set<String>) {
         let rewound = plan.catalog.tenants.flatMap { tenant in
             tenant.keyspaces.filter { SystemKeyspaceName(rawValue: $0.name) == nil }.map {

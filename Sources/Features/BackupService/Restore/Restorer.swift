@@ -130,6 +130,10 @@ struct Restorer: Sendable {
             _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
                 try await KeyspaceRestorer(self, $0, of: tenant, replacing: replaced).run()
             }
+            // A service that was replaced has used the first reset while the copy loaded.
+            if !isDryRun, !replaced.isEmpty {
+                try await resetIdentifiers(of: tenant, isWhole: false)
+            }
             if withAccess { try await access.restoreIdentities() }
             try await TopicRestorer(restorer: self, tenant: tenant, replaced: replaced).run()
         }

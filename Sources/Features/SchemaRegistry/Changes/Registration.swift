@@ -83,10 +83,7 @@ struct Registration {
         where !view[reference.subject].live.contains(where: { $0.version == reference.version }) {
             throw .missing(reference)
         }
-        let next = try Self.successor(of: view[subject].versions.last?.version, "version")
-        guard version ?? next == next else {
-            throw .invalidSchema("the next version of subject '\(subject)' is \(next)")
-        }
+        let next = try nextVersion(after: view[subject].versions.last, above: floor)
         let conflicts = try await candidate.conflicts(with: view[subject].live)
         guard conflicts.isEmpty else {
             throw RegistryError(
@@ -103,6 +100,21 @@ struct Registration {
             version: next,
             id: try Self.successor(of: highest, "schema ID")
         )
+    }
+
+    /// A subject from before a recovery may have lost versions, which clients still cache for references.
+    ///
+    /// So it continues above the floor, unless the caller asks for the very next number.
+    private func nextVersion(
+        after last: SubjectRecord.Version?,
+        above floor: Int64
+    ) throws(RegistryError) -> Int32 {
+        let next = try Self.successor(of: last?.version, "version")
+        guard version ?? next == next else {
+            throw .invalidSchema("the next version of subject '\(subject)' is \(next)")
+        }
+        guard version == nil, let last, last.id <= floor, next <= floor else { return next }
+        return try Self.successor(of: Int32(clamping: floor), "version")
     }
 
     private func imported(

@@ -33,7 +33,7 @@ struct RegistryView: CountingView {
 
     init() {}
 
-    var ownRevision: Int64? { lineageEntry?.modRevision ?? registryRevision }
+    var ownRevision: Int64 { lineageEntry?.modRevision ?? registryRevision }
     var highestIdentifier: Int64 { Int64(max(registry.lastID, schemas.keys.max() ?? 0)) }
 
     mutating func put(_ entry: KeyValue) {

@@ -13,14 +13,15 @@ struct ListingGuard: RequestHandler {
     ///
     /// It does not wait for a failover, whose winner may have answered the client already.
     func check(_ call: Call, completion: @escaping (KafkaErrorCode) -> Void) {
+        // A backup learns from its commit barrier whether every coordinator has answered.
+        guard !call.scope.identity.isBackup else { return completion(.none) }
         let all = shard.metadata?.coordinators ?? []
         context.elections.beforeListing(all, call) {
             let leaders = all.compactMap { shard.leader(of: $0.group)?.node }
             // This is the only error after which the Java client retries both requests.
             guard leaders.count == all.count else { return completion(.coordinatorLoadInProgress) }
-            // A backup reaches every node through the peer connections.
             let isReachable =
-                call.scope.identity.isBackup || brokers.endpoint(of: node, on: call.listener) == nil
+                brokers.endpoint(of: node, on: call.listener) == nil
                 || leaders.allSatisfy { brokers.endpoint(of: $0, on: call.listener) != nil }
             completion(isReachable ? .none : .coordinatorNotAvailable)
         }

@@ -44,6 +44,16 @@ struct BackupReconciler: Reconciler {
             draft.object.status.completedAt = environment.now
             draft.set("Ready", true, Outcome(.completed, "backup \(job?.backup ?? "") is complete"))
             return .done
+        case .failed? where job?.totalBytes != nil:
+            // It is in the store, so the resource keeps its ID for restores and for its deletion.
+            (draft.object.status.job, draft.object.status.bytes) = (nil, job?.totalBytes)
+            let outcome = Outcome(
+                .failed,
+                job?.error.map { "\($0); \($0.fix)" } ?? "it is incomplete"
+            )
+            draft.set("Ready", false, outcome)
+            draft.set("Failed", true, outcome)
+            return .done
         case .failed?, nil:
             let cause = job?.error.map { "\($0); \($0.fix)" } ?? "its node was restarted or removed"
             let outcome = draft.object.status.abandonJob(cause)

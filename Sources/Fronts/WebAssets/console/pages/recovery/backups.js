@@ -77,7 +77,8 @@ export function backupPage({ params: { id }, signal }) {
     column("Kind", (item) => item.kind),
     numberColumn("Partitions", (item) => count(item.partitions)),
     numberColumn("Size", (item) => size(item.bytes)),
-    controlsColumn((item) => !item.omitted && button("Restore", () => restore(contents.data.id, item),
+    controlsColumn((item) => (item.kind === "tenant" || !item.omitted) && button("Restore",
+      () => restore(contents.data.id, item),
       { class: "small", "aria-label": `Restore ${item.kind} ${item.name}` })),
   ];
   const parents = [["Backups", href("/backups")]];
