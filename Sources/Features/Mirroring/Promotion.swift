@@ -28,6 +28,8 @@ public struct Promotion {
         if let port = settings.target.kafka, !topics.isEmpty {
             promoted += try await port.withKafka { client in
                 let kept = await topicsToKeep(among: topics, on: client, warn)
+                let imported = topics.filter { $0.isPromotable && !$0.isTranslated }
+                try await TopicLedger.recordPositions(of: imported, on: client)
                 return try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
                     try await Self.promote(topic: $0, keepsAll: kept.contains($0.name), on: client)
                 }
@@ -117,15 +119,6 @@ public struct Promotion {
             try await applyDeferredSettings(of: topic, keepsAll: keepsAll, on: client)
             try await PartitionStatus.notePromotion(of: copy.name, on: client)
         } else {
-            // The status tells a mirror that the topic is promoted, and not somebody else's.
-            let first = TopicPartition(copy.name, 0)
-            if try await client.groupOffsets(PartitionStatus.group, in: first).isEmpty {
-                let status = PartitionStatus(sourceEnd: 0, time: 0, isTranslated: false)
-                try await client.commitOffsets(
-                    [first: GroupOffset(offset: 0, metadata: try status.encoded)],
-                    PartitionStatus.group
-                )
-            }
             ends = try await client.promoteTopic(copy.name)
         }
         // A running mirror may have copied the source's value again.

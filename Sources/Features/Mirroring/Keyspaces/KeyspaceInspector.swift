@@ -59,7 +59,15 @@ struct KeyspaceInspector {
             copy.sourceName = wanted[name]
             switch existing[name]?.content {
             case .copy(let found): await describe(&copy, found, sources, &report)
-            case .promoted(let last): (copy.state, copy.sourceName) = (.promoted, last?.name)
+            case .promoted(let last):
+                (copy.state, copy.sourceName) = (.promoted, last?.name)
+                guard let last, let described = sources?[last.name] else { break }
+                let header = await report.readSource(settings.source.etcd) { port in
+                    try await port.withEtcd(keyspace: last.name) { try await $0.currentHeader() }
+                }
+                if let header, described.identity(header) == last.source {
+                    copy.lagAfterPromotion = header.revision - last.revision
+                }
             case .unrelated:
                 (copy.state, copy.problem) = (.blocked, MirrorError.keyspaceNotEmpty.description)
             case .empty, nil:
