@@ -113,6 +113,7 @@ public final class Replica {
             isLeader: isLeader,
             term: raft.term,
             lastIndex: raft.lastIndex,
+            lastTerm: raft.term(at: raft.lastIndex) ?? .zero,
             durableIndex: raft.durableIndex,
             commitIndex: raft.commitIndex,
             appliedIndex: raft.appliedIndex,
@@ -182,6 +183,7 @@ public struct GroupStatus: Sendable, Equatable {
     public var isLeader: Bool
     public var term: Term
     public var lastIndex: LogIndex
+    public var lastTerm: Term
 
     /// The last index that this node has synced.
     public var durableIndex: LogIndex

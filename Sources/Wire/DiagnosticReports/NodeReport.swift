@@ -74,6 +74,9 @@ public struct GroupReport: Codable, Sendable, Equatable {
     public var leader: String?
     public var term: UInt64 = 0
     public var lastIndex: UInt64 = 0
+
+    /// The term of the last entry; nil from an older node.
+    public var lastTerm: UInt64?
     public var durableIndex: UInt64 = 0
     public var commitIndex: UInt64 = 0
     public var appliedIndex: UInt64 = 0

@@ -10,7 +10,10 @@ extension Cluster {
         static let configuration = CommandConfiguration(
             abstract:
                 "Show each node's role, version, Raft progress, replicas, location and disk use.",
-            discussion: "Exits with 2 if a node is unreachable or down."
+            discussion: """
+                Exits with 2 if a node is unreachable or down. Without a quorum, it also compares the \
+                reachable members' logs group by group.
+                """
         )
 
         @OptionGroup var output: OutputOptions
@@ -36,13 +39,8 @@ extension Cluster {
                 let sizes = await NodeSizes(client)
                 var rows: [NodeStatus] = []
                 for query in queries { rows.append(await query.value) }
-                let sizeCells =
-                    [NodeSizes.header + ["VOTE"]]
-                    + rows.map { sizes.cells(of: $0.member.id) + [$0.member.vote] }
-                output.show(
-                    .list(rows.map { $0.value.appending(sizes.fields(of: $0.member.id)) }),
-                    table: zip(NodeStatus.table(rows), sizeCells).map { $0 + $1 }
-                )
+                let logs = NodeStatus.haveQuorum(rows) ? nil : await SurvivorLogs(client)
+                show(rows, sizes, logs)
                 if list.members.contains(where: \.isStandby) {
                     let down = rows.filter { !$0.isHealthy }.map(\.member.id)
                     let count = VoterCount(
@@ -67,8 +65,25 @@ extension Cluster {
                 for row in rows {
                     if let error = row.error { Output.note("\(row.member.label): \(error)") }
                 }
+                for note in logs?.notes ?? [] { Output.note(note) }
                 if !rows.allSatisfy(\.isHealthy) { throw ExitCode.degraded }
             }
+        }
+
+        private func show(_ rows: [NodeStatus], _ sizes: NodeSizes, _ logs: SurvivorLogs?) {
+            var table = NodeStatus.table(rows)
+            table[0] += NodeSizes.header + ["VOTE"]
+            if logs != nil { table[0] += SurvivorLogs.header }
+            var values: [OutputValue] = []
+            for (line, row) in zip(1..., rows) {
+                let id = row.member.id
+                table[line] += sizes.cells(of: id) + [row.member.vote]
+                table[line] += logs?.cells(of: id) ?? []
+                values.append(
+                    row.value.appending(sizes.fields(of: id) + (logs?.fields(of: id) ?? []))
+                )
+            }
+            output.show(.list(values), table: table)
         }
     }
 }
@@ -88,6 +103,12 @@ private struct NodeStatus {
         }
         return [header + ["REGION", "RACK"]]
             + rows.map { $0.cells + [$0.region ?? "-", $0.rack ?? "-"] }
+    }
+
+    /// Whether most of the voters that have started answer, and know a leader.
+    static func haveQuorum(_ rows: [NodeStatus]) -> Bool {
+        let voters = rows.filter { !$0.member.isLearner && !$0.member.name.isEmpty }
+        return voters.count { $0.status?.leader ?? 0 != 0 } > voters.count / 2
     }
 
     let member: Member
