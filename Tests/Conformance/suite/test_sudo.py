@@ -60,6 +60,9 @@ def test_every_writer_keeps_the_owner(make_cluster, tmp_path):
     shell.run(f"martlet backup rewrap {store} {keys}")
     shell.run(f"martlet object-store copy {data}/objects --object-store {copy}/new/store")
     shell.run(f"martlet snapshot restore {tmp_path}/snapshot --data-dir {restored}/data")
+    shell.run(f"martlet certs init --dir {copy}/certs")
+    for flag in ("", "--force"):
+        shell.run(f"martlet certs issue --dir {copy}/certs --node n1=127.0.0.1 {flag}")
     node.flags = [KEY_FILE, new, "--force-new-cluster"]
     node.start()
     node.stop()

@@ -91,6 +91,7 @@ package struct CertificateFiles {
 
     private func write(replacing: Bool, noting created: inout [String]) throws(FileError) {
         for file in files {
+            ServiceFiles.protect(FilePath(file.path).directory)
             let path = replacing ? file.temporaryPath : file.path
             try FileSystem.createDirectories(FilePath(path).directory, permissions: 0o755)
             try FileSystem.create(path, contents: Array(file.text.utf8), permissions: file.mode)
