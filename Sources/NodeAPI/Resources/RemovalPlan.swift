@@ -1,4 +1,6 @@
 public import MartletClientCore
+internal import MartletController
+internal import MartletDiagnosticReports
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
@@ -20,6 +22,7 @@ extension EtcdClient {
             }
         } catch {
             guard error.isUnimplemented else { throw error }
+            guard try await mayHaveLocalObjects() else { return plan }
             plan.add(
                 .unknown,
                 "unchecked",
@@ -28,5 +31,31 @@ extension EtcdClient {
             )
         }
         return plan
+    }
+
+    /// Whether an older cluster's settings allow for tiered records or backups on a member's own disk.
+    private func mayHaveLocalObjects() async throws(ClientError) -> Bool {
+        let response: CollectReportsResponse
+        do throws(ClientError) {
+            let request = CollectReportsRequest(sections: [ReportSection.settings.rawValue])
+            response = try await call(.collectReports, request)
+        } catch {
+            // etcd has no object stores, and nor has a release without diagnostic reports.
+            if error.isUnimplemented { return false }
+            throw error
+        }
+        let members = response.reports.compactMap { ReportJSON.report(from: $0.json)?.settings }
+        return members.isEmpty || members.contains(where: Self.allowLocalObjects)
+    }
+
+    private static func allowLocalObjects(_ settings: [SettingReport]) -> Bool {
+        func value(_ name: String) -> String? { settings.first { $0.name == name }?.value }
+        func isBucket(_ store: String?) -> Bool { store?.hasPrefix("s3://") == true }
+        let hasTiered =
+            value(ClusterConfigChange.remoteNamespaceSetting) != nil
+            && value(InternalSetting.remoteStoreID) != InternalSetting.noRemoteStore
+        if hasTiered, !isBucket(value("object-store")) { return true }
+        guard let stores = value(InternalSetting.backupStoreIDs) else { return false }
+        return stores.contains(",") || !isBucket(value("backup-store") ?? value("object-store"))
     }
 }

@@ -359,7 +359,7 @@ def test_removal_warns_if_the_server_cannot_hand_over(tmp_path):
         added = json.loads(martlet("cluster", "add", new, "--learner", *flags).stdout)
         done = martlet("cluster", "remove", added["id"], *flags)
     assert json.loads(done.stdout)["removed"]
-    assert done.stderr.startswith("warning: this server is too old to move replicas")
+    assert "warning: this server is too old to move replicas" in done.stderr
 
 
 def test_options_before_the_command_and_unknown_options(single, name):

@@ -36,9 +36,9 @@ struct RemovalEvidenceTests {
     }
 
     @Test func aSilentMemberIsJudgedByTheMetadata() {
-        #expect(risks(.down, store(.tiered), store(.backupStore)) == [])
-        #expect(risks(.down, store()) == ["tiered-records?", "backups?"])
+        #expect(risks(.silent, store(.tiered), store(.backupStore)) == [])
+        #expect(risks(.silent, store()) == ["tiered-records?", "backups?"])
         #expect(risks(.unchecked("old"), store(.tiered, .backupStore)) == ["unchecked?"])
-        #expect(RemovalEvidence(name: "n1", holdings: .down).risks == [])
+        #expect(RemovalEvidence(name: "n1", holdings: .silent).risks == [])
     }
 }

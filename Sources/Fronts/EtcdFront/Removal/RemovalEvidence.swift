@@ -8,7 +8,9 @@ struct RemovalEvidence {
 
         /// It is running, and could not tell for this reason.
         case unchecked(String)
-        case down
+
+        /// It is down or too old to be asked, so the metadata and the staying members decide.
+        case silent
     }
 
     /// The risk that `force` accepts.
@@ -65,7 +67,7 @@ struct RemovalEvidence {
         }
         switch holdings {
         case .known(let held): return plan + risks(holding: held)
-        case .down: return plan + risksWithoutInventory
+        case .silent: return plan + risksWithoutInventory
         case .unchecked(let reason):
             plan.add(
                 .unknown,
@@ -104,7 +106,7 @@ struct RemovalEvidence {
 
     private var risksWithoutInventory: [RemovalRisk] {
         var plan: [RemovalRisk] = []
-        let fix = "check the other nodes' stores, or start \(name) and \(Self.copyFix)"
+        let fix = "check the other nodes' stores, or on the machine of \(name), \(Self.copyFix)"
         if expected.contains(.tiered), !isElsewhere(.tiered) {
             let finding = "no other node finds the tiered records, so only \(name) may have them"
             plan.add(.unknown, "tiered-records", finding, fix: fix)

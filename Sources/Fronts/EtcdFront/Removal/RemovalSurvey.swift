@@ -49,12 +49,17 @@ struct RemovalSurvey {
         guard context.settings.storeInspector != nil, image.hasStarted(id) else {
             return then(.known(StoreInventory()))
         }
-        guard !down.contains(id) else { return then(.down) }
-        guard isAbleToAnswer(id) else { return then(.unchecked("it runs an older version")) }
+        guard !down.contains(id) else { return then(.silent) }
+        guard isAbleToAnswer(id) else {
+            // The staying members can vouch only for the current backup store.
+            let hadOthers =
+                image.clusterSetting(InternalSetting.backupStoreIDs)?.contains(",") == true
+            return then(hadOthers ? .unchecked("it runs an older version") : .silent)
+        }
         context.environment.peers.call(StoreInventoryRequest.held, at: id, attempts: Self.attempts)
         {
             guard let held = $0 else {
-                return then(down.contains(id) ? .down : .unchecked("it does not answer"))
+                return then(down.contains(id) ? .silent : .unchecked("it does not answer"))
             }
             then(held.problem.isEmpty ? .known(held) : .unchecked(held.problem))
         }
