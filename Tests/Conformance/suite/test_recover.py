@@ -10,19 +10,18 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness import MARTLET, consume, create_topic, produce, run, wait_until
+from harness import MARTLET, create_topic, produce, run, wait_until
 from harness.consumers import commit_offset, committed_offset
+from harness.damage import flip_record
+from harness.diagnosis import wait_for_check
 from harness.machines import NODES, Machines, guide
 from harness.mistakes import SERVICE_UID, Shell
 from harness.system import find_paths
+from test_damage import COPIED, FLAGS, REFERENCED, fill, marker, values
 
 PAGE = "lost-quorum"
 ACCEPT = ("--accept", "missing-members")
 KEY = "--encryption-key-file"
-
-
-def values(cluster, topic):
-    return [message.value() for message in consume(cluster, topic)]
 
 
 def command(node, *words):
@@ -144,6 +143,9 @@ def test_mistakes_lose_nothing(make_cluster, tmp_path):
     (other.data / "objects").mkdir(exist_ok=True)
     (other.data / "objects/tiered").write_text("records")
     assert "--accept local-objects" in refusal(own, *words)
+    (own.data / "objects").mkdir(exist_ok=True)
+    (own.data / "objects/tiered").write_text("rec")
+    assert "--accept local-objects" in refusal(own, *words)
     shutil.copytree(other.data / "objects", own.data / "objects", dirs_exist_ok=True)
     shell = Shell(tmp_path / "shell", MARTLET, {"--endpoints": own.etcd})
     line = shlex.join(map(str, command(own, *words)))
@@ -167,6 +169,110 @@ def test_mistakes_lose_nothing(make_cluster, tmp_path):
         assert cluster.etcd(own, "far").get(b"key") == b"placed"
         own.kill()
     assert "has left that cluster" in refusal(own, *words)
+
+
+@pytest.mark.long
+def test_status_compares_the_survivors(make_cluster):
+    cluster = make_cluster(4, secured=True)
+    stale, fresh, *lost = cluster.nodes
+    create_topic(cluster, "orders", replicas=4)
+    create_on(stale, "own")
+    produce(cluster, "own", [b"old"])
+    assert "BEHIND" not in cluster.cli("cluster", "status").stdout
+    stale.stop()
+    produce(cluster, "orders", [b"missed"])
+    for node in (*lost, fresh):
+        node.kill()
+    for node in (stale, fresh):
+        node.start(wait=False)
+
+    def compared():
+        done = cluster.cli("cluster", "status", "-o", "json", check=False)
+        return "the logs of n3, n4 were not compared" in done.stderr and done
+
+    done = wait_until(compared, "both survivors to answer")
+    lags = {
+        (row["name"], lag["group"], lag["best_member"])
+        for row in json.loads(done.stdout)
+        for lag in row["groups_behind"] or []
+    }
+    assert lags >= {("n2", "own/0", "n1"), ("n1", "orders/0", "n2")}
+    assert done.returncode == 2
+
+
+@pytest.fixture(scope="module", params=[COPIED, REFERENCED])
+def stopped(make_module_cluster, request):
+    """The records of a stopped cluster in which n1 has missed the second half."""
+    cluster = make_module_cluster(3, flags=FLAGS)
+    records = fill(cluster, "orders", request.param)
+    cluster.nodes[0].stop()
+    missed = [marker(len(records) + number) + os.urandom(request.param) for number in range(len(records))]
+    produce(cluster, "orders", missed, {"batch.num.messages": 1})
+    for node in cluster.nodes[1:]:
+        node.kill()
+    for node in cluster.nodes:
+        run("cp", "-a", node.data, node.folder / "saved")
+    return cluster, records + missed
+
+
+@pytest.fixture
+def survivors(stopped):
+    cluster, _ = stopped
+    yield stopped
+    for node in cluster.running:
+        node.kill()
+    for node in cluster.nodes:
+        shutil.rmtree(node.data)
+        run("cp", "-a", node.folder / "saved", node.data)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("place", [0, 1], ids=["on-stale", "on-fresh"])
+@pytest.mark.parametrize("damage", ["own-flipped", "both-flipped", "own-deleted", "other-deleted"])
+def test_survivors_repair_each_other(survivors, place, damage):
+    cluster, records = survivors
+    own, other, third = cluster.nodes[place], cluster.nodes[1 - place], cluster.nodes[2]
+    words = ("--from", other.data, *ACCEPT)
+    if damage.endswith("deleted"):
+        min(find_paths((own if damage == "own-deleted" else other).data, "segments/*.log")).unlink()
+        # Only the damaged copies together have all records.
+        flip_record(third, marker(30))
+        words += ("--from", third.data)
+    else:
+        flip_record(own, marker(20))
+    if damage == "both-flipped":
+        flip_record(other, marker(30))
+    run(*command(own, *words))
+    own.start()
+    assert values(cluster, "orders") == records
+
+
+@pytest.mark.long
+def test_damage_on_all_survivors_costs_only_its_records(survivors):
+    cluster, records = survivors
+    own, other, _ = cluster.nodes
+    for node in (own, other):
+        flip_record(node, marker(20))
+    words = ("--from", other.data, *ACCEPT)
+    assert "copy is left of partition orders/0" in refusal(own, *words)
+    run(*command(own, *words, "--accept", "incomplete-groups"))
+    own.start()
+    wait_for_check(cluster, "integrity", "critical", "orders")
+    cluster.cli("topic", "accept-loss", "orders", "--partition", "0", "--offsets", "20-20")
+    assert values(cluster, "orders") == records[:20] + records[21:]
+
+
+@pytest.mark.long
+def test_a_failed_transfer_is_repeated(survivors):
+    cluster, records = survivors
+    own, other, _ = cluster.nodes
+    line = command(own, "--from", other.data, *ACCEPT)
+    done = run("env", "--ignore-signal=XFSZ", "prlimit", "--fsize=20000000", *line, check=False)
+    assert done.returncode == 1 and "cannot copy 1 of the partitions" in done.stderr, done.stderr
+    assert "is not finished" in run(*own.command, check=False).stderr
+    run(*line)
+    own.start()
+    assert values(cluster, "orders") == records
 
 
 class ServiceMachines(Machines):

@@ -7,15 +7,14 @@ internal import MartletResources
 internal import MartletSystemEnvironment
 
 extension LossPlan {
-    /// The names that one sentence lists; the report has all.
-    private static let namesMax = 10
-
     /// What a forced recovery gives up.
     init(_ recovery: ForcedRecovery, of survivors: SurvivorSet) throws(CLIError) {
         self.init("make \(survivors.own.survivor.name) the only member of a new cluster")
         guard survivors.own.directory.forcedStage != .finished else {
-            let recreated = Self.list(recovery.report.groups(.recreated).map(\.name))
-            if let recreated { effects = ["these start empty: \(recreated)"] }
+            let recreated = recovery.report.groups(.recreated).map(\.name)
+            if !recreated.isEmpty {
+                effects = ["these start empty: \(Self.excerpt(of: recreated))"]
+            }
             return
         }
         effects = [
@@ -31,7 +30,8 @@ extension LossPlan {
         _ survivors: SurvivorSet
     ) throws(CLIError) {
         let absent = recovery.report.removedMembers.filter { !survivors.otherNodes.contains($0) }
-        if let names = Self.list(absent.map(recovery.name)) {
+        if !absent.isEmpty {
+            let names = Self.excerpt(of: absent.map(recovery.name))
             add(
                 .unknown,
                 "missing-members",
@@ -40,9 +40,8 @@ extension LossPlan {
             )
         }
         let omitted = absent.filter(survivors.own.directory.mergedNodes.contains)
-        if survivors.own.directory.forcedStage == .merging,
-            let names = Self.list(omitted.map(recovery.name))
-        {
+        if survivors.own.directory.forcedStage == .merging, !omitted.isEmpty {
+            let names = Self.excerpt(of: omitted.map(recovery.name))
             add(
                 .loss,
                 "better-copies",
@@ -75,7 +74,8 @@ extension LossPlan {
 
     private mutating func addRisks(ofGroups report: RecoveryReport) {
         func names(where isListed: (RecoveryReport.Group) -> Bool) -> String? {
-            Self.list(report.groups.filter(isListed).map(\.name))
+            let names = report.groups.filter(isListed).map(\.name)
+            return names.isEmpty ? nil : Self.excerpt(of: names)
         }
         let more = "include every data directory that still exists with --from"
         if let names = names(where: { [.lost, .recreated, .discarded].contains($0.outcome) }) {
@@ -90,7 +90,7 @@ extension LossPlan {
             )
         }
         if let names = names(where: { !$0.passedOver.isEmpty }) {
-            let nodes = Set(report.groups.flatMap(\.passedOver)).sorted().joined(separator: ", ")
+            let nodes = Self.excerpt(of: report.groups.flatMap(\.passedOver))
             add(
                 .loss,
                 "better-copies",
@@ -106,11 +106,5 @@ extension LossPlan {
                 fix: "recover on a survivor in those regions"
             )
         }
-    }
-
-    private static func list(_ names: [String]) -> String? {
-        guard !names.isEmpty else { return nil }
-        let rest = names.count > namesMax ? " and \(names.count - namesMax) more" : ""
-        return names.prefix(namesMax).joined(separator: ", ") + rest
     }
 }

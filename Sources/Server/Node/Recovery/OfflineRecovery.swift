@@ -49,7 +49,7 @@ public struct OfflineRecovery {
             )
         }
         self.survivors = survivors
-        recovery = try survivors.plan(.cluster(recreatesLostPartitions: recreates))
+        recovery = try await survivors.verifiedPlan(.cluster(recreatesLostPartitions: recreates))
         guard !isRepeated || recovery.image.members.count == 1 else {
             throw CLIError(
                 failure: "cannot recover \(directory.path) again",

@@ -65,14 +65,16 @@ struct SurvivorDirectory: SurvivorStorage {
     /// The folder of the object store that a node has without `--object-store`.
     var objectsPath: String { "\(directory.path)/\(ObjectStoreSettings.embeddedFolder)" }
 
-    /// Whether that store has a file which the one of `other` lacks.
+    /// Whether that store has a file which the one of `other` lacks, or has only in part.
     func hasObjects(missingIn other: SurvivorDirectory) throws(FileError) -> Bool {
         var paths = [""]
         while let path = paths.popLast() {
             guard let status = try FileSystem.status(of: objectsPath + path) else { continue }
             if status.kind == .directory {
                 paths += try FileSystem.list(objectsPath + path).map { "\(path)/\($0)" }
-            } else if try FileSystem.status(of: other.objectsPath + path) == nil {
+            } else if try FileSystem.status(of: other.objectsPath + path)?.byteCount
+                != status.byteCount
+            {
                 return true
             }
         }

@@ -14,9 +14,27 @@ struct SurvivorSet {
 
     var otherNodes: [NodeID] { others.map(\.survivor.node).sorted() }
 
-    func plan(_ scope: ForcedRecovery.Scope) throws(CLIError) -> ForcedRecovery {
+    /// Like `plan`, after reading all records of the partitions that are taken over.
+    func verifiedPlan(_ scope: ForcedRecovery.Scope) async throws(CLIError) -> ForcedRecovery {
+        let draft = try plan(scope)
+        let storage = Dictionary(
+            uniqueKeysWithValues: ([own] + others).map { ($0.survivor.node, $0) }
+        )
+        let survey = await SurvivorRepair(storage).survey(draft)
+        return survey.isEmpty ? draft : try plan(scope, survey: survey)
+    }
+
+    func plan(
+        _ scope: ForcedRecovery.Scope,
+        survey: RecordSurvey = RecordSurvey()
+    ) throws(CLIError) -> ForcedRecovery {
         do throws(ForcedRecoveryError) {
-            return try ForcedRecovery(scope, on: own.survivor, from: others.map(\.survivor))
+            return try ForcedRecovery(
+                scope,
+                on: own.survivor,
+                from: others.map(\.survivor),
+                survey: survey
+            )
         } catch {
             throw CLIError(
                 failure: "cannot recover a cluster from \(own.directory.path)",
@@ -52,7 +70,7 @@ struct SurvivorSet {
             var fix = "check the disk and its free space, then repeat the command to continue"
             if case .notCopied = error {
                 fix +=
-                    "; if a source is corrupt, leave out its --from, which gives up only these copies"
+                    "; if a source is unreadable, leave out its --from, which gives up only these copies"
             }
             throw CLIError(
                 failure: "cannot write the recovered cluster to \(own.directory.path)",

@@ -7,6 +7,13 @@ struct GroupCopy: Sendable {
     let name: String
     let shard: ShardID
     let replica: RecoveredReplica
+
+    /// Nil if its segments are intact, or were not read.
+    var finding: RecordSurvey.Finding?
+
+    /// Whether some of its records are unreadable, and cannot be repaired.
+    var lacksRecords: Bool { finding.map { !$0.isRepairable } ?? replica.hasDamagedRecords }
+    var isIntact: Bool { finding == nil && !replica.hasDamagedRecords }
 }
 
 /// The survivors' copies of one group, and the one that a forced recovery keeps.
@@ -23,30 +30,36 @@ struct CopyChoice: Sendable {
     init(_ copies: [GroupCopy]) {
         self.copies = copies
         let own = copies[0]
-        // A segment file that is known to be broken cannot be transferred.
-        let usable = copies.filter { $0.node == own.node || !$0.replica.hasBrokenFiles }
         // A snapshot is committed, although its term may be below that of an abandoned entry elsewhere.
-        let complete = usable.filter { copy in
-            usable.allSatisfy { copy.replica.contains($0.replica.restored.snapshot) }
+        let complete = copies.filter { copy in
+            copies.allSatisfy { copy.replica.contains($0.replica.restored.snapshot) }
         }
         func rank(_ copy: GroupCopy) -> (Term, LogIndex, Int, Int, Int) {
             let replica = copy.replica
             return (
-                replica.lastTerm, replica.lastIndex, replica.hasDamagedRecords ? 0 : 1,
+                replica.lastTerm, replica.lastIndex, copy.lacksRecords ? 0 : 1,
                 replica.isDamaged ? 0 : 1, copy.node == own.node ? 1 : 0
             )
         }
         best = complete.max { rank($0) < rank($1) } ?? own
     }
 
-    /// The copies that may have records which the best one lacks, because one of the two is damaged.
+    /// Whether the node's own segments stay, instead of the best copy's being transferred.
+    var keepsOwnSegments: Bool {
+        !discardsOwn && own.replica.restored.snapshot.index >= best.replica.restored.snapshot.index
+    }
+
+    /// Whether the node's own copy of a partition is of no use.
+    ///
+    /// It is of use as long as the best copy needs a repair.
+    var discardsOwn: Bool { own.replica.lastIndex == .zero || own.lacksRecords && best.isIntact }
+
+    /// Whether the recovered partition lacks records because of damaged segments.
+    var lacksRecords: Bool { (keepsOwnSegments ? own : best).lacksRecords }
+
+    /// The copies that may have records which the recovered one lacks, and cannot be repaired with.
     var passedOver: [GroupCopy] {
-        let end = (best.replica.lastTerm, best.replica.lastIndex)
-        return copies.filter {
-            let isAhead = ($0.replica.lastTerm, $0.replica.lastIndex) > end
-            return $0.node != best.node && $0.replica.lastIndex > .zero
-                && (best.replica.hasDamagedRecords || isAhead && $0.replica.hasBrokenFiles)
-        }
+        copies.filter { lacksRecords && !$0.lacksRecords && $0.replica.lastIndex > .zero }
     }
 
     /// The highest term that any survivor has seen.

@@ -62,6 +62,7 @@ public struct ForcedRecovery: Sendable {
     private(set) var control: Takeover?
 
     private let scope: Scope
+    private let survey: RecordSurvey
 
     /// The recovering node comes first.
     private let survivors: [Survivor]
@@ -77,9 +78,10 @@ public struct ForcedRecovery: Sendable {
     public init(
         _ scope: Scope,
         on own: Survivor,
-        from others: [Survivor] = []
+        from others: [Survivor] = [],
+        survey: RecordSurvey = RecordSurvey()
     ) throws(ForcedRecoveryError) {
-        (self.scope, survivors) = (scope, [own] + others)
+        (self.scope, survivors, self.survey) = (scope, [own] + others, survey)
         let metadata = try Self.choose(seeded: .control, among: survivors)
         image = try metadata.best.replica.replayedMetadata()
         guard image.isFounded else { throw .noMetadata }
@@ -170,12 +172,12 @@ public struct ForcedRecovery: Sendable {
         _ metadata: CopyChoice,
         as recovered: MetadataImage
     ) throws(ForcedRecoveryError) {
-        note("cluster metadata", outcome(of: metadata.best), metadata)
+        note("cluster metadata", outcome(of: metadata), metadata)
         if recovered != image || !metadata.own.replica.storesConfiguration {
             control = Takeover(metadata, with: .control(recovered), in: nextTerm(of: metadata))
         }
         let keys = try Self.choose(seeded: .defaultKeyspace, among: survivors)
-        note("keyspace \(KeyspaceName.ofDefault)", outcome(of: keys.best), keys)
+        note("keyspace \(KeyspaceName.ofDefault)", outcome(of: keys), keys)
         if !keys.isSettled || !keys.own.replica.storesConfiguration { takeOver(keys) }
         let founded = WantedGroup.all(recovered).filter { $0.id > image.lastGroup }
         for wanted in founded { takeOver(CopyChoice([try survivors[0].copy(of: wanted)])) }
@@ -195,7 +197,11 @@ public struct ForcedRecovery: Sendable {
 
     private mutating func recover(_ wanted: WantedGroup) throws(ForcedRecoveryError) {
         let choice = CopyChoice(
-            try survivors.map { (each) throws(ForcedRecoveryError) in try each.copy(of: wanted) }
+            try survivors.map { (each) throws(ForcedRecoveryError) in
+                var copy = try each.copy(of: wanted)
+                copy.finding = survey.findings[wanted.id]?[each.node]
+                return copy
+            }
         )
         let best = choice.best
         // An intact founder's empty log is a prefix like any other: the group is new.
@@ -211,13 +217,14 @@ public struct ForcedRecovery: Sendable {
             note(wanted.name, .recreated, choice)
         } else {
             let isCurrent = wanted.isHeld(by: best.node) && !wanted.isArriving(at: best.node)
-            note(wanted.name, isCurrent ? outcome(of: best) : .incomplete, choice)
+            note(wanted.name, isCurrent ? outcome(of: choice) : .incomplete, choice)
         }
         takeOver(choice)
     }
 
-    private func outcome(of copy: GroupCopy) -> RecoveryReport.Outcome {
-        copy.replica.isDamaged || copy.replica.hasDamagedRecords || copy.replica.lastIndex == .zero
+    private func outcome(of choice: CopyChoice) -> RecoveryReport.Outcome {
+        choice.best.replica.isDamaged || choice.lacksRecords
+            || choice.best.replica.lastIndex == .zero
             ? .incomplete : .recovered
     }
 

@@ -41,15 +41,23 @@ extension RecoveredReplica {
             && restored.entries[mark.index - restored.snapshot.index.next].term == mark.term
     }
 
-    /// Whether a segment's file is absent, or has a wrong header or length.
-    var hasBrokenFiles: Bool {
-        if case .partition(let replica) = source { !replica.flawed.isEmpty } else { false }
+    /// A partition with the entries up to another replica's snapshot that are known to be committed.
+    func committedPartition(upTo mark: SnapshotMark) -> PartitionReplica? {
+        guard case .partition(var replica) = source else { return nil }
+        // An entry of the snapshot's term is from the same leader, and so is in the snapshot's log.
+        let shared = restored.entries.last { $0.term == mark.term }?.index ?? .zero
+        let end = min(mark.index, max(shared, restored.hardState.commitIndex))
+        for entry in restored.entries where entry.index <= end && entry.kind == .command {
+            guard let header = try? CommandHeader(decoding: entry.payload) else { break }
+            replica.replay(header, CommandHeader.body(of: entry.payload), in: entry.term)
+        }
+        return replica
     }
 
     /// Whether records before the end of the log are known to be unreadable.
     var hasDamagedRecords: Bool {
         guard case .partition(let replica) = source else { return false }
-        return hasBrokenFiles || replica.segments.segments.contains(where: \.isMissing)
+        return !replica.flawed.isEmpty || replica.segments.segments.contains(where: \.isMissing)
     }
 }
 

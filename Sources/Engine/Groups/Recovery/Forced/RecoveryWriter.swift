@@ -11,7 +11,7 @@ public protocol SurvivorStorage {
 
 /// Carries out a forced recovery.
 ///
-/// It only reads the other survivors' storage.
+/// In the other survivors' storage, it only repairs the damaged segments that it transfers.
 public struct RecoveryWriter {
     /// The payload bytes after which the next group begins another journal batch.
     private static let batchBytes = 16 << 20
@@ -49,6 +49,12 @@ public struct RecoveryWriter {
     ) async throws(ForcedRecoveryError) -> [String] {
         var (batch, byteCount, failures) = (JournalBatch(), 0, [String]())
         for takeover in takeovers {
+            if let name = await repair(takeover) {
+                failures.append(
+                    "group \(takeover.group) of \(name): cannot rewrite a damaged segment"
+                )
+                continue
+            }
             switch takeover.snapshot {
             case .kept: break
             case .saved(let state):
@@ -67,6 +73,15 @@ public struct RecoveryWriter {
         }
         if !batch.isEmpty { try check(await own.run(.append(batch), on: shard)) }
         return failures
+    }
+
+    /// Returns the name of the survivor on which it failed.
+    private func repair(_ takeover: Takeover) async -> String? {
+        let repair = SurvivorRepair(others.merging([takeover.choice.own.node: own]) { $1 })
+        for copy in takeover.usedCopies {
+            guard await repair.repair(copy, in: takeover.choice) else { return copy.name }
+        }
+        return nil
     }
 
     /// Returns why it failed.

@@ -17,8 +17,7 @@ struct Takeover: Sendable {
         case saved(SnapshotSource)
     }
 
-    let group: GroupID
-    let shard: ShardID
+    let choice: CopyChoice
     let snapshot: Snapshot
     let mark: SnapshotMark
 
@@ -35,9 +34,9 @@ struct Takeover: Sendable {
     init(partition choice: CopyChoice, in term: Term) {
         let (own, best) = (choice.own.replica, choice.best.replica)
         let isOwn = choice.best.node == choice.own.node
-        (group, shard, self.term) = (own.id, choice.own.shard, term)
-        erases = own.lastIndex == .zero || !isOwn && own.hasDamagedRecords
-        let isBehind = erases || own.restored.snapshot.index < best.restored.snapshot.index
+        (self.choice, self.term) = (choice, term)
+        erases = choice.discardsOwn
+        let isBehind = !choice.keepsOwnSegments
         let mark = (isBehind ? best : own).restored.snapshot
         self.mark = mark
         snapshot = isBehind && mark.index > .zero ? .transferred(from: choice.best) : .kept
@@ -55,7 +54,7 @@ struct Takeover: Sendable {
     /// Replaces a group's log by a snapshot of `state` in `term`.
     init(_ choice: CopyChoice, with state: SnapshotSource, in term: Term) {
         let own = choice.own.replica
-        (group, shard, self.term) = (own.id, choice.own.shard, term)
+        (self.choice, self.term) = (choice, term)
         erases = own.lastIndex == .zero && own.id > .lastReserved
         mark = SnapshotMark(
             index: max(own.lastIndex, choice.best.replica.lastIndex).next,
@@ -63,6 +62,16 @@ struct Takeover: Sendable {
             configuration: GroupConfiguration(alone: choice.own.node)
         )
         (snapshot, entries, cuts, replacesLog) = (.saved(state), [], own.isDamaged, true)
+    }
+
+    var group: GroupID { choice.own.replica.id }
+    var shard: ShardID { choice.own.shard }
+
+    /// The copies whose segments end up on the node; a transfer skips those that the node has.
+    var usedCopies: [GroupCopy] {
+        let own = erases ? [] : [choice.own]
+        guard case .transferred(let source) = snapshot else { return own }
+        return own + [source]
     }
 
     var journalBytes: Int { entries.reduce(0) { $0 + $1.payload.count } }
