@@ -169,6 +169,7 @@ struct ReportInputs: Sendable {
             report.leader = status.leader.map { names[$0] }
             report.term = status.term.number
             report.lastIndex = status.lastIndex.number
+            report.lastTerm = status.lastTerm.number
             report.durableIndex = status.durableIndex.number
             report.commitIndex = status.commitIndex.number
             report.appliedIndex = status.appliedIndex.number
