@@ -133,8 +133,8 @@ let table = """
                         JWTKit NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
                         UserInput NIOHTTP1 NIOSSL |
-    Resources           Bytes ClientCore Controller EtcdWire KafkaWire KeyspaceModel UserInput |
-                        Checkers Keyspace
+    Resources           Bytes ClientCore Controller DiagnosticReports EtcdWire KafkaWire
+                        KeyspaceModel UserInput | Checkers Keyspace
     SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
                         Model NodeClient Sessions
 
