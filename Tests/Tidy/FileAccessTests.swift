@@ -96,6 +96,7 @@ struct FileAccessTests {
             "RecordWorkers.swift": "nil means unknown",
             "SessionHandler.swift": "only keeps NIO from closing a shared descriptor",
             "SystemDisk.swift": "falls back to reading the bytes, and to freeing blocks at once",
+            "Terminal.swift": "asks on standard error instead",
             "VaultTokenRenewal.swift": "reading the token reports the error",
         ],
     ]

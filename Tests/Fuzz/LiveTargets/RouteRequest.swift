@@ -12,7 +12,7 @@ struct RouteRequest {
         acls apply audit backup cache cluster connections debug-bundle diagnostics events export
         flag-sets groups health keyspaces mirrors moves nodes openapi prometheus query queues
         restores revocations services session slow-requests subjects tenants topics traffic upgrade
-        user-groups users
+        trash user-groups users
         """,
         "/v3/": """
         auth cluster/member/list cluster/member/promote cluster/member/remove election kv lease

@@ -53,7 +53,7 @@ struct CommandProposer {
             message.count <= limit
                 || (kind == .txn || kind == .mirrorTxn)
                     && calls.machine(call)?.keyspace.isMirror == true
-                || kind == .txn && Self.isGuardedPut(message, within: limit)
+                || kind == .txn && Self.isGuardedPut(ByteSlice(copying: message), within: limit)
         else {
             calls.fail(call, KeyspaceError.requestTooLarge)
             return nil
@@ -67,8 +67,8 @@ struct CommandProposer {
     /// Whether a transaction is one admissible put, conditional only on its key's mod revision.
     ///
     /// The condition does not count towards the limit, so that any stored value can be reverted safely.
-    private static func isGuardedPut(_ message: UnsafeRawBufferPointer, within limit: Int) -> Bool {
-        guard let request = try? TxnRequest(decoding: ByteSlice(copying: message)),
+    private static func isGuardedPut(_ message: ByteSlice, within limit: Int) -> Bool {
+        guard let request = try? TxnRequest(decoding: message),
             request.compare.count == 1, request.success.count == 1, request.failure.isEmpty,
             case .requestPut(let put) = request.success[0].request,
             case .modRevision = request.compare[0].targetUnion

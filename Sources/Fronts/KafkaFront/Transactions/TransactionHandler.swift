@@ -224,9 +224,9 @@ struct TransactionHandler: RequestHandler {
         _ call: Call
     ) -> CoordinatorError? {
         let scope = call.scope
-        var topics: [ByteSlice: TopicIndex.Entry] = [:]
+        var entriesByName: [ByteSlice: TopicIndex.Entry] = [:]
         for topic in request.topics where !denied.contains(topic.name) {
-            topics[topic.name] = authorizer(call).topic(named: topic.name)
+            entriesByName[topic.name] = authorizer(call).topic(named: topic.name)
         }
         let group = scope.storedID(request.groupID)
         let commit = TransactionalCommitRequest(
@@ -239,7 +239,7 @@ struct TransactionHandler: RequestHandler {
             offsets: OffsetsInTransaction(
                 producer: ProducerID(request.producerID),
                 epoch: ProducerEpoch(request.producerEpoch),
-                commits: request.commits(to: topics),
+                commits: request.commits(to: entriesByName),
                 stamp: stamp
             )
         )
@@ -250,7 +250,7 @@ struct TransactionHandler: RequestHandler {
             let response = request.response {
                 guard !denied.contains($0.topic) else { return .topicAuthorizationFailed }
                 let place = TopicPartition(
-                    topic: topics[$0.topic]?.coordinatorKey ?? .empty,
+                    topic: entriesByName[$0.topic]?.coordinatorKey ?? .empty,
                     partition: $0.partition
                 )
                 return codes[place] ?? .unknownTopicOrPartition

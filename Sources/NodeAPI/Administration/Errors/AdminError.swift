@@ -90,12 +90,7 @@ public struct AdminError: Error {
                 "invalid replica assignment: replicas must be distinct voting members, and every new "
                     + "partition must be assigned with the topic's replication factor"
             )
-        case .placement(let problem):
-            switch problem {
-            case .tooFewNodes: self.init(.invalidReplicationFactor, "\(problem)")
-            case .outsideRegions: self.init(.invalidReplicaAssignment, "\(problem)")
-            default: self.init(.invalidConfig, "\(problem)")
-            }
+        case .placement(let problem): self.init(placement: problem)
         case .tenancy(let error): self.init(tenancy: error)
         case .trashFull(let limit):
             self.init(
@@ -105,9 +100,16 @@ public struct AdminError: Error {
             )
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
-        case .notFounded:
-            self.init(.notController, "the cluster is still starting: retry")
+        case .notFounded: self.init(.notController, "the cluster is still starting: retry")
         default: self.init(userChange: refusal)
+        }
+    }
+
+    private init(placement problem: PlacementProblem) {
+        switch problem {
+        case .tooFewNodes: self.init(.invalidReplicationFactor, "\(problem)")
+        case .outsideRegions: self.init(.invalidReplicaAssignment, "\(problem)")
+        default: self.init(.invalidConfig, "\(problem)")
         }
     }
 
