@@ -69,14 +69,7 @@ extension FuzzTarget {
     )
 
     /// The commands of the control group; then its image, a group's configuration and two peer notes.
-    private static let controlKinds: [CommandKind] = [
-        .registerNode, .createKeyspace, .foundMembers, .addMember, .promoteMember, .removeMember,
-        .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
-        .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
-        .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup, .advanceRemoval,
-        .withLiveness, .withCapacities, .configureCluster, .locateNode, .drainMember,
-        .createPlacedKeyspace, .setKeyspacePolicy, .startMoves, .chooseControlVoters,
-    ]
+    private static let controlKinds = controlCommands.map { ControlRecordCodec.kind(of: $0) }
 
     private static let topic = TopicCreation(
         name: "orders",
@@ -136,14 +129,19 @@ extension FuzzTarget {
         ),
     ].map { .tenancyChanged($0) }
 
+    private static let controlCommands: [ClusterRecord] = {
+        let membership: [ClusterRecord] = [
+            .nodeRegistered(node), .keyspaceCreated("orders"), .membersFounded([member]),
+            .memberAdded(member), .memberPromoted(NodeID(1)), .memberRemoved(NodeID(1)),
+            .memberUpdated(NodeID(1), peerURLs: ["http://127.0.0.1:2380"]),
+            .keyspaceDropped("orders"),
+        ]
+        let trash = TrashChange.replaced(.init(.keyspace, "a", at: 1, until: 2), copy: "b")
+        return membership + topicRecords + tenancyRecords + [.trashChanged(trash)]
+    }()
+
     private static func controlSamples() -> [ByteSlice] {
-        let records: [ClusterRecord] =
-            [
-                .nodeRegistered(node), .keyspaceCreated("orders"), .membersFounded([member]),
-                .memberAdded(member), .memberPromoted(NodeID(1)), .memberRemoved(NodeID(1)),
-                .memberUpdated(NodeID(1), peerURLs: ["http://127.0.0.1:2380"]),
-                .keyspaceDropped("orders"),
-            ] + topicRecords + tenancyRecords
+        let records = controlCommands
         var controller = Controller()
         for record in [
             .membersFounded([MemberRecord(id: node.id, peerURLs: [])]), .nodeRegistered(node),

@@ -41,6 +41,17 @@ struct CommandTests {
         #expect(throws: DecodeError.self) { try PartitionCommand(decoding: ByteSlice(longer)) }
     }
 
+    @Test func aRenameCountKeepsItsBytes() {
+        var renamed = PartitionConfiguration(producerExpirationMilliseconds: 9)
+        renamed.renameCount = 2
+        let stored: [UInt8] = [
+            0xf2, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+            2, 0, 0, 0, 0, 0, 0, 0,
+            9, 0, 0, 0, 0, 0, 0, 0,
+        ]
+        #expect(Array(PartitionCommand.configure(renamed).encoded.array.suffix(24)) == stored)
+    }
+
     @Test func aRenameForgetsSequencesOnce() throws {
         var (partition, renamed) = (Partition(), PartitionConfiguration())
         renamed.renameCount = 2
