@@ -1,5 +1,7 @@
 internal import MartletAccess
 public import MartletBytes
+internal import MartletControlPlane
+internal import MartletController
 internal import MartletEtcdWire
 public import MartletKeyspace
 internal import MartletKeyspaceModel
@@ -210,6 +212,10 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     /// Every replica records the age of revisions, so that a new leader continues where the last one was.
     func expireHistory(_ policy: HistoryPolicy, in replica: Replica) {
+        // In the trash, only the history still has the keys whose leases have expired there.
+        guard service.plane.cluster.image.keyspace(of: replica.id)?.isDeleted != true else {
+            return
+        }
         let tick = service.engine.context.tick
         guard let revision = policy.expiredRevision(of: keyspace, &history, at: tick),
             revision > max(keyspace.compactRevision, .initial), replica.isLeader,

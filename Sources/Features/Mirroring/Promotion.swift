@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletResources
 
 /// Makes copies writable and fences their mirror.
 ///

@@ -146,6 +146,9 @@ static const unsigned char pages_keys_keyspaces_js[] = {
 static const unsigned char pages_keys_links_js[] = {
 #embed "console/pages/keys/links.js"
 };
+static const unsigned char pages_keys_revert_js[] = {
+#embed "console/pages/keys/revert.js"
+};
 static const unsigned char pages_keys_watch_js[] = {
 #embed "console/pages/keys/watch.js"
 };
@@ -169,6 +172,9 @@ static const unsigned char pages_recovery_jobs_js[] = {
 };
 static const unsigned char pages_recovery_mirrors_js[] = {
 #embed "console/pages/recovery/mirrors.js"
+};
+static const unsigned char pages_recovery_trash_js[] = {
+#embed "console/pages/recovery/trash.js"
 };
 static const unsigned char pages_schemas_register_js[] = {
 #embed "console/pages/schemas/register.js"
@@ -330,6 +336,7 @@ static const martlet_asset assets[] = {
     ASSET(pages_keys_keyspace_js, "console/pages/keys/keyspace.js"),
     ASSET(pages_keys_keyspaces_js, "console/pages/keys/keyspaces.js"),
     ASSET(pages_keys_links_js, "console/pages/keys/links.js"),
+    ASSET(pages_keys_revert_js, "console/pages/keys/revert.js"),
     ASSET(pages_keys_watch_js, "console/pages/keys/watch.js"),
     ASSET(pages_query_query_js, "console/pages/query/query.js"),
     ASSET(pages_queues_queue_js, "console/pages/queues/queue.js"),
@@ -338,6 +345,7 @@ static const martlet_asset assets[] = {
     ASSET(pages_recovery_backups_js, "console/pages/recovery/backups.js"),
     ASSET(pages_recovery_jobs_js, "console/pages/recovery/jobs.js"),
     ASSET(pages_recovery_mirrors_js, "console/pages/recovery/mirrors.js"),
+    ASSET(pages_recovery_trash_js, "console/pages/recovery/trash.js"),
     ASSET(pages_schemas_register_js, "console/pages/schemas/register.js"),
     ASSET(pages_schemas_subject_js, "console/pages/schemas/subject.js"),
     ASSET(pages_schemas_subjects_js, "console/pages/schemas/subjects.js"),

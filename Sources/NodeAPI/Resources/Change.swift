@@ -34,7 +34,18 @@ public struct Change: Codable, Sendable, Equatable {
         return losses ?? DataLoss.possible(changing: fields.map(\.name))
     }
 
-    public var isDestructive: Bool { action == .delete || !expectedLosses.isEmpty }
+    public var isDestructive: Bool { action == .delete || !(expectedLosses + accessLosses).isEmpty }
+
+    /// What a tenant's update takes from its admins.
+    fileprivate var accessLosses: [String] {
+        guard kind == .tenant, let admins = fields.first(where: { $0.name == "admins" }) else {
+            return []
+        }
+        let lists = [admins.from, admins.to].map {
+            ($0 ?? "").split(separator: ", ").map(String.init)
+        }
+        return LossPlan.losses(ofAdmins: lists[0], becoming: lists[1])
+    }
 }
 
 extension LossPlan {
@@ -48,6 +59,7 @@ extension LossPlan {
                 effects.append("\(subject) is deleted" + (hasData ? "; \(recovery.sentence)" : ""))
             }
             effects += change.expectedLosses.map { "\(subject): \($0)" }
+            effects += change.accessLosses.map { "tenant \(change.tenant): \($0)" }
         }
     }
 }

@@ -18,9 +18,7 @@ extension LossPlan {
     /// Nil `admins` keeps the current ones.
     public init(updating tenant: TenantSummary, admins: [String]? = nil, suspends: Bool = false) {
         self.init("\(suspends ? "suspend" : "update") tenant \(tenant.name)")
-        if let admins, let dropped = Self.users(tenant.admins, missingFrom: admins) {
-            effects.append("these users stop being admins: \(dropped)")
-        }
+        if let admins { effects = Self.losses(ofAdmins: tenant.admins, becoming: admins) }
         if suspends {
             effects.append(
                 "all its clients are rejected until it is resumed; "
@@ -29,7 +27,8 @@ extension LossPlan {
         }
     }
 
-    public init(deletingUser name: String) {
+    /// `tenant` is nil if the plan is not shown before the deletion.
+    public init(deletingUser name: String, callerTenant tenant: TenantSummary?) {
         self.init(
             "delete user \(name)",
             effects: [
@@ -37,6 +36,9 @@ extension LossPlan {
                 "its ACLs stay, and apply to any new user of this name",
             ]
         )
+        guard let tenant, tenant.admins.contains(tenant.localName(of: name)) else { return }
+        let others = Self.users(tenant.admins, missingFrom: [name]) ?? "none"
+        effects.append("it is an admin of tenant \(tenant.name); the other admins are: \(others)")
     }
 
     public init(settingGroup name: String, from old: [String], to new: [String]) {
@@ -54,6 +56,10 @@ extension LossPlan {
         )
     }
 
+    static func losses(ofAdmins old: [String], becoming new: [String]) -> [String] {
+        users(old, missingFrom: new).map { ["these users stop being admins: \($0)"] } ?? []
+    }
+
     /// Users may be given with their tenant's prefix.
     private static func users(_ old: [String], missingFrom new: [String]) -> String? {
         let kept = Set(new + new.map { TenantName.localName(of: $0) })
@@ -63,6 +69,11 @@ extension LossPlan {
 }
 
 extension TenantSummary {
+    /// A user's name without this tenant's prefix.
+    public func localName(of user: String) -> String {
+        user.hasPrefix(name + "/") ? TenantName.localName(of: user) : user
+    }
+
     /// Such as "1 keyspace, 2 topics and 3 users".
     public var contents: String {
         "\(Count.of(Int(keyspaceCount), "keyspace")), \(Count.of(Int(topicCount), "topic")) and "

@@ -8,7 +8,8 @@ extension LossPlan {
         self.init(
             "delete group \(name)",
             effects: [
-                "the group loses its offsets in \(Self.partitions(of: offsets.map(\.topic)))",
+                "the group loses its offsets in \(Self.partitions(of: offsets.map(\.topic))), "
+                    + "and any in topics that are in the trash",
                 "a consumer that joins it later starts where its auto.offset.reset says",
             ]
         )
@@ -25,8 +26,15 @@ extension LossPlan {
         )
     }
 
-    /// Ends one topic's pause, or all pauses.
-    public init(resumingDeletion status: DescribeDeletionResponse, topic: String?) {
+    /// Ends one topic's pause, or all pauses; throws if the cluster's pause would still cover the topic.
+    public init(resumingDeletion status: DescribeDeletionResponse, topic: String?) throws {
+        guard topic == nil || status.reason.isEmpty else {
+            let failedPrecondition = 9
+            throw ClientError.refused(
+                code: failedPrecondition,
+                "martlet: deletion is paused in the whole cluster; resume it without naming a topic"
+            )
+        }
         let paused = status.topics.map(\.name).filter { topic == nil || $0 == topic }
         self.init(
             "resume automatic deletion in " + (topic.map { "topic \($0)" } ?? "the whole cluster")

@@ -236,7 +236,7 @@ def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     wait_until(lambda: retention() == "7200000", "the setting", ignore=KafkaException)
     console.click("Edit retention.ms")
     console.submit({"retention.ms": "60000"})
-    expect(console.dialog).to_contain_text("lowering retention.ms from 7200000 to 60000")
+    expect(console.dialog).to_contain_text("Lowering retention.ms from 7200000 to 60000")
     assert retention() == "7200000"
     console.dialog.get_by_label("Delete these records").check()
     console.confirm()

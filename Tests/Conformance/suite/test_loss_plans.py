@@ -9,10 +9,12 @@ import time
 from functools import partial
 
 import pytest
+from playwright.sync_api import expect
 
 from access.inventory import admin_routes
-from harness import ROOT
-from harness.admin import AdminAPI, APIError, with_admin_api
+from harness import ROOT, USER
+from harness.admin import AdminAPI, APIError, console_url, with_admin_api
+from harness.console import Console, chromium
 from harness.mistakes import Shell
 from harness.system import environment, wait_until
 from ports import free_port
@@ -37,6 +39,7 @@ DESTRUCTIVE = {
     "DELETE keyspaces/{name}": (None, {}),
     "DELETE keyspaces/{name}/key": (None, {"key": "k"}),
     "POST keyspaces/{name}/revert": ({"prefix": {"data": ""}, "to_revision": 1}, {}),
+    "POST trash/{id}/restore": ({}, {}),
     "DELETE trash/{id}": (None, {}),
     "DELETE cache/keys": (None, {}),
     "PUT cache/prefix": (RULE | {"compact": True}, {"prefix": "k"}),
@@ -56,7 +59,7 @@ WITHOUT_PLAN = {
     "only reads": "POST query, POST flag-sets/{name}/evaluate, POST backups/{name}/verify",
     "continues the plan of a restore": "POST backup-jobs/{name}/resume",
     "only adds": """POST session, POST nodes, POST topics, POST topics/{name}/messages, POST keyspaces,
-        POST subjects/{name}/versions, POST tenants, POST users, POST backups, POST trash/{id}/restore,
+        POST subjects/{name}/versions, POST tenants, POST users, POST backups,
         POST services/{name}/certificate, POST services/{name}/instances/{id}/heartbeat""",
     "can be undone or repeated": """DELETE session, PATCH nodes/{id}, POST cluster/deletion/pause,
         PATCH moves, PUT flag-sets/{name}, PATCH flag-sets/{name}/flags/{key},
@@ -69,6 +72,8 @@ WITHOUT_PLAN = {
 }
 COMMANDS = [
     "apply --prune -f <(echo 'topics: []')",
+    "apply -f <(echo 'tenants: [{name: x, admins: []}]')",
+    "trash restore deleted",
     "group delete x",
     "queue delete q",
     "topic trim x --before end",
@@ -213,20 +218,95 @@ def test_a_reset_past_the_end_needs_consent(api, shell, name, kind, field):
     assert not reset({"topic": "x", "to": "offset", "value": now})["plan"]["risks"]
 
 
-def test_a_tenant_that_is_replaced_during_the_prompt_stays(api, shell):
-    api.post("tenants", {"name": "twice"})
+@pytest.mark.long
+def test_a_dry_run_fails_as_its_action_does(tenants, api):
+    viewer, owner = tenants.create_user("viewer"), tenants.create_tenant("owned")
+    for kind, operation in (("topic", "describe"), ("group", "describe"), ("keyspace", "read")):
+        tenants.allow("viewer", f"--{kind}", "*", "--operation", operation)
+    reader = tenants.create_user("reader")
+    tenants.allow("reader", "--topic", "x", "--operation", "read")
+    tenants.allow("reader", "--group", "*", "--operation", "describe")
+    reset, body = "--topic x --to end", {"topic": "x", "to": "end"}
+    api.post("cluster/deletion/pause", {})
+    for account, lines in [
+        (viewer, "topic delete x; topic trim x --before end; group delete x; queue delete q"),
+        (viewer, "kv del k --keyspace x; user delete x"),
+        (reader, f"group reset x {reset}; group reset new {reset}; queue reset q {reset}"),
+        (owner, "tenant delete owned; tenant suspend owned; tenant update owned --no-admins"),
+        (tenants.admin, f"user delete {USER}; cluster deletion resume --topic x"),
+    ]:
+        for line in lines.split(";"):
+            dry, real = (account.cli(*line.split(), flag, check=False) for flag in ("--dry-run", "--yes"))
+            assert dry.returncode == real.returncode != 0, line
+    for path in ("groups/x/offsets", "queues/q/offsets"):
+        assert AdminAPI.of(reader).status("POST", path, body | {"dry_run": True}) == 403
+    for request in [
+        ("DELETE", f"users/{USER}"),
+        ("DELETE", "users/missing"),
+        ("DELETE", "tenants/default"),
+        ("PATCH", "tenants/default", {"suspended": True}),
+        ("PATCH", "tenants/x", {"regions": ["nowhere"]}),
+        ("POST", "cluster/deletion/resume", {"topic": "x"}),
+        ("POST", "cluster/deletion/resume", {"topic": "missing"}),
+    ]:
+        assert api.status(*request, dry_run="true") == api.status(*request) >= 400, request
+    api.post("cluster/deletion/resume", {})
+    api.post("cluster/deletion/pause", {"topic": "x"})
+
+
+@pytest.mark.long
+def test_the_consoles_forms_need_consent(tenants, api):
+    api.post("tenants", {"name": "edited", "admins": ["al"]})
+    api.post("groups/late/offsets", {"topic": "x", "to": "start"})
+    reset, rule = {"Reset to": "An offset", "Offset": "99"}, {"Prefix": "c", "History": "compact"}
+    with chromium() as browser, Console(browser, console_url(tenants.cluster.nodes[0])) as console:
+        console.open("/")
+        console.log_in(tenants.root)
+        for page, path, button, fields, consent in [
+            ("/groups/late", "groups/late", "Reset offsets", reset, "Accept this risk (past-end)"),
+            ("/tenants/edited", "tenants/edited", "Edit tenant", {"Admins": "bo"}, "Remove these admins"),
+            ("/cache", "cache/prefixes", "Back a prefix", rule, "Accept these effects"),
+        ]:
+            before = api.get(path)
+            console.open(page)
+            console.click(button)
+            console.submit(fields)
+            expect(console.dialog.get_by_label(consent)).not_to_be_checked()
+            assert api.get(path) == before
+            console.confirm({consent: True})
+            assert api.get(path) != before
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["tenant delete NAME"]
+    + [
+        pytest.param(each, marks=pytest.mark.long)
+        for each in (
+            "tenant suspend NAME",
+            "topic delete NAME",
+            "topic set NAME retention.ms=1",
+            "keyspace drop NAME",
+        )
+    ],
+)
+def test_what_is_replaced_during_the_prompt_stays(api, shell, line):
+    kind, verb = line.split()[:2]
+    path, name = f"{kind}s", f"twice-{verb}"
+    api.post(path, {"name": name})
     controller, terminal = pty.openpty()
-    command = ["timeout", "60", "martlet", "tenant", "delete", "twice"]
+    command = ["timeout", "60", "martlet", *line.replace("NAME", name).split()]
     with subprocess.Popen(command, stdin=terminal, env=environment(shell.env)) as process, open(controller):
         os.close(terminal)
         screen = b""
-        while b"to confirm" not in screen:
+        while not re.search(b"to confirm|y/N", screen):
             screen += os.read(controller, 4096)
-        api.delete("tenants/twice")
-        api.post("tenants", {"name": "twice"})
-        os.write(controller, b"twice\n")
+        api.delete(f"{path}/{name}")
+        api.post(path, {"name": name})
+        before = api.get("export")
+        os.write(controller, b"y\n" if b"y/N" in screen else f"{name}\n".encode())
         assert process.wait() == 1
-    assert api.get("tenants/twice")
+    assert api.get("export") == before
 
 
 def test_renewing_a_certificate_has_a_dry_run(shell):

@@ -3,12 +3,13 @@
 import itertools
 import json
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import grpc
 import pytest
-from confluent_kafka import KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 from playwright.sync_api import expect
 
@@ -140,6 +141,70 @@ def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
 
 
 @pytest.mark.long
+def test_a_consumer_of_the_recreated_topic_blocks_the_restore(tenants, name):
+    owner = tenants.create_tenant("consuming")
+    api = AdminAPI.of(owner)
+    create_topic(owner, name)
+    commit_offset(owner, "billing", name, 2)
+    api.post("apply", {"tenants": [{"name": "consuming", "topics": []}], "prune": True})
+    create_topic(owner, name)
+    produce(owner, name, [b"new"] * 10)
+    aside = ("--rename-existing", "recreated")
+    config = owner.kafka_config({"group.id": "billing", "auto.offset.reset": "earliest"})
+    with closing(Consumer(config)) as consumer:
+        consumer.subscribe([name])
+        assert len(consumer.consume(10, 60)) == 10
+        assert "consumers of billing" in owner.cli("trash", "restore", name, *aside, check=False).stderr
+        unseen = tenants.admin.cli("trash", "restore", f"consuming/{name}", *aside, check=False)
+        assert "--accept running-consumers" in unseen.stderr
+        assert (
+            api.status("POST", f"trash/{trash(owner)[name]['id']}/restore", {"rename_existing": "r"}) == 409
+        )
+    owner.cli("trash", "restore", name, *aside)
+    assert committed_offset(owner, "billing", name) == 2
+
+
+@pytest.mark.long
+def test_a_restore_checks_the_names_that_it_gives(tenants):
+    owner = tenants.create_tenant("naming")
+    api = AdminAPI.of(owner)
+    create_topic(owner, "a.b")
+    api.delete("topics/a.b")
+    create_topic(owner, "a_b")
+    assert "collides" in owner.cli("trash", "restore", "a.b", check=False).stderr
+    api.post("subjects/old/versions", {"schema": '"int"'})
+    api.delete("keyspaces/__martlet_schemas")
+    api.post("subjects/new/versions", {"schema": '"long"'})
+    for flag in ("--as", "--rename-existing"):
+        refusal = owner.cli("trash", "restore", "__martlet_schemas", flag, "open", check=False)
+        assert "--accept exposed-state" in refusal.stderr
+    with chromium() as browser, Console(browser, console_url(tenants.cluster.running[0])) as console:
+        console.open("/trash")
+        console.log_in(owner)
+        console.click("Restore __martlet_schemas")
+        console.submit({"Restore as": "open"})
+        console.confirm({"Accept this risk (exposed-state)": True})
+    assert set(trash(owner)) == {"a.b"}
+
+
+@pytest.mark.long
+def test_a_deleted_keyspace_keeps_its_history(make_cluster):
+    cluster = make_cluster(1, flags=["--auto-compaction-retention", "6s"])
+    keep_for(cluster, "1h")
+    cluster.cli("keyspace", "create", "held")
+    etcd = cluster.etcd(keyspace="held")
+    etcd.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=7, TTL=5))
+    revision = etcd.put(b"k", b"v", lease=7).header.revision
+    cluster.cli("keyspace", "drop", "held")
+    # Nothing in the trash can be observed, so this outlasts the lease and then the retention.
+    time.sleep(16)
+    cluster.cli("trash", "restore", "held")
+    assert etcd.get(b"k") is None
+    cluster.cli("kv", "revert", "k", "--to", revision, "--drop-ended-leases", "--keyspace", "held")
+    assert etcd.get(b"k") == b"v"
+
+
+@pytest.mark.long
 def test_a_producer_that_saw_its_topic_vanish_loses_no_acknowledged_record(tenants, acme, name):
     writer = tenants.create_user("acme/writer")
     tenants.allow("acme/writer", "--topic", name, "--operation", "write")
@@ -192,7 +257,7 @@ def test_what_a_restore_replaces_is_kept(tenants, name):
     owner.etcd().put(b"k", b"earlier")
     tenants.admin.cli("backup", "create", role="http")
     produce(owner, name, [b"later"])
-    owner.etcd().put(b"k", b"later")
+    replaced = owner.etcd().put(b"k", b"later").header.revision
     tenants.admin.cli(
         "backup", "restore", "latest", "--tenant", "replaced", "--replace", "--yes", role="http"
     )
@@ -203,6 +268,11 @@ def test_what_a_restore_replaces_is_kept(tenants, name):
     tenants.sync()
     assert (values(owner, name), values(owner, "before")) == ([], [b"later"])
     assert [owner.etcd(keyspace=each).get(b"k") for each in ("default", "before")] == [b"earlier", b"later"]
+
+    assert "replaced by a restore" in owner.cli("kv", "revert", "k", "--to", replaced, check=False).stderr
+    restored = owner.etcd().put(b"k", b"newest").header.revision - 1
+    owner.cli("kv", "revert", "k", "--to", restored)
+    assert owner.etcd().get(b"k") == b"earlier"
 
 
 @pytest.mark.long

@@ -76,6 +76,26 @@ package struct Confirmation: ParsableArguments {
         )
     }
 
+    /// Like `approve(typing:rechecking:)`, and also throws if another resource has taken the name.
+    package func approve(
+        typing name: String? = nil,
+        rechecking makePlan: () async throws -> LossPlan,
+        identity: () async throws -> some Equatable
+    ) async throws -> Bool {
+        guard isInteractive else { return try await approve(makePlan(), typing: name) }
+        let shown = try await identity()
+        guard try await approve(typing: name, rechecking: makePlan) else { return false }
+        guard try await identity() != shown else { return true }
+        throw CommandFailure(
+            failure: "refusing to \(try await makePlan().action)",
+            cause: "it was deleted or replaced while the question was shown",
+            fix: "nothing was changed; check it, and run the command again"
+        )
+    }
+
+    /// Whether the plan is shown before the action, which must then be checked as the server would.
+    package var previews: Bool { dryRun || isInteractive }
+
     /// Whether `approve` prompts.
     package var isInteractive: Bool { !yes && Terminal.isPresent }
 

@@ -49,7 +49,7 @@ struct Apply: AsyncParsableCommand {
     func run() async throws {
         var request = try manifest.request()
         try await http.withClient { client in
-            if confirmation.dryRun || confirmation.isInteractive {
+            if confirmation.previews {
                 request.dryRun = true
                 let preview = try await client.apply(request)
                 // A server that sends no plan has no trash either.

@@ -122,19 +122,20 @@ struct ClusterConfig: AsyncParsableCommand {
 
         func apply(_ changes: [(name: String, value: String?)]) async throws {
             try await kafka.withClient { client in
-                let before = try await client.clusterSettings()
-                let previous = try changes.map { try before.setting(named: $0.name).value }
-                try await client.changeClusterSettings(changes, isDryRun: true)
                 let names = changes.map(\.name)
-                let losses =
-                    DataLoss.possible(changingDefaults: names)
-                    + zip(changes, previous).flatMap {
-                        DataLoss.ofTrash(changing: $0.name, from: $1, to: $0.value)
-                    }
-                let plan = LossPlan("change \(LossPlan.excerpt(of: names))", effects: losses)
-                if try confirmation.approve(plan) {
-                    try await client.changeClusterSettings(changes)
+                var previous: [String?] = []
+                let isApproved = try await confirmation.approve {
+                    let before = try await client.clusterSettings()
+                    previous = try names.map { try before.setting(named: $0).value }
+                    try await client.changeClusterSettings(changes, isDryRun: true)
+                    let losses =
+                        DataLoss.possible(changingDefaults: names)
+                        + zip(changes, previous).flatMap {
+                            DataLoss.ofTrash(changing: $0.name, from: $1, to: $0.value)
+                        }
+                    return LossPlan("change \(LossPlan.excerpt(of: names))", effects: losses)
                 }
+                if isApproved { try await client.changeClusterSettings(changes) }
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in
                     [
                         "name": .text(change.name), "value": text(change.value),

@@ -72,8 +72,8 @@ struct ClusterDeletion: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
                 let isApproved = try await confirmation.approve {
-                    LossPlan(
-                        resumingDeletion: try await client.deletionStatus(),
+                    try LossPlan(
+                        resumingDeletion: await client.deletionStatus(),
                         topic: scope.topic
                     )
                 }

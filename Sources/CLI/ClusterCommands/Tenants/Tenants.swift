@@ -176,11 +176,8 @@ struct Tenants: AsyncParsableCommand {
             let regions = try NameList.parse(lists.regions, option: "--regions")
             try await etcd.withClient { client, _ in
                 let newAdmins = admins.isEmpty && !noAdmins ? nil : admins
-                let isApproved = try await confirmation.approve {
-                    LossPlan(
-                        updating: try await client.describeTenant(name.text),
-                        admins: newAdmins
-                    )
+                let isApproved = try await confirmation.approve(changing: name.text, client) {
+                    LossPlan(updating: $0, admins: newAdmins)
                 }
                 guard isApproved else {
                     return output.show(
@@ -219,9 +216,10 @@ struct Tenants: AsyncParsableCommand {
             try await etcd.withClient { client, _ in
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "suspend")
-                if try confirmation.approve(LossPlan(updating: tenant, suspends: true)) {
-                    tenant = try await client.setSuspended(true, tenant: name.text)
+                let isApproved = try await confirmation.approve(changing: name.text, client) {
+                    LossPlan(updating: $0, suspends: true)
                 }
+                if isApproved { tenant = try await client.setSuspended(true, tenant: name.text) }
                 let verb = confirmation.dryRun ? "would suspend" : "suspended"
                 output.show(tenant.value, message: "\(verb) tenant \(tenant.name)")
             }
@@ -261,9 +259,12 @@ struct Tenants: AsyncParsableCommand {
             try await etcd.withClient { client, _ in
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "delete")
-                let isApproved = try await confirmation.approve(typing: tenant.name) {
-                    LossPlan(deleting: try await client.describeTenant(name.text))
-                }
+                let isApproved = try await confirmation.approve(
+                    changing: name.text,
+                    typing: tenant.name,
+                    client,
+                    plan: LossPlan.init(deleting:)
+                )
                 if isApproved { tenant = try await client.deleteTenant(name.text) }
                 let verb = confirmation.dryRun ? "would delete" : "deleted"
                 output.show(
@@ -273,6 +274,24 @@ struct Tenants: AsyncParsableCommand {
                     message: "\(verb) tenant \(tenant.name) with \(tenant.contents)"
                 )
             }
+        }
+    }
+}
+
+extension Confirmation {
+    /// Approves a change of a tenant, which needs a cluster admin.
+    fileprivate func approve(
+        changing name: String,
+        typing typed: String? = nil,
+        _ client: EtcdClient,
+        plan: (TenantSummary) -> LossPlan
+    ) async throws -> Bool {
+        // Only a cluster admin may read the default tenant.
+        if previews { _ = try await client.describeTenant("default") }
+        return try await approve(typing: typed) {
+            plan(try await client.describeTenant(name))
+        } identity: {
+            try await client.describeTenant(name).id
         }
     }
 }

@@ -98,10 +98,11 @@ struct Users: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                if confirmation.dryRun { try await requireUser(client) }
-                if try confirmation.approve(LossPlan(deletingUser: name)) {
-                    try await client.deleteUser(name)
+                let isApproved = try await confirmation.approve {
+                    let tenant = confirmation.previews ? try await check(client) : nil
+                    return LossPlan(deletingUser: name, callerTenant: tenant)
                 }
+                if isApproved { try await client.deleteUser(name) }
                 output.show(
                     ["user": .text(name), "deleted": .flag(!confirmation.dryRun)],
                     message: "\(confirmation.dryRun ? "would delete" : "deleted") user \(name)"
@@ -109,13 +110,24 @@ struct Users: AsyncParsableCommand {
             }
         }
 
-        private func requireUser(_ client: EtcdClient) async throws {
-            let users = try await client.users()
-            guard !users.contains(where: { $0.name == name }) else { return }
+        /// Fails as the deletion would, and returns the caller's tenant, which only its admins may read.
+        private func check(_ client: EtcdClient) async throws -> TenantSummary {
+            let tenant = try await client.describeTenant("")
+            let local = tenant.localName(of: name)
+            guard try await client.users().contains(where: { $0.name == local }) else {
+                throw CommandFailure(
+                    failure: "cannot delete user '\(name)'",
+                    cause: "there is no such user",
+                    fix: "martlet user list"
+                )
+            }
+            guard tenant.id == 0, tenant.admins == [local],
+                try await client.securityStatus().requiresAuthentication
+            else { return tenant }
             throw CommandFailure(
                 failure: "cannot delete user '\(name)'",
-                cause: "there is no such user",
-                fix: "martlet user list"
+                cause: "it is the cluster's only admin",
+                fix: "add another admin first; see 'martlet tenant update --help'"
             )
         }
     }

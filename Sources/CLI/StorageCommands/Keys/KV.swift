@@ -138,6 +138,14 @@ struct KV: AsyncParsableCommand {
             try keys.requireConsent(to: "deleting", confirmation)
             try await etcd.withClient(.keyspace) { client, target in
                 let keyspace = target.keyspace ?? KeyspaceName.ofDefault
+                let request = DeleteRangeRequest(key: keys.scope.start, rangeEnd: keys.scope.end)
+                if confirmation.dryRun {
+                    // Both branches are authorized, and without a comparison the second never runs.
+                    let check = TxnRequest(failure: [
+                        RequestOp(request: .requestDeleteRange(request))
+                    ])
+                    let _: TxnResponse = try await client.call(.txn, check)
+                }
                 let count = try await count(client)
                 guard try confirmation.approve(keys.scope.deletionPlan(in: keyspace, count: count))
                 else {
@@ -146,7 +154,6 @@ struct KV: AsyncParsableCommand {
                         message: "would delete \(Count.of(Int(count ?? 0), "key"))"
                     )
                 }
-                let request = DeleteRangeRequest(key: keys.scope.start, rangeEnd: keys.scope.end)
                 let response: DeleteRangeResponse = try await client.call(.deleteRange, request)
                 let value: OutputValue = [
                     "deleted": .number(response.deleted), "matched": .number(response.deleted),

@@ -84,13 +84,14 @@ struct Keyspaces: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                let shown = try await promptedGroup(client)
-                let recovery = try await recoverability(client)
-                guard try confirmation.approve(.dropping(keyspace: name, recovery), typing: name)
-                else { return try await preview(client) }
-                guard try await promptedGroup(client) == shown else {
-                    throw CommandFailure(recreated: "keyspace \(name)")
+                var recovery = Recoverability.unknown
+                let isApproved = try await confirmation.approve(typing: name) {
+                    recovery = try await recoverability(client)
+                    return .dropping(keyspace: name, recovery)
+                } identity: {
+                    try await client.keyspaces().first { $0.name == name }?.group
                 }
+                guard isApproved else { return try await preview(client) }
                 try await client.dropKeyspace(name)
                 output.show(
                     ["name": .text(name), "dropped": .flag(true)],
@@ -98,12 +99,6 @@ struct Keyspaces: AsyncParsableCommand {
                 )
                 if case .trash = recovery { Output.note("to undo this, see 'martlet trash list'") }
             }
-        }
-
-        /// Identifies the keyspace if there is a prompt, during which another could take its name.
-        private func promptedGroup(_ client: EtcdClient) async throws -> UInt64? {
-            guard confirmation.isInteractive else { return nil }
-            return try await client.keyspaces().first { $0.name == name }?.group
         }
 
         private func recoverability(_ client: EtcdClient) async throws -> Recoverability {

@@ -69,9 +69,7 @@ struct TrashCommand: AsyncParsableCommand {
         )
         var renameExisting: String?
 
-        @Flag(help: "Check the request, and change nothing.")
-        var dryRun = false
-
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
@@ -84,13 +82,20 @@ struct TrashCommand: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient { client, _ in
                 let found = try await client.trash().item(item)
-                let request = RestoreTrashRequest(
+                var request = RestoreTrashRequest(
                     id: found.id,
                     name: newName ?? "",
                     renameExisting: renameExisting ?? "",
-                    dryRun: dryRun
+                    dryRun: true
                 )
-                let result: RestoreTrashResponse = try await client.call(.restoreTrash, request)
+                var result = RestoreTrashResponse()
+                let isApproved = try await confirmation.approve {
+                    result = try await client.call(.restoreTrash, request)
+                    return await LossPlan(restoring: found, as: result, readers: readers)
+                }
+                request.dryRun = false
+                if isApproved { result = try await client.call(.restoreTrash, request) }
+                let dryRun = confirmation.dryRun
                 let renamed = result.renamedExisting.isEmpty ? nil : result.renamedExisting
                 let other = renamed.map {
                     "; the other \(result.name) \(dryRun ? "would become" : "is now") \($0)"
@@ -104,6 +109,14 @@ struct TrashCommand: AsyncParsableCommand {
                     message: "\(dryRun ? "would restore" : "restored") \(found.kind) \(result.name)"
                         + (other ?? "")
                 )
+            }
+        }
+
+        private func readers(of topic: String) async throws -> [String] {
+            let kafka = try Connection(etcd.shared.settings(for: .kafka, endpoints: etcd.endpoints))
+            try await kafka.locate()
+            return try await KafkaClient.withConnection(to: kafka.addresses, kafka.access) {
+                try await $0.readers(of: topic)
             }
         }
     }
@@ -176,7 +189,9 @@ extension ListTrashResponse {
         }
         throw CommandFailure(
             failure: "'\(text)' is not in the trash",
-            cause: "it has expired, was restored or purged, or was deleted while the trash was off",
+            cause:
+                "it has expired, was restored or purged, or was deleted while the trash was off, "
+                + "or this login may not describe it",
             fix: "see 'martlet trash list', and docs/operations/deleted.md"
         )
     }

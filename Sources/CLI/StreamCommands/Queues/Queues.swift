@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletController
 import MartletKafkaWire
 import MartletResources
 import MartletUserInput
@@ -161,6 +162,7 @@ struct Queues: AsyncParsableCommand {
             try await Queues.withAdmin(kafka) { admin, client in
                 let group = try await admin.find(name)
                 try Queues.requireEmpty(name, group)
+                if confirmation.previews { try await client.requireReset(of: name, in: topic) }
                 let reset = try await OffsetReset(
                     of: "queue \(name)",
                     in: topic,
@@ -198,7 +200,11 @@ struct Queues: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await Queues.withAdmin(kafka) { admin, _ in
+            try await Queues.withAdmin(kafka) { admin, client in
+                if confirmation.previews {
+                    try await client.require(.delete, onGroup: name)
+                    if let topic { try await client.require(.read, onTopic: topic) }
+                }
                 let isApproved = try await confirmation.approve(typing: topic == nil ? name : nil) {
                     let queue = try await admin.describe(name)
                     try Queues.requireEmpty(name, queue)

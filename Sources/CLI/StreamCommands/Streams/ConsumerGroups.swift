@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletController
 import MartletResources
 import MartletUserInput
 import ArgumentParser
@@ -78,6 +79,7 @@ struct ConsumerGroups: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
+                if confirmation.previews { try await client.require(.delete, onGroup: name) }
                 var offsets: [CommittedOffset] = []
                 let isApproved = try await confirmation.approve(typing: name) {
                     try await ConsumerGroups.requireEmpty(name, client, mustExist: true)
@@ -132,6 +134,7 @@ struct ConsumerGroups: AsyncParsableCommand {
         func run() async throws {
             try await kafka.withClient { client in
                 try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
+                if confirmation.previews { try await client.requireReset(of: name, in: topic) }
                 let reset = try await OffsetReset(
                     of: "group \(name)",
                     in: topic,

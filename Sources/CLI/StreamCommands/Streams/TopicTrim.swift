@@ -2,6 +2,7 @@ import ArgumentParser
 import FoundationEssentials
 import MartletCLISupport
 import MartletClientCore
+import MartletController
 import MartletKafkaWire
 import MartletResources
 import MartletUserInput
@@ -50,6 +51,7 @@ extension Topics {
         func run() async throws {
             try await kafka.withClient { client in
                 let topic = try await client.topic(name)
+                if confirmation.previews { try await client.require(.delete, onTopic: name) }
                 try await checkPolicy(of: topic, client)
                 let cuts = try await plan(client)
                 let count = cuts.map(\.records).saturatingSum

@@ -134,11 +134,16 @@ struct Topics: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let topic = try await client.topic(name)
-                let partitions = topic.partitions
-                let recovery = await recoverability(client)
-                guard try confirmation.approve(.deleting(topic: name, recovery), typing: name)
-                else {
+                let partitions = try await client.topic(name).partitions
+                if confirmation.previews { try await client.require(.delete, onTopic: name) }
+                var recovery = Recoverability.unknown
+                let isApproved = try await confirmation.approve(typing: name) {
+                    recovery = try await recoverability(client)
+                    return .deleting(topic: name, recovery)
+                } identity: {
+                    try await client.topic(name).topicID
+                }
+                guard isApproved else {
                     let ends = try await client.offsets(of: .end, in: name)
                     let starts = try await client.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
@@ -153,10 +158,6 @@ struct Topics: AsyncParsableCommand {
                         )
                     }
                 }
-                if confirmation.isInteractive, try await client.topic(name).topicID != topic.topicID
-                {
-                    throw CommandFailure(recreated: "topic \(name)")
-                }
                 try await client.deleteTopic(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
                 value.show(as: output.format) { Output.message("deleted topic \(name)") }
@@ -165,8 +166,17 @@ struct Topics: AsyncParsableCommand {
         }
 
         /// Deleting a topic does not need the right to read the cluster's settings.
-        private func recoverability(_ client: KafkaClient) async -> Recoverability {
+        private func recoverability(_ client: KafkaClient) async throws -> Recoverability {
             guard let settings = try? await client.clusterSettings() else { return .unknown }
+            let isDisabled = settings.contains {
+                $0.name == "delete.topic.enable" && $0.value == "false"
+            }
+            if isDisabled, confirmation.previews {
+                throw KafkaClientError.refused(
+                    .topicDeletionDisabled,
+                    "delete.topic.enable is false"
+                )
+            }
             let value = settings.first { $0.name == Trash.retentionSetting }?.value
             return Recoverability(retention: value.flatMap { Int64($0) })
         }
@@ -229,11 +239,13 @@ struct Topics: AsyncParsableCommand {
                     settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
                 )
                 try await client.update(update, isDryRun: true)
-                let plan = LossPlan.changing(
-                    topic: name,
-                    losses: try await client.losses(of: update)
-                )
-                if try confirmation.approve(plan) { try await client.update(update) }
+                let isApproved = try await confirmation.approve {
+                    .changing(topic: name, losses: try await client.losses(of: update))
+                } identity: {
+                    // Changing a topic's settings does not need the right to describe it.
+                    try await client.metadata(of: [name]).topics.first?.topicID
+                }
+                if isApproved { try await client.update(update) }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
                 value.show(as: output.format) {
                     Output.message(

@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletResources
 
 /// Copies one keyspace until it is promoted.
 struct KeyspaceCopier: Sendable {

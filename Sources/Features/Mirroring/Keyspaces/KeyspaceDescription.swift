@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKeyspaceModel
+internal import MartletResources
 
 /// A keyspace of a Martlet cluster, or the only one of an etcd cluster.
 struct KeyspaceDescription: Sendable {
@@ -79,12 +80,6 @@ extension ClusterAddress.Port {
 }
 
 extension Error {
-    var isOversizedRequest: Bool {
-        ["request is too large", "too many operations", "larger than max"].contains(
-            where: isEtcdRejection
-        )
-    }
-
     var isCompaction: Bool {
         self is RevisionFeed.Compacted || isEtcdRejection("has been compacted")
     }

@@ -1,5 +1,6 @@
 internal import MartletClientCore
 internal import MartletKeyspaceModel
+internal import MartletResources
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {

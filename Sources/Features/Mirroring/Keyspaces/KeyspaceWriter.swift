@@ -3,6 +3,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletResources
 
 /// One key's new state.
 struct KeyChange: Sendable, Equatable {

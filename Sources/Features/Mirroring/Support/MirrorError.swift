@@ -63,10 +63,4 @@ extension Error {
     var isOutage: Bool {
         (self as? KafkaClientError)?.isRetriable ?? (self as? ClientError)?.isTransient ?? false
     }
-
-    /// Whether an etcd server rejected a request with a message that contains `text`.
-    func isEtcdRejection(_ text: String) -> Bool {
-        guard case .refused(_, let message)? = self as? ClientError else { return false }
-        return message.firstRange(of: text) != nil
-    }
 }

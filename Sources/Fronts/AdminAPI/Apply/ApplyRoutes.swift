@@ -2,7 +2,6 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
-internal import MartletController
 internal import MartletDigests
 internal import MartletResources
 
@@ -39,8 +38,7 @@ enum ApplyRoutes {
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
-            let recovery = Recoverability(retention: caller.metadata.trashRetention)
-            response.plan = LossPlan(applying: changes, recovery)
+            response.plan = LossPlan(applying: changes, try await caller.recoverability())
             if body.dryRun != true { try await apply(plans, count: changes.count) }
             return try .json(response)
         }

@@ -96,15 +96,8 @@ enum AccessRoutes {
             let deletion = DeleteUserRequest(name: try request.path())
             if try Consent(request).isDryRun {
                 try await caller.client.perform(DryRun(deletion))
-                let names = try await caller.client.perform(ListUsersRequest()).map(\.name)
-                guard
-                    names.contains(where: {
-                        [$0, "\(caller.tenantName)/\($0)"].contains(deletion.name)
-                    })
-                else {
-                    throw APIError(.notFound, "there is no user '\(deletion.name)'")
-                }
-                return try .plan(LossPlan(deletingUser: deletion.name))
+                let own = try await caller.client.perform(DescribeTenantRequest(name: ""))
+                return try .plan(LossPlan(deletingUser: deletion.name, callerTenant: own))
             }
             try await caller.client.perform(deletion)
             return .done

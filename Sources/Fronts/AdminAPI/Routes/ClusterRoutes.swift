@@ -37,6 +37,9 @@ enum ClusterRoutes {
                 }
                 if try Consent(request).isDryRun {
                     let status = try await caller.client.perform(DescribeDeletionRequest()).response
+                    if let topic, try await caller.refreshed().metadata.topic(named: topic) == nil {
+                        throw APIError(.notFound, "the topic does not exist")
+                    }
                     return try .plan(LossPlan(resumingDeletion: status, topic: topic))
                 }
                 try await caller.client.withEtcd {

@@ -212,7 +212,8 @@ enum GroupRoutes {
         _ reset: Reset,
         _ client: KafkaClient
     ) async throws -> Moved {
-        if reset.dryRun != true { try requireEmpty(name, await client.group(name)?.members ?? []) }
+        try requireEmpty(name, await client.group(name)?.members ?? [])
+        if reset.dryRun == true { try await client.requireReset(of: name, in: reset.topic) }
         let current = try await client.committedOffsets(of: name, in: reset.topic)
         return try await reset.perform(for: "group \(name)", from: current, client) {
             try await client.commit($0, of: name)

@@ -48,12 +48,12 @@ enum KeyspaceRoutes {
         }
         table.add(.delete, "keyspaces/{name}", query: Consent.parameters) { request, caller in
             let drop = DropKeyspaceRequest(name: try request.path())
-            let retention = try await caller.client.perform(DeletionPreview(drop))
-            let plan = LossPlan.dropping(keyspace: drop.name, Recoverability(retention: retention))
-            return try await Consent(request).perform(plan) {
-                try await caller.client.perform(drop)
-                return .done
+            if try Consent(request).isDryRun {
+                try await caller.client.perform(DryRun(drop))
+                return try .plan(.dropping(keyspace: drop.name, await caller.recoverability()))
             }
+            try await caller.client.perform(drop)
+            return .done
         }
     }
 }

@@ -113,7 +113,12 @@ enum QueueRoutes {
         _ client: KafkaClient
     ) async throws -> GroupRoutes.Moved {
         let admin = ShareGroupAdmin(client)
-        let current = try await admin.find(name)?.startOffsets(in: reset.topic) ?? [:]
+        let queue = try await admin.find(name)
+        if reset.dryRun == true {
+            try await client.requireReset(of: name, in: reset.topic)
+            try GroupRoutes.requireEmpty(name, queue?.members ?? [])
+        }
+        let current = queue?.startOffsets(in: reset.topic) ?? [:]
         return try await reset.perform(for: "queue \(name)", from: current, client) {
             try await admin.reset(name, to: $0)
         }

@@ -53,7 +53,12 @@ enum TenantRoutes {
             if try Consent(request).isDryRun {
                 let change = UpdateTenantRequest(name, admins: body.admins, regions: body.regions)
                 let suspends = body.suspended == true
-                let tenant = try await check(change, of: name, endsAccess: suspends, caller.client)
+                try await caller.client.perform(DryRun(change))
+                if suspends {
+                    let suspension = SuspendTenantRequest(name: name, isSuspended: true)
+                    try await caller.client.perform(DryRun(suspension))
+                }
+                let tenant = try await caller.client.perform(DescribeTenantRequest(name: name))
                 return try .plan(
                     LossPlan(updating: tenant, admins: body.admins, suspends: suspends)
                 )
@@ -65,13 +70,9 @@ enum TenantRoutes {
         table.add(.delete, "tenants/{name}", query: Consent.parameters) { request, caller in
             let deletion = DeleteTenantRequest(name: try request.path())
             if try Consent(request).isDryRun {
-                let tenant = try await check(
-                    deletion,
-                    of: deletion.name,
-                    endsAccess: true,
-                    caller.client
-                )
-                return try .plan(LossPlan(deleting: tenant))
+                try await caller.client.perform(DryRun(deletion))
+                let description = DescribeTenantRequest(name: deletion.name)
+                return try .plan(LossPlan(deleting: await caller.client.perform(description)))
             }
             try await caller.client.perform(deletion)
             return .done
@@ -89,19 +90,6 @@ enum TenantRoutes {
             )
             return try .json(TenantDetails(tenant))
         }
-    }
-
-    /// Fails as the operation would, and returns the unchanged tenant.
-    private static func check(
-        _ operation: some AdminOperation,
-        of name: String,
-        endsAccess: Bool,
-        _ client: NodeClient
-    ) async throws -> TenantSummary {
-        try await client.perform(DryRun(operation))
-        let tenant = try await client.perform(DescribeTenantRequest(name: name))
-        guard endsAccess, tenant.id == 0 else { return tenant }
-        throw APIError(.conflict, "the default tenant cannot be suspended or deleted")
     }
 
     private static func update(

@@ -66,15 +66,12 @@ enum TopicRoutes {
         table.add(.delete, "topics/{name}", query: query) { request, caller in
             let client = try await caller.client(forTopicsOf: request["tenant"])
             let deletion = DeleteTopic(ByteSlice(try request.topic))
-            let retention = try await client.perform(DeletionPreview(deletion))
-            let plan = LossPlan.deleting(
-                topic: try request.topic,
-                Recoverability(retention: retention)
-            )
-            return try await Consent(request).perform(plan) {
-                try await client.perform(deletion)
-                return .done
+            if try Consent(request).isDryRun {
+                try await client.perform(DryRun(deletion))
+                return try .plan(.deleting(topic: request.topic, await caller.recoverability()))
             }
+            try await client.perform(deletion)
+            return .done
         }
     }
 

@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
+internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletResources
@@ -30,11 +31,13 @@ enum TrashRoutes {
         let name: String?
         let renameExisting: String?
         let dryRun: Bool?
+        let accept: [String]?
     }
 
     private struct Restored: Encodable {
         let name: String
         let renamedExisting: String?
+        let plan: LossPlan
     }
 
     static func add(to table: inout RouteTable) {
@@ -45,18 +48,7 @@ enum TrashRoutes {
             return try .json(page.with(items.map(Row.init)))
         }
         table.add(.post, "trash/{id}/restore") { request, caller in
-            let body = try await request.body(Restore.self)
-            let result = try await caller.client.perform(
-                RestoreTrashRequest(
-                    id: id(in: request),
-                    name: body.name ?? "",
-                    renameExisting: body.renameExisting ?? "",
-                    dryRun: body.dryRun == true
-                )
-            )
-            return try .json(
-                Restored(name: result.name, renamedExisting: result.renamedExisting.nonEmpty)
-            )
+            try .json(await restore(id(in: request), request.body(Restore.self), caller.client))
         }
         table.add(.delete, "trash/{id}", query: Consent.parameters) { request, caller in
             let id = try id(in: request)
@@ -68,11 +60,49 @@ enum TrashRoutes {
         }
     }
 
+    private static func restore(
+        _ id: UInt64,
+        _ body: Restore,
+        _ client: NodeClient
+    ) async throws -> Restored {
+        var request = RestoreTrashRequest(
+            id: id,
+            name: body.name ?? "",
+            renameExisting: body.renameExisting ?? "",
+            dryRun: true
+        )
+        var result = try await client.perform(request)
+        guard
+            let item = try await client.perform(ListTrashRequest()).items.first(where: {
+                $0.id == id
+            })
+        else { throw APIError(.notFound, "the trash has no item '\(id)'") }
+        var plan = await LossPlan(restoring: item, as: result) { topic in
+            try await client.withKafka { try await $0.readers(of: topic) }
+        }
+        if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
+            request.dryRun = false
+            result = try await client.perform(request)
+        }
+        return Restored(
+            name: result.name,
+            renamedExisting: result.renamedExisting.nonEmpty,
+            plan: plan
+        )
+    }
+
     private static func id(in request: APIRequest) throws(APIError) -> UInt64 {
         let text = try request.path("id")
         guard let id = UInt64(text) else {
             throw APIError(.notFound, "the trash has no item '\(text)'")
         }
         return id
+    }
+}
+
+extension Caller {
+    /// Whether a topic or keyspace that is deleted now could be restored.
+    func recoverability() async throws -> Recoverability {
+        Recoverability(retention: try await refreshed().metadata.trashRetention)
     }
 }

@@ -31,11 +31,17 @@ extension TopicHost {
         if let error = InternalTopics.rejection(of: name) { return error }
         // Kafka could not hold both. Two that are created at the same time may pass, which does no harm here.
         return collision(with: ByteSlice(tenant.qualify(name.text))).map(TenantName.localName).map {
-            AdminError(
-                .invalidTopicException,
-                "'\(name)' collides with topic '\($0)': '.' and '_' count as the same"
-            )
+            AdminError(topic: name.text, collidesWith: $0)
         }
+    }
+}
+
+extension AdminError {
+    init(topic name: String, collidesWith other: String) {
+        self.init(
+            .invalidTopicException,
+            "'\(name)' collides with topic '\(other)': '.' and '_' count as the same"
+        )
     }
 }
 

@@ -50,6 +50,9 @@ extension RestoreTrashRequest: AdminOperation {
                     + "(--as NAME), or rename the other (--rename-existing NAME)"
             )
         }
+        if kind == .topic {
+            try context.checkCollision(of: isTaken ? aside ?? target : target, in: tenant)
+        }
         let record = ClusterRecord.trashChanged(
             .restored(item.id, name: target, existingName: aside)
         )
@@ -130,6 +133,19 @@ extension OperationContext {
             throw OperationError(.notInTrash(TrashID(id)))
         }
         return (item, summary)
+    }
+
+    /// Rejects a topic name that a creation, and so the restore of a backup, would reject.
+    fileprivate func checkCollision(of name: String, in tenant: TenantRecord) throws {
+        func folded(_ name: String) -> [UInt8] {
+            name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
+        }
+        let key = folded(name)
+        for topic in image.topics(of: tenant) {
+            let other = TenantName.localName(of: topic.name)
+            guard other != name, folded(other) == key else { continue }
+            throw AdminError(topic: name, collidesWith: other)
+        }
     }
 
     /// Authorizes and validates giving data a name; both names are without the tenant's prefix.

@@ -55,8 +55,6 @@ extension EtcdClient: HistoryStore {
     private static let throttledAttemptsMax = 40
     private static let retryDelay = Duration.milliseconds(250)
 
-    private static let sizeErrors = ["is too large", "too many operations", "larger than max"]
-
     public func read(_ request: HistoryRequest) async throws -> HistoryResponse {
         let response: HistoryResponse = try await callWithinQuota(.readHistory, request)
         guard response.dated?.undatedThrough == response.revision else { return response }
@@ -71,9 +69,8 @@ extension EtcdClient: HistoryStore {
             return response.succeeded
                 ? .committed(revision: response.header?.revision ?? 0) : .outdated
         } catch {
-            guard case .refused(_, let message) = error as? ClientError else { throw error }
-            if message.hasSuffix("requested lease not found") { return .outdated }
-            guard Self.sizeErrors.contains(where: { message.contains($0) }) else { throw error }
+            if error.isEtcdRejection("requested lease not found") { return .outdated }
+            guard error.isOversizedRequest else { throw error }
             return .tooLarge
         }
     }
@@ -86,7 +83,7 @@ extension EtcdClient: HistoryStore {
             do {
                 return try await call(method, request)
             } catch {
-                guard case .refused(_, "etcdserver: too many requests") = error else { throw error }
+                guard error.isEtcdRejection("etcdserver: too many requests") else { throw error }
                 try await Task.sleep(for: Self.retryDelay)
             }
         }

@@ -96,6 +96,32 @@ export function acceptedRisks(parent) {
 }
 
 /**
+ * The part of a form that asks for consent if the form's values would discard something.
+ * @param {string} label The checkbox's.
+ * @returns {{element: HTMLElement, approves: (preview: {plan: Plan}) => boolean}} `approves` takes
+ *   a dry run's response, and shows its plan until the user has accepted exactly that.
+ */
+export function planConsent(label) {
+  const element = h("div.stack", { "aria-live": "polite" });
+  const consent = h("input", { type: "checkbox" });
+  let shown;
+
+  function approves({ plan }) {
+    const isAccepted = JSON.stringify(plan) === shown && (consent.checked || !plan.effects.length);
+    if (isAccepted || !(plan.effects.length || plan.risks.length)) return true;
+    shown = JSON.stringify(plan);
+    consent.checked = false;
+    fill(element,
+      plan.effects.length > 0 &&
+        notice("warn", planView({ ...plan, risks: [] }), checkboxField(label, consent)),
+      planView({ ...plan, effects: [] }));
+    return false;
+  }
+
+  return { element, approves };
+}
+
+/**
  * Shows the plan of an irreversible request, and sends the request once the user agrees.
  * @param {object} options
  * @param {string} options.title

@@ -5,7 +5,7 @@ import { Resource } from "../../core/resource.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
-import { formDialog, planDialog } from "../../ui/dialog.js";
+import { formDialog, planConsent, planDialog } from "../../ui/dialog.js";
 import { field, listValue, textInput } from "../../ui/fields.js";
 import { chips, link, muted, pageHeader, section, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
@@ -122,16 +122,24 @@ function editTenant(tenant, update) {
   const regions = textInput({ value: tenant.regions.join(", "), placeholder: "Any" });
   const ifChanged = (input, list) =>
     input.value === list.join(", ") ? undefined : listValue(input);
+  const consent = planConsent("Remove these admins");
   formDialog({
     title: `Edit ${tenant.name}`,
     action: "Save",
     fields: [
       field("Admins", admins, "Separated by commas. ACLs do not apply to admins."),
       field("Regions", regions, "Separated by commas. Replicas outside them are moved."),
+      consent.element,
     ],
-    submit: () => update({
-      admins: ifChanged(admins, tenant.admins),
-      regions: ifChanged(regions, tenant.regions),
-    }).then(() => `Saved ${tenant.name}`),
+    async submit() {
+      const changes = {
+        admins: ifChanged(admins, tenant.admins),
+        regions: ifChanged(regions, tenant.regions),
+      };
+      const preview = await api.patch(path`/tenants/${tenant.name}`, changes, { dry_run: true });
+      if (!consent.approves(preview)) return undefined;
+      await update(changes);
+      return `Saved ${tenant.name}`;
+    },
   });
 }

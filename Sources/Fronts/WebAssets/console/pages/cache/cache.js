@@ -4,7 +4,7 @@ import { count, duration, size } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { href } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
-import { formDialog, planDialog } from "../../ui/dialog.js";
+import { formDialog, planConsent, planDialog } from "../../ui/dialog.js";
 import { field, integerInput, integerValue, select, showField, textInput }
   from "../../ui/fields.js";
 import { link, pageHeader, section, stats } from "../../ui/layout.js";
@@ -80,6 +80,7 @@ function back(onChange) {
   const mode = select(["write-through", "write-back"], {
     onchange: () => showField(delay, isDelayed()),
   });
+  const consent = planConsent("Accept these effects");
   formDialog({
     title: "Back a prefix",
     action: "Save",
@@ -90,15 +91,20 @@ function back(onChange) {
       field("Delay", delay, "In milliseconds. A node that fails loses this much."),
       field("History", retention, "Compacting frees overwritten values, also of etcd clients."),
       field("Clearable", clearable, "Whether FLUSHDB deletes the stored keys."),
+      consent.element,
     ],
     async submit() {
-      const rule = await api.put("/cache/prefix", {
+      const wanted = {
         mode: mode.value,
         keyspace: keyspace.value.trim(),
         delay_ms: isDelayed() ? integerValue(delay) : undefined,
         compact: retention.value === "compact" || undefined,
         clearable: clearable.value === "yes" || undefined,
-      }, { prefix: prefix.value });
+      };
+      const query = { prefix: prefix.value };
+      const dryRun = await api.put("/cache/prefix", wanted, { ...query, dry_run: true });
+      if (!consent.approves(dryRun)) return undefined;
+      const rule = await api.put("/cache/prefix", wanted, query);
       onChange();
       return `${rule.prefix} is ${rule.mode}`;
     },

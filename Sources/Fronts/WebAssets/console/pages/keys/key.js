@@ -10,9 +10,10 @@ import { pageHeader, stats } from "../../ui/layout.js";
 import { bind, emptyState, view } from "../../ui/states.js";
 import { tabs } from "../../ui/tabs.js";
 import { keyText, valueViewer } from "../../ui/value.js";
-import { editKeyDialog, revertDialog } from "./edit-key.js";
+import { editKeyDialog } from "./edit-key.js";
 import { historyTab } from "./history.js";
 import { ancestors, keyQuery } from "./links.js";
+import { revertDialog } from "./revert.js";
 import { watchView } from "./watch.js";
 
 const REFRESH_MS = 3000;

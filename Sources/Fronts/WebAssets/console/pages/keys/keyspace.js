@@ -13,9 +13,10 @@ import { emptyState } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { keyText, preview } from "../../ui/value.js";
-import { createKeyDialog, revertDialog } from "./edit-key.js";
+import { createKeyDialog } from "./edit-key.js";
 import { deletedAt } from "./history.js";
 import { ancestors, keyHref, prefixHref, SEPARATOR } from "./links.js";
+import { revertDialog } from "./revert.js";
 import { watchView } from "./watch.js";
 
 const LAYOUTS = [["", "Folders"], ["flat", "Flat list"]];

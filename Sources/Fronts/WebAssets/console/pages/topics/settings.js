@@ -1,10 +1,10 @@
-import { fill, h } from "../../core/dom.js";
+import { h } from "../../core/dom.js";
 import { duration, size } from "../../core/format.js";
 import { iconButton } from "../../ui/buttons.js";
-import { formDialog } from "../../ui/dialog.js";
-import { checkboxField, field, textInput } from "../../ui/fields.js";
+import { formDialog, planConsent } from "../../ui/dialog.js";
+import { field, textInput } from "../../ui/fields.js";
 import { badge, muted } from "../../ui/layout.js";
-import { bind, emptyState, notice } from "../../ui/states.js";
+import { bind, emptyState } from "../../ui/states.js";
 import { column, controlsColumn, table } from "../../ui/table.js";
 
 const ORIGINS = { topic: "Set on this topic", cluster: "Cluster setting", default: "Default" };
@@ -73,24 +73,14 @@ function reset({ name }, open) {
 
 /** A change that deletes records is made only once the user has accepted exactly those losses. */
 function changeDialog({ title, action, fields, settings, done }, update, preview) {
-  const warning = h("div", { "aria-live": "polite" });
-  const consent = h("input", { type: "checkbox" });
-  let shown = "";
+  const consent = planConsent("Delete these records");
   formDialog({
     title,
     action,
-    fields: [fields, warning],
+    fields: [fields, consent.element],
     async submit() {
       const changes = { settings: settings() };
-      const losses = (await preview(changes)).plan.effects.join(", and ");
-      if (losses && !(losses === shown && consent.checked)) {
-        shown = losses;
-        consent.checked = false;
-        fill(warning, notice("warn",
-          h("p", `This cannot be undone: ${losses}.`),
-          checkboxField("Delete these records", consent)));
-        return undefined;
-      }
+      if (!consent.approves(await preview(changes))) return undefined;
       await update(changes);
       return done;
     },

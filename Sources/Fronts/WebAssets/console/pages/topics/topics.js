@@ -1,9 +1,9 @@
 import { api } from "../../core/api.js";
-import { count, dateTime, size } from "../../core/format.js";
+import { count, size } from "../../core/format.js";
 import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
-import { createButton, iconButton } from "../../ui/buttons.js";
-import { formDialog, planDialog } from "../../ui/dialog.js";
+import { createButton } from "../../ui/buttons.js";
+import { formDialog } from "../../ui/dialog.js";
 import {
   field, fieldRow, InputError, integerInput, integerValue, textInput,
 } from "../../ui/fields.js";
@@ -11,7 +11,7 @@ import { badge, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
 import { pairsInput } from "../../ui/pairs-input.js";
 import { emptyState } from "../../ui/states.js";
-import { column, controlsColumn, numberColumn } from "../../ui/table.js";
+import { column, numberColumn } from "../../ui/table.js";
 import { selectedTenant, tenantFilter } from "../access/tenant-filter.js";
 import { topicLink } from "./links.js";
 
@@ -72,65 +72,6 @@ function createTopic(tenant) {
       }, { tenant });
       navigate(href(path`/topics/${name}`, { tenant }));
       return `Created topic ${name}`;
-    },
-  });
-}
-
-/** @param {import("../../core/router.js").Context} context */
-export function trashPage({ signal }) {
-  const list = pagedList({
-    signal,
-    label: "Deleted topics and keyspaces",
-    load: (query, signal) => api.get("/trash", query, signal),
-    columns: [
-      column("Name", (item) => [item.name, item.name_taken && [" ", badge("warn", "Name taken")]]),
-      column("Kind", ({ kind }) => kind),
-      column("Deleted", (item) => dateTime(item.deleted_ms)),
-      column("Expires", (item) => (item.paused ? "Paused" : dateTime(item.expires_ms))),
-      numberColumn("Partitions", ({ partitions }) => count(partitions || undefined)),
-      numberColumn("Size", ({ bytes }) => size(bytes || undefined)),
-      controlsColumn((item) => [
-        iconButton("refresh", `Restore ${item.name}`, () => restore(item, list.refresh)),
-        iconButton("trash", `Purge ${item.name}`, () => purge(item, list.refresh)),
-      ]),
-    ],
-    empty: () => emptyState("The trash is empty",
-      "Deleted topics and keyspaces are kept only if the cluster sets trash.retention.ms.", "trash"),
-  });
-  return [pageHeader({ title: "Trash" }), list.element];
-}
-
-function restore(item, onRestored) {
-  const original = item.name.split("/").at(-1);
-  const name = textInput({ required: true, value: original });
-  const existing = textInput({});
-  formDialog({
-    title: `Restore ${item.kind}`,
-    action: "Restore",
-    fields: [
-      field("Restore as", name),
-      field(`Rename the existing ${item.kind} to`, existing,
-        "Needed if the name is taken. Both keep their data."),
-    ],
-    async submit() {
-      const restored = await api.post(path`/trash/${item.id}/restore`, {
-        name: name.value.trim(),
-        rename_existing: existing.value.trim() || undefined,
-      });
-      onRestored();
-      return `Restored ${item.kind} ${restored.name}`;
-    },
-  });
-}
-
-function purge(item, onPurged) {
-  planDialog({
-    title: `Purge ${item.kind}`,
-    name: item.name,
-    request: (consent) => api.delete(path`/trash/${item.id}`, consent),
-    done() {
-      onPurged();
-      return `Purged ${item.kind} ${item.name}`;
     },
   });
 }

@@ -1,0 +1,71 @@
+internal import MartletBytes
+public import MartletClientCore
+internal import MartletController
+internal import MartletKafkaWire
+public import MartletKeyspaceModel
+
+extension LossPlan {
+    /// The plan of restoring an item from the trash.
+    ///
+    /// `names` is the result of the restore's dry run, and `readers` calls `KafkaClient.readers(of:)`.
+    public init(
+        restoring item: TrashSummary,
+        as names: RestoreTrashResponse,
+        readers: (String) async throws -> [String]
+    ) async {
+        self.init("restore \(item.kind) \(item.label)")
+        guard item.kind == TrashItem.Kind.topic.name else {
+            addExposure(of: TenantName.localName(of: item.name), as: names.name)
+            addExposure(of: names.name, as: names.renamedExisting)
+            return
+        }
+        if !item.isPaused {
+            effects.append("retention resumes, and deletes any records that expired in the trash")
+        }
+        guard !names.renamedExisting.isEmpty else { return }
+        // A Kafka connection sees only the groups of its own tenant.
+        let groups = TenantName.split(item.name) == nil ? try? await readers(names.name) : nil
+        guard groups != [] else { return }
+        let loss =
+            "would keep their positions in the other \(names.name), and skip restored records"
+        add(
+            groups == nil ? .unknown : .loss,
+            "running-consumers",
+            groups.map { "the consumers of \(Self.excerpt(of: $0)) \(loss)" }
+                ?? "this login could not list the topic's consumers, which \(loss)",
+            fix: groups == nil
+                ? "restore it as an admin of its tenant, or under another name"
+                : "stop them until the topic is restored"
+        )
+    }
+
+    /// No ACL opens a system keyspace, but a wildcard covers any other name.
+    private mutating func addExposure(of old: String, as new: String) {
+        guard KeyspaceName.isSystem(old), !new.isEmpty, new != old else { return }
+        add(
+            .loss,
+            "exposed-state",
+            "users with an ACL that matches \(new) could read what \(old) holds, including any secrets",
+            fix: "restore it under its own name, after dropping any newer \(old) into the trash"
+        )
+    }
+}
+
+extension KafkaClient {
+    /// The consumer groups whose members read a topic; throws unless the caller sees all groups.
+    public func readers(of topic: String) async throws -> [String] {
+        try await requireOnCluster(.describe)
+        var names: [String] = []
+        for listed in try await groups() where listed.groupState != "Empty" {
+            let name = listed.groupID.text
+            guard let group = try await group(name) else { continue }
+            // During a rebalance, members have positions but no assignment.
+            let offsets =
+                group.state == "Stable" ? [:] : try await committedOffsets(of: name, in: topic)
+            if group.members.contains(where: { $0.partitions[topic] != nil || !offsets.isEmpty }) {
+                names.append(name)
+            }
+        }
+        return names
+    }
+}
