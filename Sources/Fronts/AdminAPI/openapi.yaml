@@ -726,10 +726,11 @@ paths:
                 name: {type: string, description: The name to restore it under; by default the one that it had.}
                 rename_existing: {type: string, description: "If the name is taken, what has it gets this name in the same step."}
                 dry_run: {type: boolean}
+                accept: {type: array, items: {type: string}, description: The names of the plan's risks to accept.}
       responses:
         "200":
           description: The resulting names.
-          content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}, renamed_existing: {type: string}}}}}
+          content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}, renamed_existing: {type: string}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}
         default: {$ref: "#/components/responses/Error"}
   /keyspaces:
     get:

@@ -156,12 +156,13 @@ ELSEWHERE = {
     "test_sudo.py": commands("encryption rewrap; backup rewrap; object-store: rewrap, adopt"),
     "test_tiered_damage.py": commands("topic accept-loss"),
     "test_tiering_recovery.py": commands("object-store release"),
+    "test_trash.py": commands("trash restore"),
 }
 
 # These add something, write only the values that they name, or can be undone (ADR 89).
 WITHOUT_LOSS = commands("""
     demo; context: create, set, use; kv put; keyspace: create, set, import, abort-import; topic create;
-    produce; consume; queue: consume, settings; trash restore; user: create, password, disconnect;
+    produce; consume; queue: consume, settings; user: create, password, disconnect;
     tenant: create, resume; acl add; quota: set, remove; debug bundle; certs init;
     cluster: add, promote, drain, undrain, rebalance, transfer-leader, deletion pause;
     backup: create, cancel, adopt; snapshot: save, restore; mirror run;

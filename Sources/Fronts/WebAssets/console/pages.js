@@ -24,12 +24,13 @@ import { queuesPage } from "./pages/queues/queues.js";
 import { backupPage, backupsPage } from "./pages/recovery/backups.js";
 import { jobPage } from "./pages/recovery/jobs.js";
 import { mirrorsPage } from "./pages/recovery/mirrors.js";
+import { trashPage } from "./pages/recovery/trash.js";
 import { servicePage } from "./pages/services/service.js";
 import { servicesPage } from "./pages/services/services.js";
 import { subjectPage } from "./pages/schemas/subject.js";
 import { subjectsPage } from "./pages/schemas/subjects.js";
 import { topicPage } from "./pages/topics/topic.js";
-import { topicsPage, trashPage } from "./pages/topics/topics.js";
+import { topicsPage } from "./pages/topics/topics.js";
 
 /**
  * @typedef {object} Page
