@@ -43,7 +43,7 @@ struct SurvivorDirectory: SurvivorStorage {
         log: Log
     ) async throws(CLIError) -> SurvivorDirectory {
         var keys: UnlockedKeys?
-        if let source = own.wrappingKey, let used = try? DirectoryKeys.recordedKey(in: path) {
+        if let source = own.wrappingKey, let used = try dataKey(in: path) {
             let key = try WrappingKey(source, dataDirectory: path)
             keys = try await UnlockedKeys.unlock(path, requiring: used, with: key)
         }
@@ -58,6 +58,17 @@ struct SurvivorDirectory: SurvivorStorage {
             peers: []
         )
         return try await Self(directory, of: configuration, cipher: keys?.cipher, log: log)
+    }
+
+    /// Nil if the directory is not encrypted.
+    private static func dataKey(in path: String) throws(CLIError) -> String? {
+        do throws(DataDirectoryError) {
+            return try DirectoryKeys.recordedKey(in: path)
+        } catch .notEncrypted {
+            return nil
+        } catch {
+            throw error.complaint
+        }
     }
 
     var isDamaged: Bool { storage.shards.contains(where: \.isDamaged) }
