@@ -1,6 +1,7 @@
 """No way of removing a node discards what only that node has, unless the user names it."""
 
 import json
+import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -13,6 +14,7 @@ from harness.damage import flip_record
 from harness.diagnosis import wait_for_check
 from harness.mistakes import OUTAGES, WRONG_SETTINGS, Mistakes, Operation, advice
 from harness.service_runbook import ServiceRunbook
+from released import FIRST
 from test_damage import FLAGS, fill, marker, values
 from test_tiered_damage import FAST, tier
 
@@ -96,6 +98,31 @@ def test_a_dead_nodes_objects_must_be_named(make_cluster, flags):
     else:
         cluster.cli(*advice(cluster.etcdctl("member", "remove", member, check=False).stderr)[-1].split()[1:])
     wait_until(lambda: "n1" not in members(cluster), "the removal")
+
+
+@pytest.mark.long
+@pytest.mark.released
+@pytest.mark.skipif("RELEASED_MARTLET" not in os.environ, reason="RELEASED_MARTLET is not set")
+@pytest.mark.parametrize("has_tiered", [False, True])
+def test_an_older_node_needs_consent_only_for_a_store_in_use(make_cluster, tmp_path, has_tiered):
+    if os.environ.get("RELEASED_COMMIT") == FIRST:
+        pytest.skip("the first release has no stores and no handover")
+    cluster = make_cluster(3, flags=["--object-store", tmp_path], start=False)
+    for node in cluster.nodes:
+        node.binary = os.environ["RELEASED_MARTLET"]
+    cluster.start().wait_for_brokers()
+    if has_tiered:
+        cluster.cli(*FAST)
+        tier(cluster, "events", [b"first"])
+    assert risks(cluster, "n3") == ({"unchecked": "unknown"} if has_tiered else {})
+    new = cluster.nodes[0]
+    new.stop()
+    new.binary = MARTLET
+    new.start()
+    line = ("member", "remove", members(cluster)["n3"])
+    wait_until(
+        lambda: "n3" not in members(cluster, new) or cluster.etcdctl(*line, node=new), ignore=AssertionError
+    )
 
 
 @pytest.mark.long
