@@ -39,7 +39,10 @@ extension Cluster {
                 let sizes = await NodeSizes(client)
                 var rows: [NodeStatus] = []
                 for query in queries { rows.append(await query.value) }
-                let logs = NodeStatus.haveQuorum(rows) ? nil : await SurvivorLogs(client)
+                let reachable = rows.filter { $0.status != nil }.map(\.member)
+                let logs =
+                    NodeStatus.haveQuorum(rows)
+                    ? nil : await SurvivorLogs(client, reachable: reachable, target)
                 show(rows, sizes, logs)
                 if list.members.contains(where: \.isStandby) {
                     let down = rows.filter { !$0.isHealthy }.map(\.member.id)

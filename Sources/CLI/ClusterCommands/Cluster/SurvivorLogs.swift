@@ -2,6 +2,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletDiagnosticReports
 import MartletDoctor
+import MartletKeyspaceModel
 import MartletResources
 
 /// The comparison of the members' logs that `cluster status` adds when there is no quorum.
@@ -14,14 +15,24 @@ struct SurvivorLogs {
     private(set) var notes: [String] = []
 
     /// Nil for a server without diagnostic reports, such as etcd.
-    init?(_ client: EtcdClient) async {
-        let answers: [MemberAnswer]
+    init?(_ client: EtcdClient, reachable: [Member], _ target: EtcdTarget) async {
+        var answers: [MemberAnswer]
         do throws(ClientError) {
             answers = try await client.reports([.groups])
         } catch {
             if error.isUnimplemented { return nil }
             notes = ["the members' logs were not compared: \(error)"]
             return
+        }
+        // Survivors may be cut off from each other, and one that has restarted waits for a quorum.
+        for (place, answer) in answers.enumerated() where answer.report == nil {
+            guard let endpoint = reachable.first(where: { $0.id == answer.id })?.endpoint else {
+                continue
+            }
+            let direct = try? await target.withClient(at: [endpoint]) {
+                try await $0.reports([.groups])
+            }
+            answers[place] = direct?.first { $0.id == answer.id } ?? answer
         }
         members = LogComparison.all(in: answers)
         for member in members where !member.lags.isEmpty {
