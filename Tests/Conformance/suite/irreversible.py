@@ -117,7 +117,7 @@ CASES = {
         "NOSPACE",
     ),
     "user revoke": Case(
-        f"{TENANT} && openssl req -x509 -newkey ed25519 -nodes -subj /CN=bob"
+        f"{TENANT} && openssl req -x509 -newkey ed25519 -nodes -subj '/CN=NAME\\/bob'"
         " -keyout NAME.key -out ../NAME.pem",
         "certificate ../NAME.pem --tenant NAME",
         "martlet user revocations --tenant NAME -o json",
