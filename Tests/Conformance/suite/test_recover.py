@@ -263,7 +263,9 @@ def test_damage_on_all_survivors_costs_only_its_records(survivors):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("stopped", [COPIED], indirect=True)
 def test_a_failed_transfer_is_repeated(survivors):
+    """The segment outgrows a limit on file sizes, which the journal stays below."""
     cluster, records = survivors
     own, other, _ = cluster.nodes
     line = command(own, "--from", other.data, *ACCEPT)
