@@ -8,6 +8,7 @@ public import MartletNodeRuntime
 public import MartletResources
 internal import MartletSessions
 public import MartletTelemetry
+internal import MartletUserInput
 
 /// Runs a node's backups and restores, which read and write only the node's own backup store.
 ///
@@ -235,7 +236,7 @@ public actor BackupJobs {
                     for note in notes { job.note(note) }
                     job.record(finished)
                     if let lacking = job.job.failures, !lacking.isEmpty {
-                        throw BackupError.incomplete(summary.id, "it lacks \(lacking.abridged)")
+                        throw BackupError.incomplete(summary.id, "it lacks \(lacking.abridged())")
                     }
                     metrics.noteCompleted(finished)
                 }

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletUserInput
 
 // What the source has beyond the selection.
 extension MirrorReport {

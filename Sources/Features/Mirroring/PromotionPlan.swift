@@ -1,4 +1,5 @@
 public import MartletResources
+internal import MartletUserInput
 
 extension MirrorReport {
     /// What a promotion would lose: one risk for each kind of difference.
@@ -76,14 +77,5 @@ extension MirrorReport.Copy {
         else { return nil }
         let known = max(position.copied, position.sourceEnd ?? 0)
         return differences.isEmpty ? known : known + Limits.revisionGap
-    }
-}
-
-extension [String] {
-    /// The first items, and the number of the others.
-    func abridged(separator: String = ", ") -> String {
-        let more = count - Limits.namedItemsMax
-        return prefix(Limits.namedItemsMax).joined(separator: separator)
-            + (more > 0 ? "\(separator)and \(more) more" : "")
     }
 }

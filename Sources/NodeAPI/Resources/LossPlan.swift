@@ -1,3 +1,5 @@
+internal import MartletUserInput
+
 /// What an irreversible operation would discard, and what could not be checked.
 ///
 /// An operation builds its plan once. The dry run, the prompt and the action all use that value, so they
@@ -27,8 +29,6 @@ public struct LossPlan: Sendable, Equatable, Codable {
             case isAccepted = "accepted"
         }
     }
-
-    private static let namesShownMax = 10
 
     /// The operation as a verb phrase, such as "delete topic orders".
     public let action: String
@@ -65,10 +65,7 @@ public struct LossPlan: Sendable, Equatable, Codable {
 
     /// Lists distinct names for a sentence, as in "a, b and 5 more".
     public static func excerpt(of names: [String]) -> String {
-        let sorted = Set(names).sorted()
-        let omitted = sorted.count - namesShownMax
-        return sorted.prefix(namesShownMax).joined(separator: ", ")
-            + (omitted > 0 ? " and \(omitted) more" : "")
+        Set(names).sorted().abridged()
     }
 
     /// Accepts the risks with these names; a name without such a risk has no effect.

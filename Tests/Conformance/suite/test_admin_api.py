@@ -138,11 +138,12 @@ def test_every_route_needs_a_login_and_rights(tenants):
         "PUT /services/{name}/instances/{id}": {"address": "127.0.0.1", "port": 1},
         "PATCH /services/{name}/instances/{id}": {"draining": True},
         "PUT /services/{name}/policy": {},
+        "POST /trash/{id}/restore": {},
         "POST /keyspaces/{name}/revert": {"key": {"data": "guarded"}, "to_revision": 1},
     }
     names = {"keyspaces": "default", "tenants": "acme", "users": "admin"}
     # A list shows what the caller may see.
-    lists = ("topics", "groups", "keyspaces", "subjects", "queues", "flag-sets", "services")
+    lists = ("topics", "groups", "keyspaces", "subjects", "queues", "flag-sets", "services", "trash")
     allowed = {}
     for method, pattern in operations():
         if pattern == "/session":

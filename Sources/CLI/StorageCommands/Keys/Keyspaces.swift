@@ -84,6 +84,7 @@ struct Keyspaces: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
+                if confirmation.previews { _ = try await droppable(client) }
                 var recovery = Recoverability.unknown
                 let isApproved = try await confirmation.approve(typing: name) {
                     recovery = try await recoverability(client)
@@ -110,7 +111,7 @@ struct Keyspaces: AsyncParsableCommand {
             }
         }
 
-        private func preview(_ client: EtcdClient) async throws {
+        private func droppable(_ client: EtcdClient) async throws -> KeyspaceSummary {
             let keyspaces = try await client.keyspaces()
             let isDefault = name.split(separator: "/").last == KeyspaceName.ofDefault[...]
             guard !isDefault, let keyspace = keyspaces.first(where: { $0.name == name })
@@ -122,6 +123,11 @@ struct Keyspaces: AsyncParsableCommand {
                     fix: "martlet keyspace list"
                 )
             }
+            return keyspace
+        }
+
+        private func preview(_ client: EtcdClient) async throws {
+            let keyspace = try await droppable(client)
             output.show(
                 [
                     "name": .text(name), "dropped": .flag(false),

@@ -68,8 +68,7 @@ struct MirrorPreflight: AsyncParsableCommand {
                 "severity": .text("\(finding.severity)"), "kind": .text(finding.kind),
                 "names": .texts(names), "message": .text(finding.message),
             ])
-            let more = names.count > Self.namesMax ? " and \(names.count - Self.namesMax) more" : ""
-            let shown = names.prefix(Self.namesMax).joined(separator: ", ") + more
+            let shown = names.abridged(to: Self.namesMax)
             rows.append(["\(finding.severity)", finding.kind, shown, finding.message])
         }
         let value: OutputValue = ["ready": .flag(report.isReady), "findings": .list(values)]

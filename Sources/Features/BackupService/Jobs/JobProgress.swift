@@ -86,10 +86,3 @@ extension BackupError {
         }
     }
 }
-
-extension [String] {
-    /// The first ten, and the number of the others.
-    var abridged: String {
-        prefix(10).joined(separator: ", ") + (count > 10 ? " and \(count - 10) more" : "")
-    }
-}

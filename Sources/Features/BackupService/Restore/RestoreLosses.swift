@@ -2,6 +2,7 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletController
 internal import MartletResources
+internal import MartletUserInput
 
 /// Builds the `LossPlan` of a restore, which a dry run and the restore itself do in the same way.
 struct RestoreLosses {
@@ -63,7 +64,7 @@ struct RestoreLosses {
             losses.add(
                 .loss,
                 "incomplete-backup",
-                "backup \(request.backup) lacks \(lacking.abridged)",
+                "backup \(request.backup) lacks \(lacking.abridged())",
                 fix: "choose a complete backup from 'martlet backup list'"
             )
         }
@@ -75,7 +76,7 @@ struct RestoreLosses {
             losses.add(
                 .unknown,
                 "unfinished-replace",
-                "job \(other.job) is unfinished, and may not have replaced \(items.sorted().abridged)",
+                "job \(other.job) is unfinished, and may not have replaced \(items.sorted().abridged())",
                 fix: "finish it with 'martlet backup resume \(other.job)'"
             )
         }
@@ -90,7 +91,7 @@ struct RestoreLosses {
         }.filter { !replaced.contains($0) }
         guard request.bumpRevision == nil, request.newName == nil, !rewound.isEmpty else { return }
         restorer.job.note(
-            "without --bump-revision, the revisions and fencing tokens since the backup are issued again in \(rewound.abridged)"
+            "without --bump-revision, the revisions and fencing tokens since the backup are issued again in \(rewound.abridged())"
         )
     }
 }

@@ -4,6 +4,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 /// Checks a restore against the cluster and the store without changing either.
 ///
@@ -121,7 +122,7 @@ struct RestorePreflight {
         } else if !existing.isEmpty {
             throw BackupError(
                 failure: "nothing was restored, because some of the resources exist",
-                cause: existing.abridged,
+                cause: existing.abridged(),
                 fix:
                     "overwrite them with --replace, choose another name with --as, or keep them with "
                     + "--skip-existing"
@@ -152,7 +153,7 @@ struct RestorePreflight {
             }
         }
         remove(Set(finished))
-        if !finished.isEmpty { plan.notes.append("restored already: \(finished.abridged)") }
+        if !finished.isEmpty { plan.notes.append("restored already: \(finished.abridged())") }
     }
 
     /// The keyspaces that have writes, and those of the plan that have leases or users.

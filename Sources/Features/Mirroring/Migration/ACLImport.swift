@@ -3,6 +3,7 @@ internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
 public import MartletResources
+internal import MartletUserInput
 
 /// Adds a Kafka cluster's ACLs to the target's tenant, without granting more than the source does.
 public struct ACLImport: Sendable {

@@ -71,7 +71,4 @@ enum Limits {
 
     /// Revisions that a failover skips: more than a source writes in a day at 10,000 per second.
     static let revisionGap: Int64 = 1_000_000_000
-
-    /// Items that one sentence of a report names before it counts the rest.
-    static let namedItemsMax = 5
 }

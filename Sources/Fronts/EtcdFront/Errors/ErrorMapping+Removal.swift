@@ -1,13 +1,14 @@
 internal import MartletHTTP2Wire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 // Errors of a member's removal that etcd does not have.
 extension ErrorMapping {
     static func removalLoses(_ groups: [String]) -> GRPCStatus {
         GRPCStatus(
             .failedPrecondition,
-            "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged); "
+            "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged(to: Limits.lostGroupsNamedMax)); "
                 + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME"
         )
     }
@@ -34,13 +35,4 @@ extension ErrorMapping {
         .failedPrecondition,
         "martlet: the removal was cancelled"
     )
-}
-
-extension [String] {
-    /// The first few names, and the number of the others.
-    var abridged: String {
-        let unnamed = count - Limits.lostGroupsNamedMax
-        return prefix(Limits.lostGroupsNamedMax).joined(separator: ", ")
-            + (unnamed > 0 ? " and \(unnamed) more" : "")
-    }
 }

@@ -1,4 +1,5 @@
 internal import MartletKeyspaceModel
+internal import MartletUserInput
 
 /// What is known about a member that is to be removed, and the risks that follow from it (ADR 91).
 struct RemovalEvidence {
@@ -53,7 +54,7 @@ struct RemovalEvidence {
             plan.add(
                 .loss,
                 "offline-partitions",
-                "partitions that have no live majority are lost: \(offlineGroups.abridged)",
+                "partitions that have no live majority are lost: \(offlineGroups.abridged())",
                 fix: "start the nodes that are down (--force gives the partitions up)"
             )
         }
@@ -61,7 +62,7 @@ struct RemovalEvidence {
             plan.add(
                 .unknown,
                 "damaged-replicas",
-                "\(name) may have the only intact copy of \(damagedGroups.abridged)",
+                "\(name) may have the only intact copy of \(damagedGroups.abridged())",
                 fix: "keep all nodes running until 'martlet doctor' reports no damage"
             )
         }
@@ -98,7 +99,7 @@ struct RemovalEvidence {
         let copied = Set(answers.flatMap { $0?.backups ?? [] })
         let lost = held.backups.filter { !copied.contains($0) }
         if !lost.isEmpty {
-            let finding = "\(subject) the backups \(lost.abridged)\(doubt)"
+            let finding = "\(subject) the backups \(lost.abridged())\(doubt)"
             plan.add(kind, "backups", finding, fix: Self.copyFix)
         }
         return plan
