@@ -145,7 +145,7 @@ let table = """
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
                         Credentials DiagnosticReports EtcdWire Groups KafkaWire KeyspaceModel
                         KeyspaceWire Model NodeClient NodeRuntime ObjectStorage Resources
-                        ServiceModel Sessions Streams Telemetry
+                        ServiceModel Sessions Streams Telemetry UserInput
     CLua
     CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
     CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
@@ -159,7 +159,7 @@ let table = """
                         Resources Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
     Mirroring           Backup Bytes Client ClientCore Compression Controller Environment
                         EtcdSnapshot EtcdWire JSON KafkaWire KeyspaceModel KeyspaceWire Model
-                        Records Resilience Resources Streams SystemEnvironment | Groups
+                        Records Resilience Resources Streams SystemEnvironment UserInput | Groups
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
@@ -178,8 +178,8 @@ let table = """
                         Hummingbird
     EtcdFront           Access Administration Bcrypt Bytes Compression Controller Credentials
                         Digests Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model
-                        RaftCore Records Sessions Telemetry TraceWire DequeModule | EtcdHTTP
-                        NodeRuntime NIOCore NIOEmbedded
+                        RaftCore Records Sessions Telemetry TraceWire UserInput DequeModule |
+                        EtcdHTTP NodeRuntime NIOCore NIOEmbedded
     EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
                         Credentials Environment Groups KafkaWire Model SASLWire Segments Sessions
