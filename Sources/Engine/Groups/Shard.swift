@@ -295,7 +295,7 @@ extension Shard {
     ///
     /// It may be lost, duplicated or late.
     public func send(_ note: ByteSlice, to node: NodeID) {
-        engine.peers.send(.note(note), to: node)
+        controlPlane.disks.send(note, to: node)
     }
 
     /// Has the next turn serve the keyspace's watches, after a front has changed them.

@@ -98,6 +98,7 @@ public final class ShardRuntime {
             identity = IdentityAssignment()
             trash = TrashExpiry()
         }
+        shard.controlPlane.disks.exemptNoteKind = PeerMessageKind.diagnostics.rawValue
         registration?.proposeFounders(to: shard)
     }
 

@@ -24,7 +24,7 @@ struct SurvivorLogs {
             notes = ["the members' logs were not compared: \(error)"]
             return
         }
-        // Survivors may be cut off from each other, and one that has restarted waits for a quorum.
+        // Survivors may be cut off from each other.
         for (place, answer) in answers.enumerated() where answer.report == nil {
             guard let endpoint = reachable.first(where: { $0.id == answer.id })?.endpoint else {
                 continue

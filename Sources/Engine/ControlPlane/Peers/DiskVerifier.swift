@@ -1,4 +1,4 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletController
 public import MartletModel
 internal import MartletPeerWire
@@ -25,6 +25,9 @@ public final class DiskVerifier {
 
     /// On other shards: the batch that was last reported to the home shard.
     private var reportedBatch: UInt64 = 0
+
+    /// The first byte of the notes that promise and change nothing, and so need no confirmed journal.
+    public var exemptNoteKind: UInt8?
 
     init(
         _ engine: ReplicationEngine,
@@ -61,6 +64,20 @@ public final class DiskVerifier {
     public func advance(to batch: UInt64) {
         rollbackGuard.advance(to: batch)
         updateMessenger()
+    }
+
+    /// Sends a front's note; until the journal is confirmed, only an exempt one goes, with a heartbeat.
+    public func send(_ note: ByteSlice, to node: NodeID) {
+        if isConfirmed {
+            engine.peers.send(.note(note), to: node)
+        } else if admits(note) {
+            sendHeartbeat(to: node, followedBy: [.note(note)])
+        }
+    }
+
+    /// Whether the fronts may send or receive this note.
+    func admits(_ note: ByteSlice) -> Bool {
+        isConfirmed || cluster.isHome && !note.isEmpty && note[0] == exemptNoteKind
     }
 
     func tick() {
@@ -145,7 +162,7 @@ public final class DiskVerifier {
 
 // The home shard's part: it exchanges heartbeats for the whole node.
 extension DiskVerifier {
-    func sendHeartbeat(to node: NodeID) {
+    func sendHeartbeat(to node: NodeID, followedBy notes: [PeerItem] = []) {
         var items: [PeerItem] = []
         if !ownShards.batches.isEmpty { items.append(.note(ownShards.encoded(as: .ownWatermarks))) }
         if let shards = peers.shards(of: node), !shards.batches.isEmpty {
@@ -158,7 +175,7 @@ extension DiskVerifier {
             life: life,
             heard: peers.heard(of: node)
         )
-        engine.peers.sendHeartbeat(items + [.greeting(greeting)], to: node)
+        engine.peers.sendHeartbeat(items + [.greeting(greeting)] + notes, to: node)
     }
 
     /// Records a peer's greeting, and returns the heartbeat for each shard of this node.

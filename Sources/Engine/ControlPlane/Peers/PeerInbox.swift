@@ -136,7 +136,7 @@ public final class PeerInbox {
         case .supportedLevel, .finalizeLevel: try plane.upgrade.receive(note, from: node)
         case .controlVoters: try plane.voters.receive(note)
         case .groupLoads: plane.loads.receive(try LoadReport(decoding: note), from: node)
-        case nil: if plane.disks.isConfirmed { output.deliver(note, from: node) }
+        case nil: if plane.disks.admits(note) { output.deliver(note, from: node) }
         }
     }
 
