@@ -10,10 +10,10 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness import MARTLET, create_topic, produce, run, wait_until
+from harness import MARTLET, consume, create_topic, produce, run, wait_until
 from harness.consumers import commit_offset, committed_offset
-from harness.damage import flip_record
-from harness.diagnosis import wait_for_check
+from harness.damage import flip_byte, flip_record
+from harness.diagnosis import doctor, read_bundle, wait_for_check
 from harness.machines import NODES, Machines, guide
 from harness.mistakes import SERVICE_UID, Shell
 from harness.system import find_paths
@@ -198,6 +198,10 @@ def test_status_compares_the_survivors(make_cluster):
     }
     assert lags >= {("n2", "own/0", "n1"), ("n1", "orders/0", "n2")}
     assert done.returncode == 2
+    cluster.cli("debug", "bundle", cluster.folder / "bundle", check=False)
+    files = read_bundle(cluster.folder / "bundle")
+    assert files.get("nodes/n1/metrics.txt") and files.get("nodes/n2/metrics.txt")
+    assert "not checked: n3, n4" in doctor(cluster)["disk"]["finding"]
 
 
 @pytest.fixture(scope="module", params=[COPIED, REFERENCED])
@@ -275,6 +279,37 @@ def test_a_failed_transfer_is_repeated(survivors):
     run(*line)
     own.start()
     assert values(cluster, "orders") == records
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("is_behind", "place"), [(False, 0), (True, 0), (True, 1)])
+def test_an_encrypted_and_compacted_topic_is_repaired(make_cluster, tmp_path, is_behind, place):
+    """One survivor may have missed the compaction."""
+    (tmp_path / "key").write_text(os.urandom(32).hex())
+    cluster = make_cluster(3, flags=[*FLAGS, KEY, tmp_path / "key"])
+    own, other, _ = cluster.nodes
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
+    create_topic(cluster, "orders")
+    records = [(b"%d" % number, os.urandom(COPIED)) for number in range(800)]
+    changes = [(key, b"new" if int(key) % 4 else None) for key, _ in records[::2]]
+    produce(cluster, "orders", records, {"batch.num.messages": 1})
+    wait_until(lambda: find_paths(other.data, "segments/*.log"), f"{other} to flush")
+    if is_behind:
+        other.stop()
+    produce(cluster, "orders", changes)
+    first = {node: min(find_paths(node.data, "segments/*.log")) for node in cluster.running}
+    settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "segment.ms=1000"]
+    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--yes")
+    wait_until(lambda: not any(path.exists() for path in first.values()), "a compaction", 120)
+    for node in cluster.running:
+        node.kill()
+    flip_byte(min(find_paths(own.data, "segments/*.log")), 200_000)
+    flip_byte(min(find_paths(other.data, "segments/*.log")), 2_000_000)
+    own, other = cluster.nodes[place], cluster.nodes[1 - place]
+    assert "--accept incomplete-groups" in refusal(own, *ACCEPT)
+    run(*command(own, "--from", other.data, *ACCEPT))
+    own.start()
+    assert {each.key(): each.value() for each in consume(cluster, "orders")} == dict(records + changes)
 
 
 class ServiceMachines(Machines):

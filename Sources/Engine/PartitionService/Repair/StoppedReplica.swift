@@ -15,6 +15,9 @@ public struct StoppedReplica {
     private let state: PartitionReplica
     private let read: (RepairRead) async -> RepairReadOutcome?
 
+    /// The segments' compaction progress, which a less compacted copy sets back.
+    private var progress: Compaction
+
     /// `state` may have only committed records, and `read` runs on the node's disk.
     public init(
         _ group: GroupID,
@@ -23,6 +26,7 @@ public struct StoppedReplica {
         read: @escaping (RepairRead) async -> RepairReadOutcome?
     ) {
         (self.group, self.node, self.state, self.read) = (group, node, state, read)
+        progress = state.segments.compaction
     }
 
     /// Reads every segment; one that cannot be inspected counts as wholly damaged.
@@ -40,7 +44,7 @@ public struct StoppedReplica {
     }
 
     /// Collects the damaged records from `others`; the repair marks the rest as missing.
-    public func repair(
+    public mutating func repair(
         _ damage: Damage,
         from others: [StoppedReplica]
     ) async -> (repair: SegmentRepair, isComplete: Bool) {
@@ -57,18 +61,23 @@ public struct StoppedReplica {
         )
         while let (source, offsets) = search.request {
             let answer = await others.first { source == .peer($0.node) }?.copy(of: offsets)
-            search.receive(answer.map(admit) ?? .absent(until: offsets.upperBound))
+            search.receive(admit(answer ?? .absent(until: offsets.upperBound)))
         }
         let expired = RecordCopy(offsets: segment.baseOffset..<start, batches: [], compaction: nil)
         let copies = (expired.offsets.isEmpty ? [] : [expired]) + search.copies
-        return (SegmentRepair(segment, copies: copies, allowsMissing: true), !search.hasGaps)
+        var repair = SegmentRepair(segment, copies: copies, allowsMissing: true)
+        repair.compaction = progress
+        return (repair, !search.hasGaps)
     }
 
     /// Rejects a copy that is compacted so differently that it could bring back deleted records.
-    private func admit(_ answer: CopyAnswer) -> CopyAnswer {
+    private mutating func admit(_ answer: CopyAnswer) -> CopyAnswer {
         guard case .copy(var copy) = answer else { return answer }
-        let (own, target) = (state.segments.compaction, state.partition.compaction)
-        guard copy.verdict(joining: own, target: target) == .usable else { return .unknown }
+        switch copy.verdict(joining: progress, target: state.partition.compaction) {
+        case .usable: break
+        case .needsAnotherCompaction(let start): progress.end = start
+        case .notYet, .needsEarlierRecords: return .unknown
+        }
         copy.removeAborts(forgottenBy: state.partition)
         return .copy(copy)
     }

@@ -33,7 +33,7 @@ public struct SurvivorRepair {
         for choice in recovery.takeovers.map(\.choice) {
             for copy in choice.copies {
                 guard case .partition(let state) = copy.replica.source else { continue }
-                let replica = open(copy, state)
+                var replica = open(copy, state)
                 var finding = RecordSurvey.Finding(segments: await replica.findDamage())
                 guard !finding.segments.isEmpty else { continue }
                 let sources = sources(for: copy, in: choice)
@@ -53,7 +53,8 @@ public struct SurvivorRepair {
         guard let finding = copy.finding, case .partition(var state) = copy.replica.source else {
             return true
         }
-        let (replica, sources) = (open(copy, state), sources(for: copy, in: choice))
+        var replica = open(copy, state)
+        let sources = sources(for: copy, in: choice)
         for damage in finding.segments {
             let (repair, isComplete) = await replica.repair(damage, from: sources)
             state.repair = repair
