@@ -9,11 +9,12 @@ from http.client import HTTPConnection
 
 import pytest
 
-from harness import MARTLET, find_paths, run, wait_until
+from harness import MARTLET, find_paths, produce, run, wait_until
 from harness.damage import flip_record
 from harness.diagnosis import wait_for_check
 from harness.mistakes import OUTAGES, WRONG_SETTINGS, Mistakes, Operation, advice
 from harness.service_runbook import ServiceRunbook
+from harness.tiering import local_start
 from released import FIRST
 from test_damage import FLAGS, fill, marker, values
 from test_tiered_damage import FAST, tier
@@ -80,6 +81,40 @@ def test_objects_on_the_node_block_its_removal_until_they_are_copied(make_cluste
     assert values(cluster, "events") == [b"first"]
     (backup,) = (tmp_path / "objects/backups/manifests").iterdir()
     run(MARTLET, "backup", "verify", backup.name, "--object-store", tmp_path / "objects")
+
+
+@pytest.mark.long
+def test_a_partial_copy_of_a_configured_store_is_refused(make_cluster, tmp_path):
+    source, target = tmp_path / "source", tmp_path / "target"
+    cluster = make_cluster(1, start=False)
+    cluster.nodes[0].flags += ["--object-store", source]
+    cluster.start().cli(*FAST)
+    tier(cluster, "events", [b"first"])
+    shutil.copytree(source, target)
+    produce(cluster, "events", [b"second"])
+    wait_until(lambda: local_start(cluster, "events") == 2, "the upload")
+    cluster.cli("backup", "create")
+    cluster.flags = ["--object-store", target]
+    cluster.join()
+    assert risks(cluster, "n1") == {"tiered-records": "loss", "backups": "loss"}
+    for risk, pattern, spoil in (
+        ("tiered-records", "*.index", os.unlink),
+        ("tiered-records", "*.0", lambda path: os.truncate(path, 1)),
+        ("backups", "data/*/*", os.unlink),
+    ):
+        run(MARTLET, "object-store", "copy", source, "--object-store", target)
+        assert risks(cluster, "n1") == {}
+        spoil(min(find_paths(target, pattern)))
+        assert risks(cluster, "n1") == {risk: "loss"}
+
+    run(MARTLET, "object-store", "copy", source, "--object-store", target)
+    folder = min(find_paths(source, "*.0")).parent
+    for number in range(10_000):
+        (folder / f"filler-{number}").touch()
+    assert risks(cluster, "n1") == {"tiered-records": "unknown"}
+    target.rename(tmp_path / "former")
+    target.symlink_to(source)
+    assert risks(cluster, "n1") == {}
 
 
 @pytest.mark.long

@@ -35,6 +35,7 @@ extension FuzzTarget {
         ]
         let stores: [PeerCall<StoreInventoryRequest>] = [
             .request(id: 7, .held), .response(id: 7, StoreInventory()),
+            .request(id: 7, .tiered(held: StoreInventory())),
         ]
         return stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
     }

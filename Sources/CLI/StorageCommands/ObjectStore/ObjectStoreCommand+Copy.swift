@@ -67,10 +67,10 @@ private struct StoreCopier {
     private enum Stage {
         case data, manifests, indexes, identity
 
-        /// Nil for the records of a node's jobs, which are not copied.
+        /// Nil for the records of a node's jobs and for probes, which are not copied.
         init?(_ key: String) {
             switch key.split(separator: "/").dropFirst(key.hasPrefix("tiered/") ? 2 : 1).first {
-            case "leases", "jobs": return nil
+            case "leases", "jobs", "probe": return nil
             case "partitions", "data": self = .data
             case "manifests": self = .manifests
             case "stores", "nodes": self = .identity

@@ -12,7 +12,7 @@ public struct ManifestName: Sendable, Equatable {
 
     /// The writer's cluster ID, which a forced recovery changes.
     public var history: String
-    var generation: UInt64
+    public var generation: UInt64
     var logStart: UInt64
 
     /// Orders manifests of the same records, as after a change of settings or keys.

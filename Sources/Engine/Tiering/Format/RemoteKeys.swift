@@ -7,6 +7,7 @@ public import MartletStreams
 ///
 ///     tiered/NAMESPACE/stores/ID
 ///     tiered/NAMESPACE/nodes/NODE
+///     tiered/NAMESPACE/probe
 ///     tiered/NAMESPACE/manifests/GROUP/HISTORY/...
 ///     tiered/NAMESPACE/inventories/GROUP
 ///     tiered/NAMESPACE/released/HISTORY
@@ -35,6 +36,9 @@ public struct RemoteKeys: Sendable {
 
     /// The object that marks a store as the cluster's.
     public func identity(_ id: String) -> String { "tiered/\(namespace)/stores/\(id)" }
+
+    /// The object that a member rewrites before its removal, to learn who shares its store.
+    public var probe: String { "tiered/\(namespace)/probe" }
 
     public func marker(of node: NodeID) -> String { nodes + FileNumber.text(node.number) }
 

@@ -9,7 +9,9 @@ public import MartletObjectStorage
 ///     backups/leases/NAME      jobs in progress
 ///     backups/stores/ID        the random identity that a cluster gave the store
 ///     backups/jobs/            see `JobStore`
+///     backups/probe            rewritten by a member before its removal, to learn who shares the store
 public struct BackupRepository: Sendable {
+    public static let probe = "backups/probe"
     static let manifests = "backups/manifests/"
     static let indexKey = "backups/index"
     static let data = "backups/data/"
@@ -62,6 +64,19 @@ public struct BackupRepository: Sendable {
             }
         }
         return (readable.sorted { ($0.created, $0.id) < ($1.created, $1.id) }, unreadable)
+    }
+
+    /// Those of the backups whose objects are all listed with the right size; their data is not read.
+    public func completeIDs(among ids: [String]) async throws -> [String] {
+        var (sizes, complete) = ([String: Int](), [String]())
+        try await store.forEachObject(prefix: Self.data) { sizes[$0.key] = $0.size }
+        for id in ids {
+            guard let objects = try await manifestIfPresent(id)?.objects else { continue }
+            if objects.allSatisfy({ sizes[Self.data + $0.key] == $0.value.size }) {
+                complete.append(id)
+            }
+        }
+        return complete
     }
 
     /// Returns nil if the object does not exist.

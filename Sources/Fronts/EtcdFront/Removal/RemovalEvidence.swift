@@ -42,10 +42,10 @@ struct RemovalEvidence {
     /// What the staying members must be asked, which is nothing if no store is at stake.
     var questions: [StoreInventoryRequest] {
         guard case .known(let held) = holdings else {
-            return expected.map { $0 == .tiered ? .tiered : .backupStore }
+            return expected.map { $0 == .tiered ? .tiered(held: StoreInventory()) : .backupStore }
         }
-        return (held.contents.contains(.tiered) ? [.tiered] : [])
-            + (held.backups.isEmpty ? [] : [.backups])
+        return (held.contents.contains(.tiered) ? [.tiered(held: held)] : [])
+            + (held.backups.isEmpty ? [] : [.backups(held: held)])
     }
 
     var risks: [RemovalRisk] {

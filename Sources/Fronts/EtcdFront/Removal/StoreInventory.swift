@@ -11,30 +11,44 @@ public typealias StoreInspector =
     ) -> Void
 
 /// Asks a member about its object stores before a removal (ADR 91).
-public enum StoreInventoryRequest: UInt8, PeerRequest, Sendable {
+public enum StoreInventoryRequest: PeerRequest, Sendable {
     /// What it has in directories, any of which may be on its own disk.
-    case held = 0
+    case held
 
-    /// What it can read in the store for tiered records.
-    case tiered = 1
+    /// Whether it has the cluster's store for tiered records, with the held objects that are in use.
+    case tiered(held: StoreInventory)
 
-    /// Which backups it can read.
-    case backups = 2
+    /// Which of the held backups it has in full.
+    case backups(held: StoreInventory)
 
     /// Whether it has a store that the cluster has backed up to.
-    case backupStore = 3
+    case backupStore
 
     public typealias Response = StoreInventory
     public static let kind = PeerMessageKind.storeInventory
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let request = Self(rawValue: try reader.byte()) else {
-            throw .malformed("unknown store inventory request")
+        switch try reader.byte() {
+        case 0: self = .held
+        case 1: self = .tiered(held: try StoreInventory(from: &reader))
+        case 2: self = .backups(held: try StoreInventory(from: &reader))
+        case 3: self = .backupStore
+        default: throw .malformed("unknown store inventory request")
         }
-        self = request
     }
 
-    public func write(to writer: inout ByteWriter) { writer.byte(rawValue) }
+    public func write(to writer: inout ByteWriter) {
+        switch self {
+        case .held: writer.byte(0)
+        case .tiered(let held):
+            writer.byte(1)
+            held.write(to: &writer)
+        case .backups(let held):
+            writer.byte(2)
+            held.write(to: &writer)
+        case .backupStore: writer.byte(3)
+        }
+    }
 }
 
 /// What a member found in its object stores.
@@ -51,10 +65,14 @@ public struct StoreInventory: PeerPayload, Sendable, Equatable {
 
     /// The most backups that are compared, which keeps a note small; the newest ones count.
     public static let backupsMax = 10_000
-    private static let textBytesMax = 8_192
+    static let textBytesMax = 8_192
 
     public var contents: [Content] = []
+    public var tiered = TieredListing()
     public var backups: [String] = []
+
+    /// A random value that the member has just put in its directories; whoever reads it shares one.
+    public var probe = ByteSlice.empty
 
     /// Why the inventory is incomplete; empty if it is complete.
     public var problem = ""
@@ -63,6 +81,8 @@ public struct StoreInventory: PeerPayload, Sendable, Equatable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         contents = try reader.lengthPrefixed(limit: 256).array.compactMap(Content.init)
+        tiered = try TieredListing(from: &reader)
+        probe = try reader.lengthPrefixed(limit: Self.textBytesMax)
         problem = try reader.lengthPrefixed(limit: Self.textBytesMax).text
         while !reader.isAtEnd, backups.count < Self.backupsMax {
             backups.append(try reader.lengthPrefixed(limit: Self.textBytesMax).text)
@@ -71,6 +91,8 @@ public struct StoreInventory: PeerPayload, Sendable, Equatable {
 
     public func write(to writer: inout ByteWriter) {
         writer.lengthPrefixed(ByteSlice(contents.map(\.rawValue)))
+        tiered.write(to: &writer)
+        writer.lengthPrefixed(probe)
         for text in [problem] + backups { writer.lengthPrefixed(ByteSlice(text)) }
     }
 }
