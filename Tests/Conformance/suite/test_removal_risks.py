@@ -179,6 +179,8 @@ def test_a_lost_node_is_replaced_by_the_runbook(make_cluster):
     cluster = make_cluster(3, secured=True)
     cluster.nodes[2].kill()
     cluster.wait_for_brokers()
+    assert "another member is down" in cluster.cli("cluster", "remove", "n2", "--dry-run").stderr
+    assert "would have no quorum" in cluster.cli("cluster", "remove", "n2", check=False).stderr
     book = ServiceRunbook(cluster, "docs/operations/node-lost.md", "If its disk is lost, or the machine")
     with ThreadPoolExecutor() as pool:
         replacing = pool.submit(book.run, "cluster replace", timeout=240)

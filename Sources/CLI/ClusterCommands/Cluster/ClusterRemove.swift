@@ -83,7 +83,13 @@ extension Cluster {
         private func preview(_ member: Member, _ client: EtcdClient) async throws {
             var node: NodeSummary?
             do throws(ClientError) {
-                node = try await client.listNodes().first { $0.id == member.id }
+                let nodes = try await client.listNodes()
+                node = nodes.first { $0.id == member.id }
+                if node?.isDown == false, nodes.contains(where: { $0.isDown && !$0.isRemoved }) {
+                    Output.warn(
+                        "another member is down, so this is refused unless the rest keep a quorum"
+                    )
+                }
             } catch {
                 guard error.isUnimplemented else { throw error }
                 Output.warn(NodeRemoval.legacyWarning)

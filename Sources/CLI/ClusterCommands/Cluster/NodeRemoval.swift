@@ -66,6 +66,13 @@ struct NodeRemoval {
                 )
                 return false
             }
+            if message.hasSuffix("unhealthy cluster") {
+                throw fail(
+                    "was not removed",
+                    cause: "the other running members would have no quorum (\(message))",
+                    fix: "start or remove the members that are down first: martlet cluster status"
+                )
+            }
             let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
             guard message.contains("martlet cluster remove"), parts.count == 2 else { throw error }
             throw fail(
