@@ -132,7 +132,6 @@ struct FlagStore: Sendable {
         throw Self.contended(name)
     }
 
-    /// Deletes a set and its history.
     func planDeletion(
         of name: String,
         expectedVersion: Int64?,
@@ -150,6 +149,7 @@ struct FlagStore: Sendable {
         )
     }
 
+    /// Deletes a set and its history.
     func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
         for _ in 0..<Limits.changeAttempts {
             let (view, lineage) = try await viewToChange(for: caller)

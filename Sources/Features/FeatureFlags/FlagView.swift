@@ -55,6 +55,9 @@ struct FlagView: CountingView {
     /// Each revision holds two copies of a definition, which can be 1 MiB together.
     static var historyRevisions: Int64 { 16 }
 
+    /// Without a lineage, the writes to a deleted set leave no trace; a recovery skips far more revisions.
+    private static let untracedRevisionsMax: Int64 = 100_000_000
+
     private(set) var sets: [String: Current] = [:]
 
     /// By the set's name and the version's number.
@@ -63,7 +66,9 @@ struct FlagView: CountingView {
     private(set) var lineageEntry: KeyValue?
 
     var ownRevision: Int64 {
-        lineageEntry?.modRevision ?? sets.values.map(\.modRevision).max() ?? 0
+        if let lineageEntry { return lineageEntry.modRevision }
+        let newest = sets.values.map(\.modRevision).max() ?? 0
+        return min(newest, .max - Self.untracedRevisionsMax) + Self.untracedRevisionsMax
     }
     var highestIdentifier: Int64 { sets.keys.map(lastNumber).max() ?? 0 }
 

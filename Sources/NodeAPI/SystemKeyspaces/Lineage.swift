@@ -78,7 +78,7 @@ public protocol CountingView: KeyspaceView {
     /// The entry of `Lineage.key`.
     var lineageEntry: KeyValue? { get }
 
-    /// The revision of the service's own last write, or an earlier one if that is unknown.
+    /// The revision of the service's own last write, or an upper bound if that is unknown.
     var ownRevision: Int64 { get }
     var highestIdentifier: Int64 { get }
 }

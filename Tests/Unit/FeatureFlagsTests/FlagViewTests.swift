@@ -22,6 +22,20 @@ struct FlagViewTests {
         return view
     }
 
+    @Test(arguments: [false, true])
+    func aDeletionByAnOlderReleaseIsNoRecovery(keepsAnotherSet: Bool) {
+        var view = FlagView()
+        if keepsAnotherSet {
+            view.put(KeyValue(key: "sets/shop", modRevision: 2, value: Self.stored))
+        }
+        view.put(KeyValue(key: "sets/staging", modRevision: 3, value: Self.stored))
+        view.remove("sets/staging")
+        #expect(view.ownRevision >= 4)
+        #expect(view.ownRevision < 1_000_000_000)
+        view.put(KeyValue(key: "lineage", modRevision: 5, value: "a/0 0 0"))
+        #expect(view.ownRevision == 5)
+    }
+
     @Test func theStoredFormatIsStable() throws {
         var view = FlagView()
         view.put(KeyValue(key: "sets/shop", value: Self.stored))
