@@ -1,3 +1,4 @@
+internal import MartletController
 public import MartletResources
 internal import MartletUserInput
 
@@ -18,6 +19,13 @@ extension MirrorReport {
             plan.effects.append(
                 "revisions continue above the source's, which compacts the history of "
                     + compacted.map(\.subject.description).abridged()
+            )
+        }
+        let counting = SystemKeyspaceName.issuingIdentifiers.map(\.rawValue)
+        if chosen.contains(where: { $0.kind == .keyspace && counting.contains($0.name) }) {
+            plan.effects.append(
+                "new schema IDs, subject versions and flag versions may jump by millions, "
+                    + "to avoid any that the source issues"
             )
         }
         var reasons = Dictionary(grouping: differences, by: \.kind).mapValues {
