@@ -22,6 +22,7 @@ enum Program {
         do {
             let words = MisplacedOptions.reordered(ByteArgument.commandLine)
             try await run(ServerCommands.forwardingSettings(in: words))
+            PendingEffects.report()
         } catch {
             code = report(error)
         }

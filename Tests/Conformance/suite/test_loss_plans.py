@@ -230,7 +230,9 @@ def test_a_dry_run_fails_as_its_action_does(tenants, api):
     api.post("cluster/deletion/pause", {})
     for account, lines in [
         (viewer, "topic delete x; topic trim x --before end; group delete x; queue delete q"),
-        (viewer, "kv del k --keyspace x; user delete x"),
+        (viewer, "kv del k --keyspace x; user delete x; keyspace drop x"),
+        (tenants.admin, "tenant update x --regions nowhere; tenant update default --no-admins"),
+        (tenants.admin, "topic delete missing; keyspace drop missing; user delete missing"),
         (reader, f"group reset x {reset}; group reset new {reset}; queue reset q {reset}"),
         (owner, "tenant delete owned; tenant suspend owned; tenant update owned --no-admins"),
         (tenants.admin, f"user delete {USER}; cluster deletion resume --topic x"),
@@ -238,6 +240,7 @@ def test_a_dry_run_fails_as_its_action_does(tenants, api):
         for line in lines.split(";"):
             dry, real = (account.cli(*line.split(), flag, check=False) for flag in ("--dry-run", "--yes"))
             assert dry.returncode == real.returncode != 0, line
+            assert "warning" not in dry.stderr + real.stderr, line
     for path in ("groups/x/offsets", "queues/q/offsets"):
         assert AdminAPI.of(reader).status("POST", path, body | {"dry_run": True}) == 403
     for request in [
@@ -252,6 +255,16 @@ def test_a_dry_run_fails_as_its_action_does(tenants, api):
         assert api.status(*request, dry_run="true") == api.status(*request) >= 400, request
     api.post("cluster/deletion/resume", {})
     api.post("cluster/deletion/pause", {"topic": "x"})
+    resume = ("cluster", "deletion", "resume", "--topic", "missing", "--dry-run")
+    assert tenants.admin.cli(*resume, check=False).returncode == 1
+
+
+def test_a_script_is_warned_only_of_what_happened(shell, name):
+    assert not shell.run(f"martlet kv put {name} v && martlet kv del {name}").stderr
+    assert "warning" not in shell.run(f"martlet user delete {name}", check=False).stderr
+    shell.run(f"martlet topic create {name}")
+    assert "warning" in shell.run(f"martlet topic set {name} retention.ms=1").stderr
+    assert "warning" not in shell.run(f"martlet topic delete {name}").stderr
 
 
 @pytest.mark.long

@@ -456,6 +456,7 @@ enum Reference {
           8 bytes int64
           9 is_name_taken bool
         ListTrashRequest
+          1 dry_run DropKeyspaceRequest
         ListTrashResponse
           1 items repeated TrashSummary
           2 retention_ms int64

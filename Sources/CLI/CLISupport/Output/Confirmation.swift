@@ -33,13 +33,20 @@ package struct Confirmation: ParsableArguments {
     /// - Parameters:
     ///   - plan: What the command verified.
     ///   - name: What the user must type instead of "yes", if a whole resource is deleted.
+    ///   - isSelfEvident: Whether the effects only restate the command, as they do if there is a `name`.
+    ///     Then only a prompt or a dry run shows them.
     /// - Returns: False in a dry run.
     /// - Throws: If a risk was not accepted, or the user declines. A dry run only warns of such a risk.
-    package func approve(_ plan: LossPlan, typing name: String? = nil) throws -> Bool {
+    package func approve(
+        _ plan: LossPlan,
+        typing name: String? = nil,
+        isSelfEvident: Bool = false
+    ) throws -> Bool {
         var plan = plan
         plan.accept(acceptedRisks)
         noteUnusedNames(in: plan)
-        let warnings = plan.effects + plan.risks.filter(\.isAccepted).map(\.description)
+        let accepted = plan.risks.filter(\.isAccepted).map(\.description)
+        let warnings = plan.effects + accepted
         let refusal = Self.refusal(of: plan)
         guard !dryRun else {
             for text in warnings { Output.warn(text) }
@@ -50,7 +57,12 @@ package struct Confirmation: ParsableArguments {
             return false
         }
         if let refusal { throw CommandFailure(refusal) }
-        if isInteractive, !plan.isEmpty || name != nil {
+        guard isInteractive else {
+            for text in accepted { Output.warn(text) }
+            if !isSelfEvident, name == nil { PendingEffects.record(plan.effects) }
+            return true
+        }
+        if !plan.isEmpty || name != nil {
             try Self.confirm(plan.action, warnings, typing: name)
             // Otherwise standard error is a log, which has not seen the plan.
             if Terminal.showsStandardError { return true }

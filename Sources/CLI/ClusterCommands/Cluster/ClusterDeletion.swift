@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletEtcdWire
 import MartletKeyspaceModel
 import MartletResources
 
@@ -71,9 +72,12 @@ struct ClusterDeletion: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
+                let request = DescribeDeletionRequest(
+                    dryRun: SetDeletionRequest(isPaused: false, topic: scope.topic ?? "")
+                )
                 let isApproved = try await confirmation.approve {
                     try LossPlan(
-                        resumingDeletion: await client.deletionStatus(),
+                        resumingDeletion: await client.call(.describeDeletion, request),
                         topic: scope.topic
                     )
                 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletEtcdWire
 import MartletKeyspaceModel
 import MartletResources
 import MartletUserInput
@@ -176,6 +177,16 @@ struct Tenants: AsyncParsableCommand {
             let regions = try NameList.parse(lists.regions, option: "--regions")
             try await etcd.withClient { client, _ in
                 let newAdmins = admins.isEmpty && !noAdmins ? nil : admins
+                let newRegions = regions.isEmpty && !allRegions ? nil : regions
+                if confirmation.previews {
+                    let update = UpdateTenantRequest(
+                        name.text,
+                        admins: newAdmins,
+                        regions: newRegions
+                    )
+                    let request = DescribeTenantRequest(name: name.text, dryRun: update)
+                    let _: TenantResponse = try await client.call(.describeTenant, request)
+                }
                 let isApproved = try await confirmation.approve(changing: name.text, client) {
                     LossPlan(updating: $0, admins: newAdmins)
                 }
@@ -188,7 +199,7 @@ struct Tenants: AsyncParsableCommand {
                 let tenant = try await client.updateTenant(
                     name.text,
                     admins: newAdmins,
-                    regions: regions.isEmpty && !allRegions ? nil : regions
+                    regions: newRegions
                 )
                 output.show(
                     tenant.value,

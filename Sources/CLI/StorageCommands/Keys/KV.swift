@@ -139,7 +139,7 @@ struct KV: AsyncParsableCommand {
             try await etcd.withClient(.keyspace) { client, target in
                 let keyspace = target.keyspace ?? KeyspaceName.ofDefault
                 let request = DeleteRangeRequest(key: keys.scope.start, rangeEnd: keys.scope.end)
-                if confirmation.dryRun {
+                if confirmation.previews {
                     // Both branches are authorized, and without a comparison the second never runs.
                     let check = TxnRequest(failure: [
                         RequestOp(request: .requestDeleteRange(request))
@@ -147,8 +147,8 @@ struct KV: AsyncParsableCommand {
                     let _: TxnResponse = try await client.call(.txn, check)
                 }
                 let count = try await count(client)
-                guard try confirmation.approve(keys.scope.deletionPlan(in: keyspace, count: count))
-                else {
+                let plan = keys.scope.deletionPlan(in: keyspace, count: count)
+                guard try confirmation.approve(plan, isSelfEvident: true) else {
                     return output.show(
                         ["deleted": .number(0), "matched": .integer(count)],
                         message: "would delete \(Count.of(Int(count ?? 0), "key"))"
@@ -160,7 +160,8 @@ struct KV: AsyncParsableCommand {
                     "revision": .integer(response.header?.revision),
                 ]
                 output.show(value, message: "\(response.deleted)")
-                if response.deleted > 0, !KeyspaceName.isSystem(keyspace),
+                if response.deleted > 0, keys.prefix || confirmation.isInteractive,
+                    !KeyspaceName.isSystem(keyspace),
                     let revision = response.header?.revision
                 {
                     keys.suggestRevert("to undo this", to: revision - 1, from: revision)
@@ -168,9 +169,11 @@ struct KV: AsyncParsableCommand {
             }
         }
 
-        /// Outside a dry run, nil for a single key and for a user who may write the keys but not read them.
+        /// Outside a dry run, nil unless a prompt is about a prefix that the user may read.
         private func count(_ client: EtcdClient) async throws(ClientError) -> Int64? {
-            guard keys.prefix || confirmation.dryRun else { return nil }
+            guard confirmation.dryRun || keys.prefix && confirmation.isInteractive else {
+                return nil
+            }
             let request = RangeRequest(
                 key: keys.scope.start,
                 rangeEnd: keys.scope.end,

@@ -170,8 +170,8 @@ struct TrashCommand: AsyncParsableCommand {
 }
 
 extension EtcdClient {
-    func trash() async throws(ClientError) -> ListTrashResponse {
-        try await call(.listTrash, ListTrashRequest())
+    func trash(dryRun: DropKeyspaceRequest? = nil) async throws(ClientError) -> ListTrashResponse {
+        try await call(.listTrash, ListTrashRequest(dryRun: dryRun))
     }
 }
 

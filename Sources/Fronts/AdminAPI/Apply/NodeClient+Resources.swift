@@ -81,16 +81,3 @@ extension Caller {
         try await client.perform(request)
     }
 }
-
-extension UpdateTenantRequest {
-    /// Nil keeps a list.
-    init(_ name: String, admins: [String]?, regions: [String]?) {
-        self.init(
-            name: name,
-            admins: admins ?? [],
-            regions: regions ?? [],
-            setAdmins: admins != nil,
-            setRegions: regions != nil
-        )
-    }
-}

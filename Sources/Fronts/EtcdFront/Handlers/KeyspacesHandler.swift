@@ -43,7 +43,8 @@ final class KeyspacesHandler: CallHandler {
             }
         case .listKeyspaces: complete(call, .readable)
         case .listTrash:
-            calls.perform(ListTrashRequest(), call) { [unowned self] in responses.reply(call, $0) }
+            guard let request: ListTrashRequest = calls.decode(call, message) else { return }
+            calls.perform(request, call) { [unowned self] in responses.reply(call, $0) }
         case .restoreTrash:
             guard let request: RestoreTrashRequest = calls.decode(call, message) else { return }
             calls.perform(request, call) { [unowned self] in calls.reply(call, $0) }

@@ -17,7 +17,7 @@ final class OperationsHandler: CallHandler {
         case moves(ListMovesRequest)
         case drain(NodeID)
         case finalize(FinalizeUpgradeRequest)
-        case deletion
+        case deletion(DescribeDeletionRequest)
         case setDeletion(SetDeletionRequest)
     }
 
@@ -47,7 +47,9 @@ final class OperationsHandler: CallHandler {
         case .finalizeUpgrade:
             guard let request: FinalizeUpgradeRequest = calls.decode(call, message) else { return }
             read(call, .finalize(request))
-        case .describeDeletion: read(call, .deletion)
+        case .describeDeletion:
+            guard let request: DescribeDeletionRequest = calls.decode(call, message) else { return }
+            read(call, .deletion(request))
         case .setDeletion:
             guard let request: SetDeletionRequest = calls.decode(call, message) else { return }
             read(call, .setDeletion(request))
@@ -137,8 +139,12 @@ final class OperationsHandler: CallHandler {
             let survey = DrainSurvey(of: node, shard, image)
             reply(call) { survey.response }
         case .finalize(let request): finalize(call, isDryRun: request.isDryRun, image)
-        case .deletion:
-            calls.perform(DescribeDeletionRequest(), call) { [unowned self] survey in
+        case .deletion(let request):
+            calls.perform(request, call) { [unowned self] survey in
+                let level = shard.controlPlane.cluster.commonLevel
+                if let problem = request.dryRun?.problem(in: image, at: level) {
+                    return calls.fail(call, problem)
+                }
                 reply(call) { survey.response }
             }
         case .setDeletion(let request): setDeletion(call, request, image)

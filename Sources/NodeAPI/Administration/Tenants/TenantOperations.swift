@@ -38,7 +38,8 @@ extension DescribeTenantRequest: AdminOperation {
     public var action: String { "DescribeTenant" }
 
     public func plan(in context: OperationContext) throws -> Plan<TenantSummary> {
-        Plan(TenantSummary(try context.tenant(name), in: context.image))
+        if let dryRun { _ = try DryRun(dryRun).plan(in: context) }
+        return Plan(TenantSummary(try context.tenant(name), in: context.image))
     }
 }
 

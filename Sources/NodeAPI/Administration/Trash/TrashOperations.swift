@@ -10,6 +10,7 @@ extension ListTrashRequest: AdminOperation {
     public var action: String { "ListTrash" }
 
     public func plan(in context: OperationContext) throws -> Plan<ListTrashResponse> {
+        if let dryRun { _ = try DryRun(dryRun).plan(in: context) }
         let items = context.image.trash.items.compactMap(context.summary)
         return Plan(ListTrashResponse(items: items, retentionMs: context.image.trashRetention ?? 0))
     }

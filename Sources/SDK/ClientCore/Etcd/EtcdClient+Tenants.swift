@@ -72,13 +72,7 @@ extension EtcdClient {
         admins: [String]? = nil,
         regions: [String]? = nil
     ) async throws(ClientError) -> TenantSummary {
-        let request = UpdateTenantRequest(
-            name: name,
-            admins: admins ?? [],
-            regions: regions ?? [],
-            setAdmins: admins != nil,
-            setRegions: regions != nil
-        )
+        let request = UpdateTenantRequest(name, admins: admins, regions: regions)
         return try await tenant(.updateTenant, request)
     }
 
