@@ -132,9 +132,12 @@ public struct ListTenantsResponse: Sendable, Equatable {
 
 public struct DescribeTenantRequest: Sendable, Equatable {
     public var name: String
+    /// Fail as this request would, without executing it. An older server ignores it.
+    public var dryRun: UpdateTenantRequest?
 
-    public init(name: String = "") {
+    public init(name: String = "", dryRun: UpdateTenantRequest? = nil) {
         self.name = name
+        self.dryRun = dryRun
     }
 }
 

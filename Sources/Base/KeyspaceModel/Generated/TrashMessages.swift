@@ -43,7 +43,12 @@ public struct TrashSummary: Sendable, Equatable {
 }
 
 public struct ListTrashRequest: Sendable, Equatable {
-    public init() {}
+    /// Fail as this request would, without executing it.
+    public var dryRun: DropKeyspaceRequest?
+
+    public init(dryRun: DropKeyspaceRequest? = nil) {
+        self.dryRun = dryRun
+    }
 }
 
 public struct ListTrashResponse: Sendable, Equatable {

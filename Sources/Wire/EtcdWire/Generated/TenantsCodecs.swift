@@ -278,6 +278,7 @@ extension DescribeTenantRequest: WireMessage, MergingMessage {
         while let tag = try reader.nextTag() {
             switch tag {
             case 10: try reader.read(&name)
+            case 18: try reader.read(&dryRun)
             default: try reader.skip(tag)
             }
         }
@@ -286,11 +287,13 @@ extension DescribeTenantRequest: WireMessage, MergingMessage {
     public var encodedLength: Int {
         var length = 0
         length += WireLength.field(1, name)
+        length += WireLength.field(1, dryRun)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(10, name)
+        writer.field(18, dryRun)
     }
 }
 

@@ -63,13 +63,22 @@ extension ListTrashRequest: WireMessage, MergingMessage {
 
     mutating func merge(from reader: inout WireReader) throws(DecodeError) {
         while let tag = try reader.nextTag() {
-            try reader.skip(tag)
+            switch tag {
+            case 10: try reader.read(&dryRun)
+            default: try reader.skip(tag)
+            }
         }
     }
 
-    public var encodedLength: Int { 0 }
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, dryRun)
+        return length
+    }
 
-    public func encode(into writer: inout ByteWriter) {}
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, dryRun)
+    }
 }
 
 extension ListTrashResponse: WireMessage, MergingMessage {
