@@ -86,9 +86,8 @@ def test_objects_on_the_node_block_its_removal_until_they_are_copied(make_cluste
 @pytest.mark.long
 def test_a_partial_copy_of_a_configured_store_is_refused(make_cluster, tmp_path):
     source, target = tmp_path / "source", tmp_path / "target"
-    cluster = make_cluster(1, start=False)
-    cluster.nodes[0].flags += ["--object-store", source]
-    cluster.start().cli(*FAST)
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous", "--object-store", source])
+    cluster.cli(*FAST)
     tier(cluster, "events", [b"first"])
     shutil.copytree(source, target)
     produce(cluster, "events", [b"second"])
