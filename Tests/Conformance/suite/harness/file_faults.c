@@ -219,6 +219,7 @@ WRAP(int, posix_fadvise, (int file, off_t at, off_t size, int advice), (file, at
      NULL, errno)
 WRAP(off_t, lseek, (int file, off_t to, int whence), (file, to, whence), IO | STALE, file, NULL, -1)
 WRAP(ssize_t, readlink, (const char *path, char *out, size_t size), (path, out, size), ANY, AT_FDCWD, path, -1)
+WRAP(ssize_t, readlinkat, (int at, const char *path, char *out, size_t size), (at, path, out, size), ANY, at, path, -1)
 WRAP(char *, realpath, (const char *path, char *out), (path, out), ANY, AT_FDCWD, path, NULL)
 WRAP(char *, mkdtemp, (char *path), (path), ALLOCATES, AT_FDCWD, path, NULL)
 WRAP(FILE *, fopen, (const char *path, const char *mode), (path, mode), OPENS, AT_FDCWD, path, NULL)
