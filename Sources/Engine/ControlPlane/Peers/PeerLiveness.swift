@@ -61,8 +61,9 @@ struct PeerLiveness {
         for place in peers.indices { peers[place].greetingCount = 0 }
     }
 
-    /// Whether another node has greeted half as often again as this one, which did so `greetings` times
-    /// since `countAnew`.
+    /// Whether a peer has sent over 1.5 times this node's `greetings` heartbeats since `countAnew`.
+    ///
+    /// Idle peers send half as many heartbeats, so beside them this node must be twice as slow.
     func isOutpaced(greetings: Int) -> Bool {
         peers.contains { 2 * $0.greetingCount > 3 * greetings }
     }
