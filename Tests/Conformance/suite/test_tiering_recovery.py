@@ -298,4 +298,6 @@ def test_rewrap_and_release_refuse_a_store_without_its_manifests(make_cluster, s
     # A rollback's history can be released even if no other has a manifest.
     for folder in list(store.glob("tiered/*/manifests/*/*")):
         folder.rename(f"{folder}.before-rollback")
-    command(store, "release", f"{history}.before-rollback", "--yes")
+    release = ("release", f"{history}.before-rollback", "--yes")
+    assert "--accept incomplete-store" in command(store, *release, check=False).stderr
+    command(store, *release, "--accept", "incomplete-store")

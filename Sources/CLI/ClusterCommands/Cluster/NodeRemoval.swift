@@ -74,7 +74,7 @@ struct NodeRemoval {
                 )
             }
             let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
-            guard message.contains("martlet cluster remove"), parts.count == 2 else { throw error }
+            guard message.contains(" cluster remove "), parts.count == 2 else { throw error }
             throw fail(
                 "was not removed",
                 cause: String(parts[0].trimmingPrefix("martlet: ")),

@@ -28,9 +28,10 @@ struct KeySelection: ParsableArguments {
 
     /// Prints a `kv revert` of these keys on standard error.
     func suggestRevert(_ purpose: String, to: Int64, from: Int64, options: [String] = []) {
-        let words = ["martlet kv revert --to \(to) --from \(from)"] + (prefix ? ["--prefix"] : [])
+        let flags = (["--from \(from)"] + (prefix ? ["--prefix"] : []) + options)
+            .joined(separator: " ")
         // The key is added last, so that nothing in it is taken for a part of the command.
-        let command = TerminalText.escape(Hints.completed((words + options).joined(separator: " ")))
+        let command = TerminalText.escape(Hints.completed("martlet kv revert --to \(to) \(flags)"))
         let separator = key.bytes.first == UInt8(ascii: "-") ? " -- " : " "
         Output.writeError("note: \(purpose): \(command)\(separator)\(quotedKey)\n")
     }

@@ -181,12 +181,14 @@ enum ErrorMapping {
     /// Never the one that a cluster begins with: without it nobody knows who may change the members.
     static func standsStill(_ keyspace: KeyspaceRecord) -> GRPCStatus {
         let removal =
-            keyspace.isDeleted ? "purge it (martlet trash purge" : "drop it (martlet keyspace drop"
+            keyspace.isDeleted
+            ? "purge it (martlet trash purge \(keyspace.name))"
+            : "drop it (martlet keyspace drop \(keyspace.name))"
         return GRPCStatus(
             .failedPrecondition,
             "martlet: the keyspace \(keyspace.name) is halted by damaged data and cannot add a "
-                + "member: start the nodes with intact replicas, or \(removal) "
-                + "\(keyspace.name)); see docs/operations/damaged-data.md"
+                + "member: start the nodes with intact replicas, or \(removal); "
+                + "see docs/operations/damaged-data.md"
         )
     }
 

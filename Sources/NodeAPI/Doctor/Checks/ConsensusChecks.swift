@@ -45,10 +45,15 @@ extension Checks {
 
     var replication: Verdict {
         guard let health = facts.health else { return unknown }
+        let down = facts.names(facts.downMembers)
+        let repair =
+            facts.hasControlLeader == false
+            ? "start \(down); see docs/operations/lost-quorum.md"
+            : "start or replace \(down); see docs/operations/node-lost.md"
         let fix =
             facts.downMembers.isEmpty
             ? "see 'martlet cluster health' for the lagging replicas, and 'martlet cluster moves'"
-            : "start or replace \(facts.names(facts.downMembers)); see docs/operations/node-lost.md"
+            : repair
         func describe(_ count: Int64, _ state: String, _ examples: [String]) -> String {
             let more = count > min(3, examples.count) ? ", ..." : ""
             let names = examples.prefix(3).joined(separator: ", ")
