@@ -2,393 +2,942 @@
 import Foundation
 import PackageDescription
 
-/// The layers from the bottom up, their modules, and the modules and products that each imports.
-///
-/// A module is in Sources/LAYER/NAME. With `|` it has tests in Tests/Unit/NAMETests, which also use
-/// what follows. An edge that `layers` forbids stops the build, and Tests/Tidy checks every `import`.
-let table = """
-    [Base]
-    Bytes               CChecksum |
-    CChecksum
-    Credentials         Bytes Digests |
-    Digests             Bytes Crypto CryptoExtras |
-    Environment         Bytes Model
-    JSON                |
-    KeyspaceModel       Bytes
-    Model               |
-    Records             Bytes Model
+/// The folders of Sources, from the bottom up.
+enum Layer: String, CaseIterable {
+    case base = "Base"
+    case core = "Core"
+    case wire = "Wire"
+    case platform = "Platform"
+    case sdk = "SDK"
+    case engine = "Engine"
+    case nodeAPI = "NodeAPI"
+    case features = "Features"
+    case fronts = "Fronts"
+    case server = "Server"
+    case verification = "Verification"
+    case tooling = "Tooling"
+    case cli = "CLI"
+    case programs = "Programs"
 
-    [Core]
-    Access              Bytes KeyspaceModel Model |
-    Controller          Bytes Credentials Model |
-    Coordinators        Bytes Model HeapModule |
-    Keyspace            Access Bytes KeyspaceModel Model DequeModule | KeyspaceWire
-    RaftCore            Bytes Model DequeModule |
-    Streams             Bytes Digests Model Records |
+    /// The other layers that its modules may import.
+    var importable: [Layer] {
+        switch self {
+        case .platform: [.base, .wire]
+        case .sdk: [.base, .wire, .platform]
+        case .engine: [.base, .core, .wire, .platform]
+        case .tooling: [.base, .core, .wire, .platform, .sdk, .nodeAPI, .features]
+        default: Array(Self.allCases.prefix { $0 != self })
+        }
+    }
+}
 
-    [Wire]
-    CCodecs
-    CExpat
-    CYAML
-    Compression         Bytes CCodecs Records | Streams
-    DNSWire             Bytes
-    DiagnosticReports   Bytes JSON
-    EtcdWire            Bytes JSON KeyspaceModel |
-    HTTP2Wire           Bytes | NIOCore NIOEmbedded NIOHPACK NIOHTTP2
-    KafkaWire           Bytes |
-    KeyspaceWire        Bytes Digests EtcdWire Keyspace KeyspaceModel Model
-    PeerWire            Bytes Model RaftCore |
-    RESPWire            Bytes |
-    SASLWire            Bytes Credentials |
-    TraceWire           Bytes JSON Model |
-    XDSWire             Bytes EtcdWire
-    XML                 Bytes CExpat
-    YAML                CYAML JSON |
+/// The products that we take from other packages.
+enum ExternalProduct: String {
+    case argumentParser = "ArgumentParser"
+    case asyncHTTPClient = "AsyncHTTPClient"
+    case coreMetrics = "CoreMetrics"
+    case crypto = "Crypto"
+    case cryptoExtras = "CryptoExtras"
+    case dequeModule = "DequeModule"
+    case httpTypes = "HTTPTypes"
+    case heapModule = "HeapModule"
+    case hummingbird = "Hummingbird"
+    case hummingbirdCore = "HummingbirdCore"
+    case inMemoryTracing = "InMemoryTracing"
+    case jwtKit = "JWTKit"
+    case logging = "Logging"
+    case nioCore = "NIOCore"
+    case nioEmbedded = "NIOEmbedded"
+    case nioHPACK = "NIOHPACK"
+    case nioHTTP1 = "NIOHTTP1"
+    case nioHTTP2 = "NIOHTTP2"
+    case nioPosix = "NIOPosix"
+    case nioSSL = "NIOSSL"
+    case serviceLifecycle = "ServiceLifecycle"
+    case swiftASN1 = "SwiftASN1"
+    case tracing = "Tracing"
+    case x509 = "X509"
+}
 
-    [Platform]
-    Bcrypt              Bytes Credentials KeyspaceModel |
-    CCrash
-    CPosix
-    CResolver
-    Files               |
-    GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
-    ObjectStorage       Bytes Digests Files |
-    OutboundHTTP        Bytes Sockets UserInput AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL
-    PKI                 Crypto CryptoExtras SwiftASN1 X509
-    S3Storage           Bytes Digests JSON ObjectStorage OutboundHTTP UserInput XML Crypto NIOHTTP1
-                        NIOSSL | NIOCore NIOPosix
-    Sockets             Bytes Files NIOCore NIOPosix NIOSSL
-    SystemEnvironment   Bytes CPosix Environment Files JSON Model DequeModule |
-    Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
-                        |
-    UserInput           Files Model
+/// A package on GitHub.
+struct ExternalPackage {
+    let repository: String
+    let versions: Range<Version>
+    let products: [ExternalProduct]
 
-    [SDK]
-    CPCRE2
-    CProtobuf
-    CSQLite
-    Client              Bytes ClientCore Compression EtcdWire FlagModel JSON KafkaWire KeyspaceModel
-                        Model Records Resilience ServiceModel Sockets CoreMetrics DequeModule
-                        Logging NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing
-                        InMemoryTracing
-    ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire JSON KafkaWire
-                        KeyspaceModel Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1
-                        NIOPosix NIOSSL | Streams NIOEmbedded
-    FlagModel           JSON |
-    Query               Bytes CSQLite Client ClientCore Compression JSON KafkaWire KeyspaceModel
-                        Model Records SchemaDecoding Schemas NIOPosix |
-    Resilience          CoreMetrics Logging |
-    SchemaDecoding      Client JSON Schemas
-    Schemas             Bytes CPCRE2 CProtobuf JSON |
-    ServiceModel        Bytes
+    /// Empty where the default traits link full Foundation.
+    var traits: Set<Package.Dependency.Trait> = [.defaults]
 
-    [Engine]
-    ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
-                        Streams Telemetry |
-    ControlPlane        Bytes Controller Credentials Model PeerWire RaftCore Replication |
-    CoordinatorService  Bytes Controller Coordinators Groups KafkaWire Model Sessions Streams
-                        DequeModule |
-    Encryption          Bytes Environment Journal Crypto | Simulation
-    Groups              Access Bytes ControlPlane Controller Coordinators Digests Environment
-                        EtcdWire Journal Keyspace KeyspaceModel KeyspaceService KeyspaceWire Model
-                        PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
-                        | SystemEnvironment
-    Journal             Bytes Environment Model | SystemEnvironment
-    KeyspaceService     Access Bytes ControlPlane Controller Environment EtcdWire Keyspace
-                        KeyspaceModel KeyspaceWire Model RaftCore Replication
-    NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
-                        Sessions Telemetry | SystemEnvironment
-    PartitionService    Bytes ControlPlane Controller Environment Model PeerWire RaftCore
-                        Replication Segments Streams
-    Replication         Bytes Environment Journal Model PeerWire RaftCore DequeModule |
-    Segments            Bytes Compression Environment Journal Model Streams | SystemEnvironment
-    Sessions            Bytes Controller Credentials Digests Environment Files Groups Model
-                        Telemetry TraceWire DequeModule |
-    SessionsNIO         Bytes Controller Environment Model Sessions Transport DequeModule HeapModule
-                        NIOCore NIOSSL | NIOEmbedded
-    Telemetry           Controller Files Groups JSON Keyspace Model PeerWire Logging |
-    Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
-                        Streams Telemetry Crypto |
+    var name: String { String(repository.drop { $0 != "/" }.dropFirst().prefix { $0 != "." }) }
+}
 
-    [NodeAPI]
-    APIKit              Bytes ClientCore Controller HTTPFront JSON KafkaWire Model NodeClient
-                        Resources Sessions HTTPTypes Hummingbird NIOCore |
-    Administration      Bytes CPCRE2 Controller Coordinators Credentials Environment EtcdWire Groups
-                        JSON KafkaWire Keyspace KeyspaceModel Model RaftCore Sessions Streams
-                        Tiering UserInput
-    Diagnostics         Administration Bytes Compression Controller CoordinatorService Coordinators
-                        DiagnosticReports Doctor Environment Groups JSON KafkaWire Keyspace
-                        KeyspaceModel Model Sessions Streams Telemetry UserInput DequeModule |
-                        NodeRuntime SystemEnvironment
-    Doctor              Bytes ClientCore Compression Controller DiagnosticReports EtcdWire
-                        KeyspaceModel Model Streams |
-    HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
-                        Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
-    Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
-                        Telemetry DequeModule | NodeRuntime SystemEnvironment
-    NodeClient          Administration ClientCore Controller Groups KafkaWire KeyspaceModel Model
-                        NodeRuntime Sessions NIOCore
-    NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                Bytes Controller Files JSON NodeSettings OutboundHTTP Sessions Telemetry
-                        JWTKit NIOHTTP1 NIOSSL |
-    OTLP                Bytes Compression OutboundHTTP Sessions Streams Telemetry TraceWire
-                        UserInput NIOHTTP1 NIOSSL |
-    Resources           Bytes ClientCore Controller DiagnosticReports EtcdWire KafkaWire
-                        KeyspaceModel UserInput | Checkers Keyspace
-    SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
-                        Model NodeClient Sessions
+/// The target in Sources/LAYER/NAME; Tests/Tidy checks every `import` against it.
+struct Module {
+    let name: String
 
-    [Features]
-    Backup              Bytes ClientCore Compression Controller Digests EtcdWire Files JSON
-                        KafkaWire KeyspaceModel KeyspaceWire Model ObjectStorage Resources Streams
-                        Crypto |
-    BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
-                        Credentials DiagnosticReports EtcdWire Groups KafkaWire KeyspaceModel
-                        KeyspaceWire Model NodeClient NodeRuntime ObjectStorage Resources
-                        ServiceModel Sessions Streams Telemetry UserInput
-    CLua
-    CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
-    CacheScripts        Bytes CLua Controller Model RESPWire Crypto |
-    CacheStore          Bytes CacheScripts Controller Model RESPWire |
-    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
-                        KeyspaceModel Model NodeClient Resources ServiceModel Sessions Sockets
-                        SystemKeyspaces Telemetry DequeModule HTTPTypes Hummingbird NIOCore NIOPosix
-                        |
-    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
-    FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
-                        Resources Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
-    Mirroring           Backup Bytes Client ClientCore Compression Controller Environment
-                        EtcdSnapshot EtcdWire JSON KafkaWire KeyspaceModel KeyspaceWire Model
-                        Records Resilience Resources Streams SystemEnvironment UserInput | Groups
-    QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
-                        SchemaRegistry Schemas HTTPTypes Hummingbird
-    SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
-                        KeyspaceModel Model NodeClient Schemas Sessions SystemKeyspaces DequeModule
-                        HTTPTypes Hummingbird |
+    /// Whether it consists of a system library's headers.
+    var isSystemLibrary = false
+    var uses: [String] = []
+    var products: [ExternalProduct] = []
 
-    [Fronts]
-    AdminAPI            APIKit Administration Backup BackupService Bytes Client ClientCore
-                        Controller Credentials DiagnosticReports Digests Doctor EtcdWire HTTPFront
-                        JSON KafkaWire KeyspaceModel Metering Mirroring Model NodeClient Resources
-                        SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
-                        Hummingbird NIOCore NIOSSL |
-    CacheFront          APIKit Bytes CacheCluster CacheScripts CacheStore ClientCore ControlPlane
-                        Controller Environment EtcdWire Groups JSON KeyspaceModel Model NodeClient
-                        NodeRuntime RESPWire Resources Sessions SystemKeyspaces Telemetry HTTPTypes
-                        Hummingbird
-    EtcdFront           Access Administration Bcrypt Bytes Compression Controller Credentials
-                        Digests Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model
-                        RaftCore Records Sessions Telemetry TraceWire UserInput DequeModule |
-                        EtcdHTTP NodeRuntime NIOCore NIOEmbedded
-    EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
-    KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
-                        Credentials Environment Groups KafkaWire Model SASLWire Segments Sessions
-                        Streams Telemetry Tiering TraceWire UserInput DequeModule | Checkers
-                        NodeRuntime SystemEnvironment
-    KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
-    WebAssets
-    XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
-                        HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
-                        Telemetry XDSProtocol HTTPTypes Hummingbird NIOCore
-    XDSProtocol         Bytes Controller EtcdWire JSON ServiceModel XDSWire NIOCore |
+    /// System libraries; Tools/build makes the linker take their archives.
+    var links: [String] = []
 
-    [Server]
-    Node                APIKit AdminAPI Administration Backup BackupService Bytes CResolver
-                        CacheFront CacheStore ClientCore ClusterMetrics Controller Coordinators
-                        DiagnosticReports Diagnostics Discovery Encryption Environment EtcdFront
-                        EtcdHTTP EtcdWire FeatureFlags Files Groups HTTPFront JSON Journal
-                        KafkaFront KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient
-                        NodeRuntime NodeSettings OIDC OTLP ObjectStorage OutboundHTTP PKI PeerWire
-                        QueryAPI RaftCore Resources S3Storage SchemaRegistry Segments Sessions
-                        SessionsNIO Sockets Streams SystemEnvironment SystemKeyspaces Telemetry
-                        Tiering Transport XDSFront HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix
-                        NIOSSL |
-    Testing             Bytes Client ClientCore EtcdWire Files KafkaWire KeyspaceModel Model Node
-                        NodeSettings PKI NIOSSL | Logging
+    /// Files and folders that are not compiled.
+    var excludes: [String] = []
+    var tests: Tests?
+}
 
-    [Verification]
-    Checkers            Bytes KeyspaceModel Model |
-    Simulation          Access Bytes CacheCluster CacheStore Checkers Controller CoordinatorService
-                        Coordinators Credentials Encryption Environment EtcdFront EtcdWire Groups
-                        HTTP2Wire Journal KafkaFront KafkaWire Keyspace KeyspaceModel Model
-                        NodeRuntime PeerWire RaftCore Segments Sessions Streams Tiering DequeModule
-                        HeapModule |
+/// The target in Tests/Unit/NAMETests, with what it needs besides its module's dependencies.
+struct Tests {
+    var uses: [String] = []
+    var products: [ExternalProduct] = []
+    var excludes: [String] = []
+}
 
-    [Tooling]
-    AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
-                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
-    Kubernetes          Files JSON OutboundHTTP Resilience YAML AsyncHTTPClient Logging NIOCore
-                        NIOHTTP1 NIOSSL |
-    OperatorCore        JSON Kubernetes Resources Crypto |
-    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Mirroring Model
-                        NodeSettings Streams |
-
-    [CLI]
-    BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
-                        Workloads ArgumentParser AsyncHTTPClient NIOCore NIOHTTP1 NIOPosix NIOSSL
-    CLISupport          AdminClient Bytes Client ClientCore Controller EtcdFront Files JSON
-                        KafkaWire KeyspaceModel Node PKI Resilience Resources Sockets UserInput YAML
-                        ArgumentParser NIOSSL
-    ClusterCommands     AdminClient Bytes CLISupport Client ClientCore Controller Credentials
-                        DiagnosticReports Diagnostics Doctor Environment EtcdWire Files JSON
-                        KafkaWire KeyspaceModel Metering Model Node NodeSettings PKI Resources
-                        Sockets Streams SystemEnvironment Telemetry Transport UserInput
-                        ArgumentParser NIOCore NIOPosix NIOSSL
-    ServerCommands      CCrash CLISupport ClientCore Files Groups Model Node NodeSettings
-                        SystemEnvironment Telemetry Workloads ArgumentParser NIOCore
-    ServiceCommands     Bytes CLISupport Client ClientCore Files FlagModel JSON NodeSettings
-                        Resources ServiceModel UserInput XDSProtocol YAML ArgumentParser NIOCore
-                        NIOPosix
-    StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
-                        Controller Digests Encryption Environment EtcdSnapshot EtcdWire Files Groups
-                        Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
-                        ObjectStorage RaftCore Resources Segments Streams SystemEnvironment Tiering
-                        UserInput ArgumentParser
-    StreamCommands      Bytes CLISupport Client ClientCore Controller EtcdFront EtcdWire JSON
-                        KafkaWire KeyspaceModel Mirroring Model NodeSettings Query Resources
-                        SchemaDecoding Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird
-                        NIOCore
-
-    [Programs]
-    HistoryCheck        Bytes Checkers EtcdWire Files JSON KeyspaceModel ArgumentParser |
-    Martlet             BenchCommands CLISupport ClusterCommands EtcdFront JSON Node ServerCommands
-                        ServiceCommands StorageCommands StreamCommands UserInput ArgumentParser |
-    Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
-                        UserInput ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
-    SDKBenchmark        Client Resilience ArgumentParser
-    Simulator           Controller Model Simulation ArgumentParser
-    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire Files GRPCServer HTTP2Wire
-                        JSON PKI Resources Sockets NIOCore NIOPosix NIOSSL |
-    """
-
-/// The other layers that a layer's modules may import; without a row, all lower ones.
-let layers = [
-    "Platform": "Base Wire",
-    "SDK": "Base Wire Platform",
-    "Engine": "Base Core Wire Platform",
-    "Tooling": "Base Core Wire Platform SDK NodeAPI Features",
-]
-
-/// What the fuzz targets use, with everything below it.
-let fuzzed = """
-    ClusterCommands StreamCommands ArgumentParser NIOCore NIOEmbedded
-    """
-
-/// The packages on GitHub, and the products that the table takes from each.
-let packages: [(repository: String, versions: Range<Version>, products: String)] = [
+let packages: [ExternalPackage] = [
     // The CLI reads its experimental JSON help, which a minor release may change.
-    ("apple/swift-argument-parser", "1.8.2"..<"1.9.0", "ArgumentParser"),
-    ("apple/swift-asn1.git", "1.3.0"..<"2.0.0", "SwiftASN1"),
-    ("apple/swift-certificates", "1.21.1"..<"2.0.0", "X509"),
-    ("apple/swift-collections", "1.6.0"..<"2.0.0", "DequeModule HeapModule"),
-    ("apple/swift-crypto", "4.5.2"..<"5.0.0", "Crypto CryptoExtras"),
-    ("apple/swift-distributed-tracing.git", "1.7.3"..<"2.0.0", "InMemoryTracing Tracing"),
-    ("apple/swift-http-types", "1.8.0"..<"2.0.0", "HTTPTypes"),
-    ("apple/swift-log", "1.16.2"..<"2.0.0", "Logging"),
-    ("apple/swift-metrics.git", "2.13.0"..<"3.0.0", "CoreMetrics"),
-    ("apple/swift-nio", "2.101.2"..<"3.0.0", "NIOCore NIOEmbedded NIOHTTP1 NIOPosix"),
-    ("apple/swift-nio-http2", "1.46.0"..<"2.0.0", "NIOHPACK NIOHTTP2"),
-    ("apple/swift-nio-ssl", "2.37.6"..<"3.0.0", "NIOSSL"),
-    ("hummingbird-project/hummingbird", "2.28.1"..<"3.0.0", "Hummingbird HummingbirdCore"),
-    ("swift-server/async-http-client", "1.37.0"..<"2.0.0", "AsyncHTTPClient"),
-    ("swift-server/swift-service-lifecycle.git", "2.13.0"..<"3.0.0", "ServiceLifecycle"),
-    ("vapor/jwt-kit", "5.7.1"..<"6.0.0", "JWTKit"),
+    ExternalPackage(
+        repository: "apple/swift-argument-parser",
+        versions: "1.8.2"..<"1.9.0",
+        products: [.argumentParser]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-asn1.git",
+        versions: "1.3.0"..<"2.0.0",
+        products: [.swiftASN1]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-certificates",
+        versions: "1.21.1"..<"2.0.0",
+        products: [.x509]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-collections",
+        versions: "1.6.0"..<"2.0.0",
+        products: [.dequeModule, .heapModule]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-crypto",
+        versions: "4.5.2"..<"5.0.0",
+        products: [.crypto, .cryptoExtras]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-distributed-tracing.git",
+        versions: "1.7.3"..<"2.0.0",
+        products: [.inMemoryTracing, .tracing]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-http-types",
+        versions: "1.8.0"..<"2.0.0",
+        products: [.httpTypes],
+        traits: []
+    ),
+    ExternalPackage(
+        repository: "apple/swift-log",
+        versions: "1.16.2"..<"2.0.0",
+        products: [.logging]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-metrics.git",
+        versions: "2.13.0"..<"3.0.0",
+        products: [.coreMetrics]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-nio",
+        versions: "2.101.2"..<"3.0.0",
+        products: [.nioCore, .nioEmbedded, .nioHTTP1, .nioPosix]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-nio-http2",
+        versions: "1.46.0"..<"2.0.0",
+        products: [.nioHPACK, .nioHTTP2]
+    ),
+    ExternalPackage(
+        repository: "apple/swift-nio-ssl",
+        versions: "2.37.6"..<"3.0.0",
+        products: [.nioSSL]
+    ),
+    ExternalPackage(
+        repository: "hummingbird-project/hummingbird",
+        versions: "2.28.1"..<"3.0.0",
+        products: [.hummingbird, .hummingbirdCore],
+        traits: []
+    ),
+    ExternalPackage(
+        repository: "swift-server/async-http-client",
+        versions: "1.37.0"..<"2.0.0",
+        products: [.asyncHTTPClient],
+        traits: []
+    ),
+    ExternalPackage(
+        repository: "swift-server/swift-service-lifecycle.git",
+        versions: "2.13.0"..<"3.0.0",
+        products: [.serviceLifecycle]
+    ),
+    ExternalPackage(repository: "vapor/jwt-kit", versions: "5.7.1"..<"6.0.0", products: [.jwtKit]),
 ]
 
-/// The default traits of these packages link full Foundation.
-let withoutTraits = ["async-http-client", "hummingbird", "swift-http-types"]
+var modules: [Layer: [Module]] = [:]
 
-/// The system libraries that modules link; Tools/build makes the linker take their archives.
-let libraries = [
-    "Compression": "lz4 snappy z zstd", "Query": "sqlite3", "Schemas": "pcre2-8 protobuf",
-    "Administration": "pcre2-8", "CacheScripts": "lua5.1", "XML": "expat", "YAML": "yaml",
+modules[.base] = [
+    Module(name: "Bytes", uses: ["CChecksum"], tests: Tests()),
+    Module(name: "CChecksum"),
+    Module(name: "Credentials", uses: ["Bytes", "Digests"], tests: Tests()),
+    Module(name: "Digests", uses: ["Bytes"], products: [.crypto, .cryptoExtras], tests: Tests()),
+    Module(name: "Environment", uses: ["Bytes", "Model"]),
+    Module(name: "JSON", tests: Tests()),
+    Module(name: "KeyspaceModel", uses: ["Bytes"]),
+    Module(name: "Model", tests: Tests()),
+    Module(name: "Records", uses: ["Bytes", "Model"]),
 ]
 
-/// Modules that consist of a system library's headers.
-let systemModules = ["CCodecs", "CExpat", "CPCRE2", "CYAML"]
+modules[.core] = [
+    Module(name: "Access", uses: ["Bytes", "KeyspaceModel", "Model"], tests: Tests()),
+    Module(name: "Controller", uses: ["Bytes", "Credentials", "Model"], tests: Tests()),
+    Module(
+        name: "Coordinators",
+        uses: ["Bytes", "Model"],
+        products: [.heapModule],
+        tests: Tests()
+    ),
+    Module(
+        name: "Keyspace",
+        uses: ["Access", "Bytes", "KeyspaceModel", "Model"],
+        products: [.dequeModule],
+        tests: Tests(uses: ["KeyspaceWire"])
+    ),
+    Module(name: "RaftCore", uses: ["Bytes", "Model"], products: [.dequeModule], tests: Tests()),
+    Module(name: "Streams", uses: ["Bytes", "Digests", "Model", "Records"], tests: Tests()),
+]
 
-/// Files and folders in a target's folder that are not compiled.
-let excluded = [
-    "MartletAdminAPI": "openapi.yaml", "MartletWebAssets": "console",
-    "CompressionTests": "Vectors", "KafkaWireTests": "Vectors", "S3StorageTests": "Vectors",
+modules[.wire] = [
+    Module(name: "CCodecs", isSystemLibrary: true),
+    Module(name: "CExpat", isSystemLibrary: true),
+    Module(name: "CYAML", isSystemLibrary: true),
+    Module(
+        name: "Compression",
+        uses: ["Bytes", "CCodecs", "Records"],
+        links: ["lz4", "snappy", "z", "zstd"],
+        tests: Tests(uses: ["Streams"], excludes: ["Vectors"])
+    ),
+    Module(name: "DNSWire", uses: ["Bytes"]),
+    Module(name: "DiagnosticReports", uses: ["Bytes", "JSON"]),
+    Module(name: "EtcdWire", uses: ["Bytes", "JSON", "KeyspaceModel"], tests: Tests()),
+    Module(
+        name: "HTTP2Wire",
+        uses: ["Bytes"],
+        tests: Tests(products: [.nioCore, .nioEmbedded, .nioHPACK, .nioHTTP2])
+    ),
+    Module(name: "KafkaWire", uses: ["Bytes"], tests: Tests(excludes: ["Vectors"])),
+    Module(
+        name: "KeyspaceWire",
+        uses: ["Bytes", "Digests", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"]
+    ),
+    Module(name: "PeerWire", uses: ["Bytes", "Model", "RaftCore"], tests: Tests()),
+    Module(name: "RESPWire", uses: ["Bytes"], tests: Tests()),
+    Module(name: "SASLWire", uses: ["Bytes", "Credentials"], tests: Tests()),
+    Module(name: "TraceWire", uses: ["Bytes", "JSON", "Model"], tests: Tests()),
+    Module(name: "XDSWire", uses: ["Bytes", "EtcdWire"]),
+    Module(name: "XML", uses: ["Bytes", "CExpat"], links: ["expat"]),
+    Module(name: "YAML", uses: ["CYAML", "JSON"], links: ["yaml"], tests: Tests()),
+]
+
+modules[.platform] = [
+    Module(name: "Bcrypt", uses: ["Bytes", "Credentials", "KeyspaceModel"], tests: Tests()),
+    Module(name: "CCrash"),
+    Module(name: "CPosix"),
+    Module(name: "CResolver"),
+    Module(name: "Files", tests: Tests()),
+    Module(
+        name: "GRPCServer",
+        uses: ["Bytes", "HTTP2Wire"],
+        products: [.nioCore, .nioHPACK, .nioHTTP2]
+    ),
+    Module(name: "ObjectStorage", uses: ["Bytes", "Digests", "Files"], tests: Tests()),
+    Module(
+        name: "OutboundHTTP",
+        uses: ["Bytes", "Sockets", "UserInput"],
+        products: [.asyncHTTPClient, .nioCore, .nioHTTP1, .nioSSL]
+    ),
+    Module(name: "PKI", products: [.crypto, .cryptoExtras, .swiftASN1, .x509]),
+    Module(
+        name: "S3Storage",
+        uses: ["Bytes", "Digests", "JSON", "ObjectStorage", "OutboundHTTP", "UserInput", "XML"],
+        products: [.crypto, .nioHTTP1, .nioSSL],
+        tests: Tests(products: [.nioCore, .nioPosix], excludes: ["Vectors"])
+    ),
+    Module(name: "Sockets", uses: ["Bytes", "Files"], products: [.nioCore, .nioPosix, .nioSSL]),
+    Module(
+        name: "SystemEnvironment",
+        uses: ["Bytes", "CPosix", "Environment", "Files", "JSON", "Model"],
+        products: [.dequeModule],
+        tests: Tests()
+    ),
+    Module(
+        name: "Transport",
+        uses: ["Bytes", "Environment", "Model", "PeerWire", "Sockets"],
+        products: [.dequeModule, .nioCore, .nioPosix, .nioSSL],
+        tests: Tests()
+    ),
+    Module(name: "UserInput", uses: ["Files", "Model"]),
+]
+
+modules[.sdk] = [
+    Module(name: "CPCRE2", isSystemLibrary: true),
+    Module(name: "CProtobuf"),
+    Module(name: "CSQLite"),
+    Module(
+        name: "Client",
+        uses: [
+            "Bytes", "ClientCore", "Compression", "EtcdWire", "FlagModel", "JSON", "KafkaWire",
+            "KeyspaceModel", "Model", "Records", "Resilience", "ServiceModel", "Sockets",
+        ],
+        products: [
+            .coreMetrics, .dequeModule, .logging, .nioCore, .nioPosix, .nioSSL, .serviceLifecycle,
+            .tracing,
+        ],
+        tests: Tests(uses: ["Testing"], products: [.inMemoryTracing])
+    ),
+    Module(
+        name: "ClientCore",
+        uses: [
+            "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "JSON", "KafkaWire",
+            "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
+        ],
+        products: [.dequeModule, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
+        tests: Tests(uses: ["Streams"], products: [.nioEmbedded])
+    ),
+    Module(name: "FlagModel", uses: ["JSON"], tests: Tests()),
+    Module(
+        name: "Query",
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "JSON", "KafkaWire",
+            "KeyspaceModel", "Model", "Records", "SchemaDecoding", "Schemas",
+        ],
+        products: [.nioPosix],
+        links: ["sqlite3"],
+        tests: Tests()
+    ),
+    Module(name: "Resilience", products: [.coreMetrics, .logging], tests: Tests()),
+    Module(name: "SchemaDecoding", uses: ["Client", "JSON", "Schemas"]),
+    Module(
+        name: "Schemas",
+        uses: ["Bytes", "CPCRE2", "CProtobuf", "JSON"],
+        links: ["pcre2-8", "protobuf"],
+        tests: Tests()
+    ),
+    Module(name: "ServiceModel", uses: ["Bytes"]),
+]
+
+modules[.engine] = [
+    Module(
+        name: "ClusterMetrics",
+        uses: [
+            "Bytes", "Controller", "Coordinators", "Groups", "Keyspace", "Model", "RaftCore",
+            "Sessions", "Streams", "Telemetry",
+        ],
+        tests: Tests()
+    ),
+    Module(
+        name: "ControlPlane",
+        uses: [
+            "Bytes", "Controller", "Credentials", "Model", "PeerWire", "RaftCore", "Replication",
+        ],
+        tests: Tests()
+    ),
+    Module(
+        name: "CoordinatorService",
+        uses: [
+            "Bytes", "Controller", "Coordinators", "Groups", "KafkaWire", "Model", "Sessions",
+            "Streams",
+        ],
+        products: [.dequeModule],
+        tests: Tests()
+    ),
+    Module(
+        name: "Encryption",
+        uses: ["Bytes", "Environment", "Journal"],
+        products: [.crypto],
+        tests: Tests(uses: ["Simulation"])
+    ),
+    Module(
+        name: "Groups",
+        uses: [
+            "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Digests",
+            "Environment", "EtcdWire", "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService",
+            "KeyspaceWire", "Model", "PartitionService", "PeerWire", "RaftCore", "Replication",
+            "Segments", "Streams",
+        ],
+        products: [.dequeModule],
+        tests: Tests(uses: ["SystemEnvironment"])
+    ),
+    Module(
+        name: "Journal",
+        uses: ["Bytes", "Environment", "Model"],
+        tests: Tests(uses: ["SystemEnvironment"])
+    ),
+    Module(
+        name: "KeyspaceService",
+        uses: [
+            "Access", "Bytes", "ControlPlane", "Controller", "Environment", "EtcdWire", "Keyspace",
+            "KeyspaceModel", "KeyspaceWire", "Model", "RaftCore", "Replication",
+        ]
+    ),
+    Module(
+        name: "NodeRuntime",
+        uses: [
+            "Bytes", "ClusterMetrics", "Controller", "Environment", "Groups", "Model", "PeerWire",
+            "RaftCore", "Sessions", "Telemetry",
+        ],
+        tests: Tests(uses: ["SystemEnvironment"])
+    ),
+    Module(
+        name: "PartitionService",
+        uses: [
+            "Bytes", "ControlPlane", "Controller", "Environment", "Model", "PeerWire", "RaftCore",
+            "Replication", "Segments", "Streams",
+        ]
+    ),
+    Module(
+        name: "Replication",
+        uses: ["Bytes", "Environment", "Journal", "Model", "PeerWire", "RaftCore"],
+        products: [.dequeModule],
+        tests: Tests()
+    ),
+    Module(
+        name: "Segments",
+        uses: ["Bytes", "Compression", "Environment", "Journal", "Model", "Streams"],
+        tests: Tests(uses: ["SystemEnvironment"])
+    ),
+    Module(
+        name: "Sessions",
+        uses: [
+            "Bytes", "Controller", "Credentials", "Digests", "Environment", "Files", "Groups",
+            "Model", "Telemetry", "TraceWire",
+        ],
+        products: [.dequeModule],
+        tests: Tests()
+    ),
+    Module(
+        name: "SessionsNIO",
+        uses: ["Bytes", "Controller", "Environment", "Model", "Sessions", "Transport"],
+        products: [.dequeModule, .heapModule, .nioCore, .nioSSL],
+        tests: Tests(products: [.nioEmbedded])
+    ),
+    Module(
+        name: "Telemetry",
+        uses: ["Controller", "Files", "Groups", "JSON", "Keyspace", "Model", "PeerWire"],
+        products: [.logging],
+        tests: Tests()
+    ),
+    Module(
+        name: "Tiering",
+        uses: [
+            "Bytes", "Compression", "Controller", "Environment", "Groups", "Model", "Segments",
+            "Sessions", "Streams", "Telemetry",
+        ],
+        products: [.crypto],
+        tests: Tests()
+    ),
+]
+
+modules[.nodeAPI] = [
+    Module(
+        name: "APIKit",
+        uses: [
+            "Bytes", "ClientCore", "Controller", "HTTPFront", "JSON", "KafkaWire", "Model",
+            "NodeClient", "Resources", "Sessions",
+        ],
+        products: [.httpTypes, .hummingbird, .nioCore],
+        tests: Tests()
+    ),
+    Module(
+        name: "Administration",
+        uses: [
+            "Bytes", "CPCRE2", "Controller", "Coordinators", "Credentials", "Environment",
+            "EtcdWire", "Groups", "JSON", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
+            "RaftCore", "Sessions", "Streams", "Tiering", "UserInput",
+        ],
+        links: ["pcre2-8"]
+    ),
+    Module(
+        name: "Diagnostics",
+        uses: [
+            "Administration", "Bytes", "Compression", "Controller", "CoordinatorService",
+            "Coordinators", "DiagnosticReports", "Doctor", "Environment", "Groups", "JSON",
+            "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "Sessions", "Streams", "Telemetry",
+            "UserInput",
+        ],
+        products: [.dequeModule],
+        tests: Tests(uses: ["NodeRuntime", "SystemEnvironment"])
+    ),
+    Module(
+        name: "Doctor",
+        uses: [
+            "Bytes", "ClientCore", "Compression", "Controller", "DiagnosticReports", "EtcdWire",
+            "KeyspaceModel", "Model", "Streams",
+        ],
+        tests: Tests()
+    ),
+    Module(
+        name: "HTTPFront",
+        uses: ["Bytes", "Controller", "Sessions", "Transport"],
+        products: [
+            .httpTypes, .hummingbird, .hummingbirdCore, .logging, .nioCore, .nioHTTP1, .nioSSL,
+        ],
+        tests: Tests(products: [.nioPosix])
+    ),
+    Module(
+        name: "Metering",
+        uses: [
+            "Bytes", "Controller", "Digests", "Environment", "Groups", "JSON", "Model", "Sessions",
+            "Streams", "Telemetry",
+        ],
+        products: [.dequeModule],
+        tests: Tests(uses: ["NodeRuntime", "SystemEnvironment"])
+    ),
+    Module(
+        name: "NodeClient",
+        uses: [
+            "Administration", "ClientCore", "Controller", "Groups", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeRuntime", "Sessions",
+        ],
+        products: [.nioCore]
+    ),
+    Module(
+        name: "NodeSettings",
+        uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "UserInput", "YAML"],
+        tests: Tests()
+    ),
+    Module(
+        name: "OIDC",
+        uses: [
+            "Bytes", "Controller", "Files", "JSON", "NodeSettings", "OutboundHTTP", "Sessions",
+            "Telemetry",
+        ],
+        products: [.jwtKit, .nioHTTP1, .nioSSL],
+        tests: Tests()
+    ),
+    Module(
+        name: "OTLP",
+        uses: [
+            "Bytes", "Compression", "OutboundHTTP", "Sessions", "Streams", "Telemetry", "TraceWire",
+            "UserInput",
+        ],
+        products: [.nioHTTP1, .nioSSL],
+        tests: Tests()
+    ),
+    Module(
+        name: "Resources",
+        uses: [
+            "Bytes", "ClientCore", "Controller", "DiagnosticReports", "EtcdWire", "KafkaWire",
+            "KeyspaceModel", "UserInput",
+        ],
+        tests: Tests(uses: ["Checkers", "Keyspace"])
+    ),
+    Module(
+        name: "SystemKeyspaces",
+        uses: [
+            "APIKit", "Administration", "Bytes", "ClientCore", "Controller", "EtcdWire",
+            "KeyspaceModel", "Model", "NodeClient", "Sessions",
+        ]
+    ),
+]
+
+modules[.features] = [
+    Module(
+        name: "Backup",
+        uses: [
+            "Bytes", "ClientCore", "Compression", "Controller", "Digests", "EtcdWire", "Files",
+            "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model", "ObjectStorage",
+            "Resources", "Streams",
+        ],
+        products: [.crypto],
+        tests: Tests()
+    ),
+    Module(
+        name: "BackupService",
+        uses: [
+            "Administration", "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService",
+            "Credentials", "DiagnosticReports", "EtcdWire", "Groups", "KafkaWire", "KeyspaceModel",
+            "KeyspaceWire", "Model", "NodeClient", "NodeRuntime", "ObjectStorage", "Resources",
+            "ServiceModel", "Sessions", "Streams", "Telemetry", "UserInput",
+        ]
+    ),
+    Module(name: "CLua"),
+    Module(
+        name: "CacheCluster",
+        uses: ["Bytes", "CacheStore", "Controller", "Environment", "Groups", "Model", "Sessions"]
+    ),
+    Module(
+        name: "CacheScripts",
+        uses: ["Bytes", "CLua", "Controller", "Model", "RESPWire"],
+        products: [.crypto],
+        links: ["lua5.1"],
+        tests: Tests()
+    ),
+    Module(
+        name: "CacheStore",
+        uses: ["Bytes", "CacheScripts", "Controller", "Model", "RESPWire"],
+        tests: Tests()
+    ),
+    Module(
+        name: "Discovery",
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "HTTPFront",
+            "JSON", "KeyspaceModel", "Model", "NodeClient", "Resources", "ServiceModel", "Sessions",
+            "Sockets", "SystemKeyspaces", "Telemetry",
+        ],
+        products: [.dequeModule, .httpTypes, .hummingbird, .nioCore, .nioPosix],
+        tests: Tests()
+    ),
+    Module(
+        name: "EtcdSnapshot",
+        uses: ["Bcrypt", "Bytes", "Digests", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
+        tests: Tests()
+    ),
+    Module(
+        name: "FeatureFlags",
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "KeyspaceModel", "Resources", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        products: [.httpTypes, .hummingbird],
+        tests: Tests()
+    ),
+    Module(
+        name: "Mirroring",
+        uses: [
+            "Backup", "Bytes", "Client", "ClientCore", "Compression", "Controller", "Environment",
+            "EtcdSnapshot", "EtcdWire", "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire",
+            "Model", "Records", "Resilience", "Resources", "Streams", "SystemEnvironment",
+            "UserInput",
+        ],
+        tests: Tests(uses: ["Groups"])
+    ),
+    Module(
+        name: "QueryAPI",
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "Query", "SchemaRegistry", "Schemas",
+        ],
+        products: [.httpTypes, .hummingbird]
+    ),
+    Module(
+        name: "SchemaRegistry",
+        uses: [
+            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
+            "KeyspaceModel", "Model", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
+        ],
+        products: [.dequeModule, .httpTypes, .hummingbird],
+        tests: Tests()
+    ),
+]
+
+modules[.fronts] = [
+    Module(
+        name: "AdminAPI",
+        uses: [
+            "APIKit", "Administration", "Backup", "BackupService", "Bytes", "Client", "ClientCore",
+            "Controller", "Credentials", "DiagnosticReports", "Digests", "Doctor", "EtcdWire",
+            "HTTPFront", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Mirroring", "Model",
+            "NodeClient", "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams",
+            "WebAssets", "YAML",
+        ],
+        products: [.httpTypes, .hummingbird, .nioCore, .nioSSL],
+        excludes: ["openapi.yaml"],
+        tests: Tests()
+    ),
+    Module(
+        name: "CacheFront",
+        uses: [
+            "APIKit", "Bytes", "CacheCluster", "CacheScripts", "CacheStore", "ClientCore",
+            "ControlPlane", "Controller", "Environment", "EtcdWire", "Groups", "JSON",
+            "KeyspaceModel", "Model", "NodeClient", "NodeRuntime", "RESPWire", "Resources",
+            "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        products: [.httpTypes, .hummingbird]
+    ),
+    Module(
+        name: "EtcdFront",
+        uses: [
+            "Access", "Administration", "Bcrypt", "Bytes", "Compression", "Controller",
+            "Credentials", "Digests", "Environment", "EtcdWire", "Groups", "HTTP2Wire", "Keyspace",
+            "KeyspaceModel", "Model", "RaftCore", "Records", "Sessions", "Telemetry", "TraceWire",
+            "UserInput",
+        ],
+        products: [.dequeModule],
+        tests: Tests(uses: ["EtcdHTTP", "NodeRuntime"], products: [.nioCore, .nioEmbedded])
+    ),
+    Module(
+        name: "EtcdHTTP",
+        uses: ["Bytes", "EtcdFront", "HTTP2Wire", "Sessions", "SessionsNIO", "Transport"],
+        products: [.nioCore, .nioHTTP1]
+    ),
+    Module(
+        name: "KafkaFront",
+        uses: [
+            "Administration", "Bytes", "Compression", "Controller", "CoordinatorService",
+            "Coordinators", "Credentials", "Environment", "Groups", "KafkaWire", "Model",
+            "SASLWire", "Segments", "Sessions", "Streams", "Telemetry", "Tiering", "TraceWire",
+            "UserInput",
+        ],
+        products: [.dequeModule],
+        tests: Tests(uses: ["Checkers", "NodeRuntime", "SystemEnvironment"])
+    ),
+    Module(
+        name: "KafkaTunnel",
+        uses: ["Bytes", "Controller", "Groups", "KafkaFront", "Model", "NodeClient", "Sessions"]
+    ),
+    Module(name: "WebAssets", excludes: ["console"]),
+    Module(
+        name: "XDSFront",
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Discovery", "EtcdWire", "GRPCServer",
+            "Groups", "HTTP2Wire", "HTTPFront", "KeyspaceModel", "Model", "PKI", "Sessions",
+            "SystemKeyspaces", "Telemetry", "XDSProtocol",
+        ],
+        products: [.httpTypes, .hummingbird, .nioCore]
+    ),
+    Module(
+        name: "XDSProtocol",
+        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
+        products: [.nioCore],
+        tests: Tests()
+    ),
+]
+
+modules[.server] = [
+    Module(
+        name: "Node",
+        uses: [
+            "APIKit", "AdminAPI", "Administration", "Backup", "BackupService", "Bytes", "CResolver",
+            "CacheFront", "CacheStore", "ClientCore", "ClusterMetrics", "Controller",
+            "Coordinators", "DiagnosticReports", "Diagnostics", "Discovery", "Encryption",
+            "Environment", "EtcdFront", "EtcdHTTP", "EtcdWire", "FeatureFlags", "Files", "Groups",
+            "HTTPFront", "JSON", "Journal", "KafkaFront", "KafkaTunnel", "Keyspace",
+            "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime", "NodeSettings",
+            "OIDC", "OTLP", "ObjectStorage", "OutboundHTTP", "PKI", "PeerWire", "QueryAPI",
+            "RaftCore", "Resources", "S3Storage", "SchemaRegistry", "Segments", "Sessions",
+            "SessionsNIO", "Sockets", "Streams", "SystemEnvironment", "SystemKeyspaces",
+            "Telemetry", "Tiering", "Transport", "XDSFront",
+        ],
+        products: [.httpTypes, .hummingbird, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
+        tests: Tests()
+    ),
+    Module(
+        name: "Testing",
+        uses: [
+            "Bytes", "Client", "ClientCore", "EtcdWire", "Files", "KafkaWire", "KeyspaceModel",
+            "Model", "Node", "NodeSettings", "PKI",
+        ],
+        products: [.nioSSL],
+        tests: Tests(products: [.logging])
+    ),
+]
+
+modules[.verification] = [
+    Module(name: "Checkers", uses: ["Bytes", "KeyspaceModel", "Model"], tests: Tests()),
+    Module(
+        name: "Simulation",
+        uses: [
+            "Access", "Bytes", "CacheCluster", "CacheStore", "Checkers", "Controller",
+            "CoordinatorService", "Coordinators", "Credentials", "Encryption", "Environment",
+            "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaFront", "KafkaWire",
+            "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire", "RaftCore", "Segments",
+            "Sessions", "Streams", "Tiering",
+        ],
+        products: [.dequeModule, .heapModule],
+        tests: Tests()
+    ),
+]
+
+modules[.tooling] = [
+    Module(
+        name: "AdminClient",
+        uses: ["Backup", "ClientCore", "JSON", "ObjectStorage", "Resources", "Sockets"],
+        products: [.asyncHTTPClient, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
+        tests: Tests()
+    ),
+    Module(
+        name: "Kubernetes",
+        uses: ["Files", "JSON", "OutboundHTTP", "Resilience", "YAML"],
+        products: [.asyncHTTPClient, .logging, .nioCore, .nioHTTP1, .nioSSL],
+        tests: Tests()
+    ),
+    Module(
+        name: "OperatorCore",
+        uses: ["JSON", "Kubernetes", "Resources"],
+        products: [.crypto],
+        tests: Tests()
+    ),
+    Module(
+        name: "Workloads",
+        uses: [
+            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Mirroring",
+            "Model", "NodeSettings", "Streams",
+        ],
+        tests: Tests()
+    ),
+]
+
+modules[.cli] = [
+    Module(
+        name: "BenchCommands",
+        uses: [
+            "Bytes", "CLISupport", "ClientCore", "EtcdWire", "KeyspaceModel", "Node",
+            "NodeSettings", "Streams", "Workloads",
+        ],
+        products: [.argumentParser, .asyncHTTPClient, .nioCore, .nioHTTP1, .nioPosix, .nioSSL]
+    ),
+    Module(
+        name: "CLISupport",
+        uses: [
+            "AdminClient", "Bytes", "Client", "ClientCore", "Controller", "EtcdFront", "Files",
+            "JSON", "KafkaWire", "KeyspaceModel", "Node", "PKI", "Resilience", "Resources",
+            "Sockets", "UserInput", "YAML",
+        ],
+        products: [.argumentParser, .nioSSL]
+    ),
+    Module(
+        name: "ClusterCommands",
+        uses: [
+            "AdminClient", "Bytes", "CLISupport", "Client", "ClientCore", "Controller",
+            "Credentials", "DiagnosticReports", "Diagnostics", "Doctor", "Environment", "EtcdWire",
+            "Files", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Model", "Node",
+            "NodeSettings", "PKI", "Resources", "Sockets", "Streams", "SystemEnvironment",
+            "Telemetry", "Transport", "UserInput",
+        ],
+        products: [.argumentParser, .nioCore, .nioPosix, .nioSSL]
+    ),
+    Module(
+        name: "ServerCommands",
+        uses: [
+            "CCrash", "CLISupport", "ClientCore", "Files", "Groups", "Model", "Node",
+            "NodeSettings", "SystemEnvironment", "Telemetry", "Workloads",
+        ],
+        products: [.argumentParser, .nioCore]
+    ),
+    Module(
+        name: "ServiceCommands",
+        uses: [
+            "Bytes", "CLISupport", "Client", "ClientCore", "Files", "FlagModel", "JSON",
+            "NodeSettings", "Resources", "ServiceModel", "UserInput", "XDSProtocol", "YAML",
+        ],
+        products: [.argumentParser, .nioCore, .nioPosix]
+    ),
+    Module(
+        name: "StorageCommands",
+        uses: [
+            "AdminClient", "Backup", "BackupService", "Bcrypt", "Bytes", "CLISupport", "ClientCore",
+            "Controller", "Digests", "Encryption", "Environment", "EtcdSnapshot", "EtcdWire",
+            "Files", "Groups", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "Node",
+            "NodeSettings", "ObjectStorage", "RaftCore", "Resources", "Segments", "Streams",
+            "SystemEnvironment", "Tiering", "UserInput",
+        ],
+        products: [.argumentParser]
+    ),
+    Module(
+        name: "StreamCommands",
+        uses: [
+            "Bytes", "CLISupport", "Client", "ClientCore", "Controller", "EtcdFront", "EtcdWire",
+            "JSON", "KafkaWire", "KeyspaceModel", "Mirroring", "Model", "NodeSettings", "Query",
+            "Resources", "SchemaDecoding", "Schemas", "Streams", "UserInput",
+        ],
+        products: [.argumentParser, .httpTypes, .hummingbird, .nioCore]
+    ),
+]
+
+modules[.programs] = [
+    Module(
+        name: "HistoryCheck",
+        uses: ["Bytes", "Checkers", "EtcdWire", "Files", "JSON", "KeyspaceModel"],
+        products: [.argumentParser],
+        tests: Tests()
+    ),
+    Module(
+        name: "Martlet",
+        uses: [
+            "BenchCommands", "CLISupport", "ClusterCommands", "EtcdFront", "JSON", "Node",
+            "ServerCommands", "ServiceCommands", "StorageCommands", "StreamCommands", "UserInput",
+        ],
+        products: [.argumentParser],
+        tests: Tests()
+    ),
+    Module(
+        name: "Operator",
+        uses: [
+            "AdminClient", "Backup", "ClientCore", "JSON", "Kubernetes", "OperatorCore", "PKI",
+            "Resources", "UserInput",
+        ],
+        products: [.argumentParser, .httpTypes, .hummingbird, .logging, .nioSSL]
+    ),
+    Module(name: "SDKBenchmark", uses: ["Client", "Resilience"], products: [.argumentParser]),
+    Module(
+        name: "Simulator",
+        uses: ["Controller", "Model", "Simulation"],
+        products: [.argumentParser]
+    ),
+    Module(
+        name: "TerraformProvider",
+        uses: [
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "Files", "GRPCServer",
+            "HTTP2Wire", "JSON", "PKI", "Resources", "Sockets",
+        ],
+        products: [.nioCore, .nioPosix, .nioSSL],
+        tests: Tests()
+    ),
 ]
 
 /// The library products.
 let sdk = ["Client", "Query", "Resilience", "Testing"]
-
-struct Module {
-    let name: String
-    let layer: String
-    let level: Int
-    let uses: [String]
-
-    /// Nil if the module has no tests.
-    let testUses: [String]?
-}
-
-func words(_ text: String?) -> [String] {
-    (text ?? "").split(whereSeparator: \.isWhitespace).map(String.init)
-}
 
 func fail(_ message: String) -> Never {
     print("error: \(message)")
     exit(1)
 }
 
-let modules = table.components(separatedBy: "\n\n").enumerated().flatMap { level, section in
-    let rows = section.replacingOccurrences(of: "\n ", with: " ").components(separatedBy: "\n")
-    return rows.dropFirst().map { row in
-        let parts = row.components(separatedBy: "|").map(words)
-        return Module(
-            name: parts[0][0],
-            layer: rows[0].filter(\.isLetter),
-            level: level,
-            uses: Array(parts[0].dropFirst()),
-            testUses: parts.dropFirst().first
-        )
-    }
+let all = Layer.allCases.flatMap { layer in
+    modules[layer, default: []].map { (module: $0, layer: layer) }
 }
-let byName = Dictionary(uniqueKeysWithValues: modules.map { ($0.name, $0) })
+let byName = Dictionary(uniqueKeysWithValues: all.map { ($0.module.name, $0) })
 
-for module in modules {
-    for use in module.uses.compactMap({ byName[$0] }) where use.layer != module.layer {
-        if layers[module.layer].map(words)?.contains(use.layer) ?? (use.level < module.level) {
-            continue
-        }
-        fail("\(module.name) (\(module.layer)) must not use \(use.name) (\(use.layer))")
+for (module, layer) in all {
+    for (use, other) in module.uses.compactMap({ byName[$0] })
+    where other != layer && !layer.importable.contains(other) {
+        fail("\(module.name) (\(layer.rawValue)) must not use \(use.name) (\(other.rawValue))")
     }
 }
 
 /// Module names must be unique among all packages of a program that uses the SDK, so each has a prefix.
 func targetName(of module: String) -> String { module == "Martlet" ? module : "Martlet" + module }
 
-func packageName(of repository: String) -> String {
-    String(repository.drop { $0 != "/" }.dropFirst().prefix { $0 != "." })
-}
-
-/// These names and all that they use, however indirectly.
+/// These modules and all that they use, however indirectly.
 func closure(of names: [String]) -> Set<String> {
     var found = Set<String>()
     var open = names
     while let name = open.popLast() {
-        if found.insert(name).inserted { open += byName[name]?.uses ?? [] }
+        guard let module = byName[name]?.module else { fail("there is no module \(name)") }
+        if found.insert(name).inserted { open += module.uses }
     }
     return found
 }
 
-/// The dependencies of a target that uses these names, including the indirect ones.
+/// The dependencies of a target, including the modules that it uses indirectly.
 ///
 /// A target is recompiled only for changes to what it names, and cross-module optimization inlines the
 /// layout of types from further down, so a stale module would crash.
-func edges(to names: [String]) -> [Target.Dependency] {
-    closure(of: names).sorted().compactMap { name in
-        if byName[name] != nil { return .target(name: targetName(of: name)) }
-        guard let source = packages.first(where: { words($0.products).contains(name) }) else {
-            fail("the table uses \(name), which is neither a module nor a product")
-        }
-        guard names.contains(name) else { return nil }
-        return .product(name: name, package: packageName(of: source.repository))
+func edges(to names: [String], _ products: [ExternalProduct]) -> [Target.Dependency] {
+    var edges = closure(of: names).sorted().map {
+        Target.Dependency.target(name: targetName(of: $0))
     }
+    for source in packages {
+        for product in source.products where products.contains(product) {
+            edges.append(.product(name: product.rawValue, package: source.name))
+        }
+    }
+    return edges
 }
 
 /// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
@@ -409,10 +958,14 @@ let features = [
 ]
 
 extension Target {
-    func at(_ folder: String, uses: [String] = [], isPlain: Bool = false) -> Target {
+    func at(
+        _ folder: String,
+        uses: [String] = [],
+        products: [ExternalProduct] = [],
+        isPlain: Bool = false
+    ) -> Target {
         path = folder
-        dependencies += edges(to: uses)
-        exclude = words(excluded[name])
+        dependencies += edges(to: uses, products)
         swiftSettings = plainSettings + (isPlain ? [] : features.map { .enableUpcomingFeature($0) })
         return self
     }
@@ -426,58 +979,72 @@ extension Target {
     }
 }
 
-let used = closure(of: isDependency ? sdk : modules.map(\.name))
+let used = closure(of: isDependency ? sdk : all.map(\.module.name))
+let usedProducts = Set(used.flatMap { byName[$0]?.module.products ?? [] })
 var products: [Product] = sdk.map(targetName).map { .library(name: $0, targets: [$0]) }
 var targets: [Target] = []
 
 /// Test targets by the name that selects them in `MARTLET_MODULES`.
 var tests: [String: Target] = [:]
 
-for module in modules where used.contains(module.name) {
+for (module, layer) in all where used.contains(module.name) {
     let name = targetName(of: module.name)
-    let path = "Sources/\(module.layer)/\(module.name)"
-    if systemModules.contains(module.name) {
+    let path = "Sources/\(layer.rawValue)/\(module.name)"
+    if module.isSystemLibrary {
         targets.append(.systemLibrary(name: name, path: path))
-    } else if module.layer == "Programs" {
-        products.append(.executable(name: module.name, targets: [name]))
-        targets.append(.executableTarget(name: name).at(path, uses: module.uses))
     } else {
-        let target = Target.target(name: name).at(path, uses: module.uses)
-        targets.append(target.linking(words(libraries[module.name])))
+        let target: Target =
+            layer == .programs ? .executableTarget(name: name) : .target(name: name)
+        target.exclude = module.excludes
+        targets.append(
+            target.at(path, uses: module.uses, products: module.products).linking(module.links)
+        )
     }
-    if let testUses = module.testUses {
-        tests[module.name] = Target.testTarget(name: "\(module.name)Tests")
-            .at("Tests/Unit/\(module.name)Tests", uses: [module.name] + module.uses + testUses)
+    if layer == .programs { products.append(.executable(name: module.name, targets: [name])) }
+    if let needs = module.tests {
+        tests[module.name] = Target.testTarget(name: "\(module.name)Tests", exclude: needs.excludes)
+            .at(
+                "Tests/Unit/\(module.name)Tests",
+                uses: [module.name] + needs.uses,
+                products: module.products + needs.products
+            )
     }
 }
 
 if !isDependency {
-    let client = ["Client", "Logging", "ServiceLifecycle"]
-    let live = ["Testing", "Crypto", "NIOCore", "NIOPosix"]
+    let services: [ExternalProduct] = [.logging, .serviceLifecycle]
+    let fuzzed = ["ClusterCommands", "StreamCommands"]
+    let fuzzing: [ExternalProduct] = [.argumentParser, .nioCore, .nioEmbedded]
+    let live: [ExternalProduct] = [.crypto, .nioCore, .nioPosix]
     targets += [
         .executableTarget(name: "GenerateEtcdWire").at("Tools/GenerateEtcdWire"),
         .executableTarget(name: "GenerateKafkaWire").at("Tools/GenerateKafkaWire"),
-        .target(name: "MartletFuzzTargets").at("Tests/Fuzz/Targets", uses: words(fuzzed)),
-        .target(name: "MartletLiveFuzzTargets").at("Tests/Fuzz/LiveTargets", uses: live),
-        .target(name: "ExampleSupport").at("Examples/ExampleSupport", uses: client, isPlain: true),
+        .target(name: "MartletFuzzTargets").at(
+            "Tests/Fuzz/Targets",
+            uses: fuzzed,
+            products: fuzzing
+        ),
+        .target(name: "MartletLiveFuzzTargets")
+            .at("Tests/Fuzz/LiveTargets", uses: ["Testing"], products: live),
+        .target(name: "ExampleSupport")
+            .at("Examples/ExampleSupport", uses: ["Client"], products: services, isPlain: true),
     ]
     targets += ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"].map {
         Target.executableTarget(name: $0, dependencies: ["ExampleSupport"])
-            .at("Examples/\($0)", uses: client, isPlain: true)
+            .at("Examples/\($0)", uses: ["Client"], products: services, isPlain: true)
     }
     tests["Tidy"] = Target.testTarget(name: "Tidy").at("Tests/Tidy")
     tests["Examples"] = Target.testTarget(name: "MartletSnippets")
-        .at("Tests/Snippets", uses: client + sdk, isPlain: true)
+        .at("Tests/Snippets", uses: sdk, products: services, isPlain: true)
     tests["FuzzTargets"] =
         Target.testTarget(name: "FuzzReplay", dependencies: ["MartletFuzzTargets"])
-        .at("Tests/Fuzz/Replay", uses: words(fuzzed))
+        .at("Tests/Fuzz/Replay", uses: fuzzed, products: fuzzing)
     tests["LiveFuzzTargets"] =
         Target.testTarget(name: "LiveFuzzTests", dependencies: ["MartletLiveFuzzTargets"])
-        .at("Tests/Fuzz/LiveTests", uses: live)
+        .at("Tests/Fuzz/LiveTests", uses: ["Testing"], products: live)
 
-    let selected = words(
-        Context.environment["MARTLET_MODULES"]?.replacingOccurrences(of: ",", with: " ")
-    )
+    let selected = (Context.environment["MARTLET_MODULES"] ?? "")
+        .split { $0 == "," || $0.isWhitespace }.map(String.init)
     for name in selected.isEmpty ? tests.keys.sorted() : selected {
         guard let target = tests[name] else {
             fail("\(name) has no tests; choose from \(tests.keys.sorted().joined(separator: ", "))")
@@ -499,12 +1066,8 @@ let package = Package(
     name: "martlet",
     platforms: [.macOS(.v26)],
     products: products,
-    dependencies: packages.filter { !used.isDisjoint(with: words($0.products)) }.map {
-        .package(
-            url: "https://github.com/\($0.repository)",
-            $0.versions,
-            traits: withoutTraits.contains(packageName(of: $0.repository)) ? [] : [.defaults]
-        )
+    dependencies: packages.filter { !usedProducts.isDisjoint(with: $0.products) }.map {
+        .package(url: "https://github.com/\($0.repository)", $0.versions, traits: $0.traits)
     },
     targets: targets,
     cxxLanguageStandard: .cxx17

@@ -17,25 +17,29 @@ struct ModuleTable {
     private(set) var modules: [String: Module] = [:]
 
     init(manifest: String) {
-        let table = manifest.components(separatedBy: "\"\"\"")[1]
-        let rows = table.replacingOccurrences(of: "\n     ", with: " ").split(separator: "\n")
-            .map { $0.split(separator: " ").map(String.init) }
-        let names = Set(rows.compactMap(\.first))
-        var layer = ""
-        for row in rows where !row.isEmpty {
-            guard !row[0].hasPrefix("[") else {
-                layer = row[0].filter(\.isLetter)
-                continue
+        let cases = manifest.matches(of: /case (\w+) = "(\w+)"/).map { ($0.1, String($0.2)) }
+        let rawValues = Dictionary(uniqueKeysWithValues: cases)
+        for section in manifest.components(separatedBy: "\nmodules[.").dropFirst() {
+            let rows = section.components(separatedBy: "\n]")[0].components(separatedBy: " Module(")
+            for row in rows.dropFirst() {
+                let parts = row.components(separatedBy: "tests:")
+                let name = row.components(separatedBy: "\"")[1]
+                let products = Self.elements(of: "products", in: parts[0])
+                modules[name] = Module(
+                    name: name,
+                    layer: rawValues[section.prefix(while: \.isLetter)] ?? "",
+                    uses: Set(Self.elements(of: "uses", in: parts[0]).map(String.init)),
+                    products: Set(products.compactMap { rawValues[$0] }),
+                    hasTests: parts.count > 1
+                )
             }
-            let imports = Set(row.dropFirst().prefix { $0 != "|" })
-            modules[row[0]] = Module(
-                name: row[0],
-                layer: layer,
-                uses: imports.intersection(names),
-                products: imports.subtracting(names),
-                hasTests: row.contains("|")
-            )
         }
+    }
+
+    /// The names in the array that follows an argument's label.
+    private static func elements(of label: String, in call: String) -> [Substring] {
+        let rest = call.components(separatedBy: "\(label): [").dropFirst().first ?? ""
+        return rest.prefix { $0 != "]" }.split { !$0.isLetter && !$0.isNumber }
     }
 
     static let current = ModuleTable(manifest: SourceFile.read("Package.swift"))

@@ -261,9 +261,7 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     notices = (unpacked / "share/doc/martlet/THIRD-PARTY-NOTICES").read_text()
     titles = " ".join(re.findall(r"^======== (.*)$", notices, re.MULTILINE))
     manifest = (ROOT / "Package.swift").read_text()
-    archives = " ".join(
-        re.findall(r': "(.*?)"', re.search(r"let libraries = \[([^]]*)", manifest)[1])
-    ).split()
+    archives = re.findall(r'"(.*?)"', " ".join(re.findall(r"links: \[(.*?)]", manifest)))
     assert "zstd" in archives
     packages = ["swift-argument-parser", "swift-collections", "LLHTTP", "async-http-client", "jwt-kit"]
     packages += [
