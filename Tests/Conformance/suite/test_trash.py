@@ -105,7 +105,8 @@ def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
         commit_offset(admin, "billing", "orders", 2)
         backed_up = set(acknowledged)
         shell.run("martlet backup create")
-        assert "for 1 hour" in admin.cli("topic", "delete", "orders").stderr
+        assert "for 1 hour" in admin.cli("topic", "delete", "orders", "--dry-run").stderr
+        assert "trash list" in admin.cli("topic", "delete", "orders").stderr
         wait_until(lambda: trash(admin)["orders"]["name_taken"], "the producer to create the topic")
         await_more(acknowledged)
         assert committed_offset(admin, "billing", "orders") is None
