@@ -36,7 +36,9 @@ extension LossPlan {
                 "its ACLs stay, and apply to any new user of this name",
             ]
         )
-        guard let tenant, tenant.admins.contains(tenant.localName(of: name)) else { return }
+        guard let tenant, case let user = ExactName(tenant.localName(of: name)),
+            tenant.admins.map({ ExactName($0) }).contains(user)
+        else { return }
         let others = Self.users(tenant.admins, missingFrom: [name]) ?? "none"
         effects.append("it is an admin of tenant \(tenant.name); the other admins are: \(others)")
     }
@@ -62,8 +64,8 @@ extension LossPlan {
 
     /// Users may be given with their tenant's prefix.
     private static func users(_ old: [String], missingFrom new: [String]) -> String? {
-        let kept = Set(new + new.map { TenantName.localName(of: $0) })
-        let missing = old.filter { !kept.contains($0) }
+        let kept = Set(new.flatMap { [ExactName($0), ExactName(TenantName.localName(of: $0))] })
+        let missing = old.filter { !kept.contains(ExactName($0)) }
         return missing.isEmpty ? nil : excerpt(of: missing)
     }
 }

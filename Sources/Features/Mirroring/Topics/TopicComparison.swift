@@ -55,11 +55,7 @@ struct TopicComparison {
         case .unrelated: throw MirrorError.topicExists
         case .promoted(let isTranslated):
             (copy.state, copy.isTranslated) = (.promoted, isTranslated)
-            guard let copied = try ledger.finalPositions(of: topic), let original else { return }
-            copy.lagAfterPromotion =
-                original.partitions.map { (partition) -> Int64 in
-                    max(0, (source?.ends[partition] ?? 0) - (copied[partition.index] ?? 0))
-                }.saturatingSum
+            copy.lagAfterPromotion = try lag(ofPromoted: topic, behind: original)
             return
         case .copy(let identity, let isTranslated):
             (copy.state, copy.isTranslated, copy.isPromotable) = (.mirrored, isTranslated, true)
@@ -107,13 +103,28 @@ struct TopicComparison {
         if topic.partitions.count > partitions.count {
             copy.mismatches.append("the copy has more partitions, so keys would move to others")
         }
-        if copy.lag != 0, let time = statuses.map(\.time).max(),
-            wallTime() - time > Limits.statusMillisecondsMax
-        {
-            warnings.append("no mirror has reported on it for \((wallTime() - time) / 1_000) s")
-        }
+        if copy.lag != 0, let silence = silence(of: statuses) { warnings.append(silence) }
         for partition in partitions { try compare(partition, of: original, source, &copy) }
         if let divergence = source.divergences[copy.name] { throw divergence }
+    }
+
+    /// The records that the source has received since the promotion; nil if that is unknown.
+    private func lag(
+        ofPromoted topic: TopicDescription,
+        behind original: TopicDescription?
+    ) throws -> Int64? {
+        guard let copied = try ledger.finalPositions(of: topic), let original else { return nil }
+        return original.partitions.map { (partition) -> Int64 in
+            max(0, (source?.ends[partition] ?? 0) - (copied[partition.index] ?? 0))
+        }.saturatingSum
+    }
+
+    /// A warning, if the last status is too old for a running mirror.
+    private func silence(of statuses: [PartitionStatus]) -> String? {
+        guard let time = statuses.map(\.time).max(),
+            wallTime() - time > Limits.statusMillisecondsMax
+        else { return nil }
+        return "no mirror has reported on it for \((wallTime() - time) / 1_000) s"
     }
 
     private func compare(

@@ -199,7 +199,7 @@ public struct ForcedRecovery: Sendable {
         let choice = CopyChoice(
             try survivors.map { (each) throws(ForcedRecoveryError) in
                 var copy = try each.copy(of: wanted)
-                copy.finding = survey.findings[wanted.id]?[each.node]
+                copy.finding = survey.findingsByGroup[wanted.id]?[each.node]
                 return copy
             }
         )

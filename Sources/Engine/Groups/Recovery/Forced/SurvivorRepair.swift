@@ -12,11 +12,11 @@ public struct RecordSurvey: Sendable {
         var isRepairable = true
     }
 
-    var findings: [GroupID: [NodeID: Finding]] = [:]
+    var findingsByGroup: [GroupID: [NodeID: Finding]] = [:]
 
     public init() {}
 
-    public var isEmpty: Bool { findings.isEmpty }
+    public var isEmpty: Bool { findingsByGroup.isEmpty }
 }
 
 /// Finds damaged records on stopped nodes, and repairs them from each other as running nodes would.
@@ -40,7 +40,7 @@ public struct SurvivorRepair {
                 for damage in finding.segments where finding.isRepairable {
                     finding.isRepairable = await replica.repair(damage, from: sources).isComplete
                 }
-                survey.findings[copy.replica.id, default: [:]][copy.node] = finding
+                survey.findingsByGroup[copy.replica.id, default: [:]][copy.node] = finding
             }
         }
         return survey
