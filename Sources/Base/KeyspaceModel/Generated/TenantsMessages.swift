@@ -132,7 +132,7 @@ public struct ListTenantsResponse: Sendable, Equatable {
 
 public struct DescribeTenantRequest: Sendable, Equatable {
     public var name: String
-    /// Fail as this request would, without executing it. An older server ignores it.
+    /// Fail as this request would, without executing it; an older server ignores it.
     public var dryRun: UpdateTenantRequest?
 
     public init(name: String = "", dryRun: UpdateTenantRequest? = nil) {

@@ -108,12 +108,12 @@ struct TopicComparison {
         if let divergence = source.divergences[copy.name] { throw divergence }
     }
 
-    /// The records that the source has received since the promotion; nil if that is unknown.
+    /// The records that the source has received since the promotion; 0 if it cannot be compared.
     private func lag(
         ofPromoted topic: TopicDescription,
         behind original: TopicDescription?
-    ) throws -> Int64? {
-        guard let copied = try ledger.finalPositions(of: topic), let original else { return nil }
+    ) throws -> Int64 {
+        guard let copied = try ledger.finalPositions(of: topic), let original else { return 0 }
         return original.partitions.map { (partition) -> Int64 in
             max(0, (source?.ends[partition] ?? 0) - (copied[partition.index] ?? 0))
         }.saturatingSum
