@@ -38,8 +38,7 @@ extension AdminClient {
     }
 
     public func planDeletion(ofBackup id: String) async throws(AdminError) -> LossPlan {
-        struct Preview: Decodable { let plan: LossPlan }
-        let preview: Preview = try await call(
+        let preview: PlanResponse = try await call(
             AdminRequest(.DELETE, "backups", id, query: ["dry_run": "true"])
         )
         return preview.plan

@@ -211,7 +211,10 @@ def test_no_identifier_is_reused_around_the_trash(make_cluster):
     cluster = make_cluster(1, flags=OPEN)
     cluster.cli("cluster", "config", "set", "trash.retention.ms=1h")
     seen = service_identifiers(cluster)
-    for words in ("keyspace drop {0} --yes", "trash restore {0} --rename-existing newer{1}"):
+    for words in (
+        "keyspace drop {0} --yes",
+        "trash restore {0} --rename-existing newer{1} --accept exposed-state",
+    ):
         for name in SYSTEM:
             cluster.cli(*words.format(name, next(NUMBERS)).split())
         issued = service_identifiers(cluster)

@@ -148,7 +148,7 @@ enum KeyRoutes {
             guard case .responseRange(let found) = preview.responses.first?.response,
                 found.count > 0
             else { throw missing }
-            return try .json(["plan": plan])
+            return try .plan(plan)
         default: throw missing
         }
     }
