@@ -111,6 +111,9 @@ def _one_keyspace(checks):
         hurt_everywhere(checks, cluster, "a keyspace")
         new = cluster.new_node("n4")
         run = martlet("cluster", "replace", "n3", new.peer)
+        checks.check("damage: a replacement is refused while the node's copy may be needed",
+                     run.returncode == 1 and "keyspace two" in run.stderr, run.stderr)
+        run = martlet("cluster", "replace", "n3", new.peer, "--accept", "damaged-replicas")
         checks.check("damage: whoever replaces a node hears which keyspace takes nobody in",
                      run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))

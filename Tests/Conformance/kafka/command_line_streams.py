@@ -52,8 +52,9 @@ def _topics(checks, martlet, refused, equal):
           b"changed topic orders\n")
     equal("a change is told as YAML", martlet("topic", "alter", "orders", "retention.ms=", "-o", "yaml"),
           b"name: orders\nchanged: true\n")
-    checks.equal("command line, a deletion is told as JSON",
-                 json.loads(martlet("topic", "delete", "orders", "--dry-run", "-o", "json")[0]),
+    preview = json.loads(martlet("topic", "delete", "orders", "--dry-run", "-o", "json")[0])
+    checks.equal("command line, a dry run has its plan", preview.pop("plan")["action"], "delete topic orders")
+    checks.equal("command line, a deletion is told as JSON", preview,
                  {"name": "orders", "deleted": False, "partitions": 4, "records": 0})
     listed = json.loads(martlet("topic", "list", "-o", "json")[0])
     checks.equal("command line, topics are listed",

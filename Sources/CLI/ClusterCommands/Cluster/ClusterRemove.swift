@@ -52,7 +52,7 @@ extension Cluster {
                     action: "remove \(found.label)"
                 )
                 if force { plan.accept(NodeRemoval.forcedRisks) }
-                guard try confirmation.approve(plan) else {
+                guard try confirmation.approve(plan, isSelfEvident: true) else {
                     return try await preview(found, client)
                 }
                 let removal = NodeRemoval(

@@ -63,7 +63,8 @@ struct RemovalEvidence {
                 .unknown,
                 "damaged-replicas",
                 "\(name) may have the only intact copy of \(damagedGroups.abridged())",
-                fix: "keep all nodes running until 'martlet doctor' reports no damage"
+                fix: "keep all nodes running until 'martlet doctor' reports no damage, "
+                    + "or see docs/operations/damaged-data.md"
             )
         }
         switch holdings {

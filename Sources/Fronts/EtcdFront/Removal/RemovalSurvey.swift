@@ -104,6 +104,9 @@ struct RemovalSurvey {
             $1
         }
         return impaired.sorted { $0.key < $1.key }.compactMap { group, damaged in
+            // The members' reports outlive a group that was deleted.
+            guard group <= .lastReserved || placed[group] != nil || image.keyspace(of: group) != nil
+            else { return nil }
             let holders = placed[group] ?? image.votingMembers
             let others = holders.filter { $0 != id && isStaying($0) && !down.contains($0) }
             let isNeeded =
