@@ -183,8 +183,12 @@ var modules: [Layer: [Module]] = [:]
 modules[.base] = [
     Module(name: "Bytes", uses: ["CChecksum"], tests: Tests()),
     Module(name: "CChecksum"),
-    Module(name: "Credentials", uses: ["Bytes", "Digests"], tests: Tests()),
-    Module(name: "Digests", uses: ["Bytes"], products: [.crypto, .cryptoExtras], tests: Tests()),
+    Module(
+        name: "Cryptography",
+        uses: ["Bytes"],
+        products: [.crypto, .cryptoExtras],
+        tests: Tests()
+    ),
     Module(name: "Environment", uses: ["Bytes", "Model"]),
     Module(name: "JSON", tests: Tests()),
     Module(name: "KeyspaceModel", uses: ["Bytes"]),
@@ -194,7 +198,7 @@ modules[.base] = [
 
 modules[.core] = [
     Module(name: "Access", uses: ["Bytes", "KeyspaceModel", "Model"], tests: Tests()),
-    Module(name: "Controller", uses: ["Bytes", "Credentials", "Model"], tests: Tests()),
+    Module(name: "Controller", uses: ["Bytes", "Cryptography", "Model"], tests: Tests()),
     Module(
         name: "Coordinators",
         uses: ["Bytes", "Model"],
@@ -208,7 +212,7 @@ modules[.core] = [
         tests: Tests(uses: ["KeyspaceWire"])
     ),
     Module(name: "RaftCore", uses: ["Bytes", "Model"], products: [.dequeModule], tests: Tests()),
-    Module(name: "Streams", uses: ["Bytes", "Digests", "Model", "Records"], tests: Tests()),
+    Module(name: "Streams", uses: ["Bytes", "Cryptography", "Model", "Records"], tests: Tests()),
 ]
 
 modules[.wire] = [
@@ -232,11 +236,11 @@ modules[.wire] = [
     Module(name: "KafkaWire", uses: ["Bytes"], tests: Tests(excludes: ["Vectors"])),
     Module(
         name: "KeyspaceWire",
-        uses: ["Bytes", "Digests", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"]
+        uses: ["Bytes", "Cryptography", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"]
     ),
     Module(name: "PeerWire", uses: ["Bytes", "Model", "RaftCore"], tests: Tests()),
     Module(name: "RESPWire", uses: ["Bytes"], tests: Tests()),
-    Module(name: "SASLWire", uses: ["Bytes", "Credentials"], tests: Tests()),
+    Module(name: "SASLWire", uses: ["Bytes", "Cryptography"], tests: Tests()),
     Module(name: "TraceWire", uses: ["Bytes", "JSON", "Model"], tests: Tests()),
     Module(name: "XDSWire", uses: ["Bytes", "EtcdWire"]),
     Module(name: "XML", uses: ["Bytes", "CExpat"], links: ["expat"]),
@@ -244,7 +248,7 @@ modules[.wire] = [
 ]
 
 modules[.platform] = [
-    Module(name: "Bcrypt", uses: ["Bytes", "Credentials", "KeyspaceModel"], tests: Tests()),
+    Module(name: "Bcrypt", uses: ["Bytes", "Cryptography", "KeyspaceModel"], tests: Tests()),
     Module(name: "CCrash"),
     Module(name: "CPosix"),
     Module(name: "CResolver"),
@@ -254,7 +258,7 @@ modules[.platform] = [
         uses: ["Bytes", "HTTP2Wire"],
         products: [.nioCore, .nioHPACK, .nioHTTP2]
     ),
-    Module(name: "ObjectStorage", uses: ["Bytes", "Digests", "Files"], tests: Tests()),
+    Module(name: "ObjectStorage", uses: ["Bytes", "Cryptography", "Files"], tests: Tests()),
     Module(
         name: "OutboundHTTP",
         uses: ["Bytes", "Sockets", "UserInput"],
@@ -263,7 +267,9 @@ modules[.platform] = [
     Module(name: "PKI", products: [.crypto, .cryptoExtras, .swiftASN1, .x509]),
     Module(
         name: "S3Storage",
-        uses: ["Bytes", "Digests", "JSON", "ObjectStorage", "OutboundHTTP", "UserInput", "XML"],
+        uses: [
+            "Bytes", "Cryptography", "JSON", "ObjectStorage", "OutboundHTTP", "UserInput", "XML",
+        ],
         products: [.crypto, .nioHTTP1, .nioSSL],
         tests: Tests(products: [.nioCore, .nioPosix], excludes: ["Vectors"])
     ),
@@ -302,7 +308,7 @@ modules[.sdk] = [
     Module(
         name: "ClientCore",
         uses: [
-            "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "JSON", "KafkaWire",
+            "Bytes", "Compression", "Cryptography", "EtcdWire", "HTTP2Wire", "JSON", "KafkaWire",
             "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
         ],
         products: [.dequeModule, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
@@ -342,7 +348,7 @@ modules[.engine] = [
     Module(
         name: "ControlPlane",
         uses: [
-            "Bytes", "Controller", "Credentials", "Model", "PeerWire", "RaftCore", "Replication",
+            "Bytes", "Controller", "Cryptography", "Model", "PeerWire", "RaftCore", "Replication",
         ],
         tests: Tests()
     ),
@@ -364,7 +370,7 @@ modules[.engine] = [
     Module(
         name: "Groups",
         uses: [
-            "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Digests",
+            "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Cryptography",
             "Environment", "EtcdWire", "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService",
             "KeyspaceWire", "Model", "PartitionService", "PeerWire", "RaftCore", "Replication",
             "Segments", "Streams",
@@ -413,8 +419,8 @@ modules[.engine] = [
     Module(
         name: "Sessions",
         uses: [
-            "Bytes", "Controller", "Credentials", "Digests", "Environment", "Files", "Groups",
-            "Model", "Telemetry", "TraceWire",
+            "Bytes", "Controller", "Cryptography", "Environment", "Files", "Groups", "Model",
+            "Telemetry", "TraceWire",
         ],
         products: [.dequeModule],
         tests: Tests()
@@ -455,7 +461,7 @@ modules[.nodeAPI] = [
     Module(
         name: "Administration",
         uses: [
-            "Bytes", "CPCRE2", "Controller", "Coordinators", "Credentials", "Environment",
+            "Bytes", "CPCRE2", "Controller", "Coordinators", "Cryptography", "Environment",
             "EtcdWire", "Groups", "JSON", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "RaftCore", "Sessions", "Streams", "Tiering", "UserInput",
         ],
@@ -491,8 +497,8 @@ modules[.nodeAPI] = [
     Module(
         name: "Metering",
         uses: [
-            "Bytes", "Controller", "Digests", "Environment", "Groups", "JSON", "Model", "Sessions",
-            "Streams", "Telemetry",
+            "Bytes", "Controller", "Cryptography", "Environment", "Groups", "JSON", "Model",
+            "Sessions", "Streams", "Telemetry",
         ],
         products: [.dequeModule],
         tests: Tests(uses: ["NodeRuntime", "SystemEnvironment"])
@@ -549,7 +555,7 @@ modules[.features] = [
     Module(
         name: "Backup",
         uses: [
-            "Bytes", "ClientCore", "Compression", "Controller", "Digests", "EtcdWire", "Files",
+            "Bytes", "ClientCore", "Compression", "Controller", "Cryptography", "EtcdWire", "Files",
             "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model", "ObjectStorage",
             "Resources", "Streams",
         ],
@@ -560,7 +566,7 @@ modules[.features] = [
         name: "BackupService",
         uses: [
             "Administration", "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService",
-            "Credentials", "DiagnosticReports", "EtcdWire", "Groups", "KafkaWire", "KeyspaceModel",
+            "Cryptography", "DiagnosticReports", "EtcdWire", "Groups", "KafkaWire", "KeyspaceModel",
             "KeyspaceWire", "Model", "NodeClient", "NodeRuntime", "ObjectStorage", "Resources",
             "ServiceModel", "Sessions", "Streams", "Telemetry", "UserInput",
         ]
@@ -594,13 +600,13 @@ modules[.features] = [
     ),
     Module(
         name: "EtcdSnapshot",
-        uses: ["Bcrypt", "Bytes", "Digests", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
+        uses: ["Bcrypt", "Bytes", "Cryptography", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
         tests: Tests()
     ),
     Module(
         name: "FeatureFlags",
         uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "APIKit", "Bytes", "ClientCore", "Controller", "Cryptography", "EtcdWire", "FlagModel",
             "KeyspaceModel", "Resources", "Sessions", "SystemKeyspaces", "Telemetry",
         ],
         products: [.httpTypes, .hummingbird],
@@ -627,8 +633,9 @@ modules[.features] = [
     Module(
         name: "SchemaRegistry",
         uses: [
-            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
-            "KeyspaceModel", "Model", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
+            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Cryptography", "EtcdWire",
+            "JSON", "KeyspaceModel", "Model", "NodeClient", "Schemas", "Sessions",
+            "SystemKeyspaces",
         ],
         products: [.dequeModule, .httpTypes, .hummingbird],
         tests: Tests()
@@ -640,10 +647,10 @@ modules[.fronts] = [
         name: "AdminAPI",
         uses: [
             "APIKit", "Administration", "Backup", "BackupService", "Bytes", "Client", "ClientCore",
-            "Controller", "Credentials", "DiagnosticReports", "Digests", "Doctor", "EtcdWire",
-            "HTTPFront", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Mirroring", "Model",
-            "NodeClient", "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams",
-            "WebAssets", "YAML",
+            "Controller", "Cryptography", "DiagnosticReports", "Doctor", "EtcdWire", "HTTPFront",
+            "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Mirroring", "Model", "NodeClient",
+            "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams", "WebAssets",
+            "YAML",
         ],
         products: [.httpTypes, .hummingbird, .nioCore, .nioSSL],
         excludes: ["openapi.yaml"],
@@ -663,7 +670,7 @@ modules[.fronts] = [
         name: "EtcdFront",
         uses: [
             "Access", "Administration", "Bcrypt", "Bytes", "Compression", "Controller",
-            "Credentials", "Digests", "Environment", "EtcdWire", "Groups", "HTTP2Wire", "Keyspace",
+            "Cryptography", "Environment", "EtcdWire", "Groups", "HTTP2Wire", "Keyspace",
             "KeyspaceModel", "Model", "RaftCore", "Records", "Sessions", "Telemetry", "TraceWire",
             "UserInput",
         ],
@@ -679,7 +686,7 @@ modules[.fronts] = [
         name: "KafkaFront",
         uses: [
             "Administration", "Bytes", "Compression", "Controller", "CoordinatorService",
-            "Coordinators", "Credentials", "Environment", "Groups", "KafkaWire", "Model",
+            "Coordinators", "Cryptography", "Environment", "Groups", "KafkaWire", "Model",
             "SASLWire", "Segments", "Sessions", "Streams", "Telemetry", "Tiering", "TraceWire",
             "UserInput",
         ],
@@ -743,7 +750,7 @@ modules[.verification] = [
         name: "Simulation",
         uses: [
             "Access", "Bytes", "CacheCluster", "CacheStore", "Checkers", "Controller",
-            "CoordinatorService", "Coordinators", "Credentials", "Encryption", "Environment",
+            "CoordinatorService", "Coordinators", "Cryptography", "Encryption", "Environment",
             "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaFront", "KafkaWire",
             "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire", "RaftCore", "Segments",
             "Sessions", "Streams", "Tiering",
@@ -804,7 +811,7 @@ modules[.cli] = [
         name: "ClusterCommands",
         uses: [
             "AdminClient", "Bytes", "CLISupport", "Client", "ClientCore", "Controller",
-            "Credentials", "DiagnosticReports", "Diagnostics", "Doctor", "Environment", "EtcdWire",
+            "Cryptography", "DiagnosticReports", "Diagnostics", "Doctor", "Environment", "EtcdWire",
             "Files", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Model", "Node",
             "NodeSettings", "PKI", "Resources", "Sockets", "Streams", "SystemEnvironment",
             "Telemetry", "Transport", "UserInput",
@@ -831,7 +838,7 @@ modules[.cli] = [
         name: "StorageCommands",
         uses: [
             "AdminClient", "Backup", "BackupService", "Bcrypt", "Bytes", "CLISupport", "ClientCore",
-            "Controller", "Digests", "Encryption", "Environment", "EtcdSnapshot", "EtcdWire",
+            "Controller", "Cryptography", "Encryption", "Environment", "EtcdSnapshot", "EtcdWire",
             "Files", "Groups", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "Node",
             "NodeSettings", "ObjectStorage", "RaftCore", "Resources", "Segments", "Streams",
             "SystemEnvironment", "Tiering", "UserInput",

@@ -40,14 +40,14 @@ extension RandomSource {
 /// Threads for what would hold a loop too long: long ranges, hashes, snapshots for clients.
 public protocol Workers: AnyObject, Sendable {
     /// Queues a job; nil if it is fresh and as many wait already as may, or if nobody works longer.
-    func submit(_ standing: WorkStanding, _ job: @escaping @Sendable () -> Void) -> WorkTicket?
+    func submit(_ standing: JobAdmission, _ job: @escaping @Sendable () -> Void) -> WorkTicket?
 
     /// Drops a job that has not begun, and what it holds with it; one that has runs to its end.
     func cancel(_ ticket: WorkTicket)
 }
 
 /// Whether a job may be refused.
-public enum WorkStanding: Sendable {
+public enum JobAdmission: Sendable {
     /// Something begins with it, and need not.
     case fresh
 

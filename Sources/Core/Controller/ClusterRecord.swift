@@ -158,7 +158,7 @@ public struct NodeRecord: Sendable, Equatable {
     public var clientURLs: [String]
 
     /// Its disk when it started, as far as it was written then.
-    public var life: NodeLife
+    public var life: DiskWatermark
 
     /// The last batches that peers saw of its other journals, from shard 1 on, when it fell silent.
     public var shardBatches: [UInt64] = []
@@ -191,7 +191,7 @@ public struct NodeRecord: Sendable, Equatable {
         name: String,
         peerAddress: String,
         clientURLs: [String],
-        life: NodeLife = .unknown,
+        life: DiskWatermark = .unknown,
         kafkaAddress: String = "",
         rack: String = "",
         broker: BrokerID = .none,

@@ -1,4 +1,4 @@
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletModel
 
 // Users of Kafka's port, who come, go, and change their passwords.

@@ -1,5 +1,5 @@
 public import MartletBytes
-public import MartletCredentials
+public import MartletCryptography
 internal import MartletModel
 
 /// Who may log in to Kafka's port, and what is kept of their passwords.

@@ -48,7 +48,7 @@ public struct HardState: Sendable, Equatable {
 }
 
 /// A snapshot's last included index and term, and the configuration at that index (thesis §5.1).
-public struct SnapshotMark: Sendable, Equatable {
+public struct SnapshotMetadata: Sendable, Equatable {
     public var index: LogIndex
     public var term: Term
     public var configuration: GroupConfiguration

@@ -47,7 +47,7 @@ extension AppendEntries {
     }
 }
 
-extension SnapshotMark {
+extension SnapshotMetadata {
     var isPlausible: Bool { index.isPlausible && term.isPlausible }
 }
 

@@ -23,7 +23,7 @@ public struct Message: Sendable, Equatable {
         case heartbeatReply(HeartbeatReply)
 
         /// Asks the host to stream a snapshot; the follower's host then calls `snapshotReceived`.
-        case installSnapshot(SnapshotMark)
+        case installSnapshot(SnapshotMetadata)
 
         /// Tells the target of a leadership transfer to campaign immediately (thesis §3.10).
         case timeoutNow

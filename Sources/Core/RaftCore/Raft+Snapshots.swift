@@ -5,7 +5,7 @@ extension Raft {
     ///
     /// The mark must not exceed `appliedIndex`. A mark that is not newer than `snapshot` is
     /// ignored.
-    public mutating func snapshotTaken(_ mark: SnapshotMark) {
+    public mutating func snapshotTaken(_ mark: SnapshotMetadata) {
         guard mark.index > snapshot.index else { return }
         precondition(mark.index <= appliedIndex, "a snapshot at \(mark.index) is not applied yet")
         snapshot = mark
@@ -44,7 +44,7 @@ extension Raft {
     /// Handles a snapshot offer, acknowledging it immediately if it is already committed here.
     ///
     /// Otherwise the host receives the snapshot and calls `snapshotReceived`.
-    mutating func expectSnapshot(_ mark: SnapshotMark, from leader: ReplicaID) {
+    mutating func expectSnapshot(_ mark: SnapshotMetadata, from leader: ReplicaID) {
         guard follow(leader), mark.index <= commitIndex else { return }
         acknowledge(commitIndex, to: leader)
     }
@@ -55,7 +55,7 @@ extension Raft {
     /// mark are kept only if the log matches at the mark, and the host's journal must apply the
     /// same rule (thesis §5.1).
     public mutating func snapshotReceived(
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         from leader: ReplicaID,
         term: Term
     ) {
@@ -67,7 +67,7 @@ extension Raft {
         acknowledge(commitIndex, to: leader)
     }
 
-    private mutating func restore(_ mark: SnapshotMark) {
+    private mutating func restore(_ mark: SnapshotMetadata) {
         // A leader has all committed entries, so this transfer started before it was elected.
         if leadership != nil { becomeFollower(of: nil) }
         if isInLog(mark) {
@@ -84,15 +84,15 @@ extension Raft {
         appliedIndex = mark.index
     }
 
-    private func isInLog(_ mark: SnapshotMark) -> Bool {
+    private func isInLog(_ mark: SnapshotMetadata) -> Bool {
         log.term(at: mark.index) == mark.term
     }
 
-    private func configured(_ mark: SnapshotMark) -> SnapshotMark {
+    private func configured(_ mark: SnapshotMetadata) -> SnapshotMetadata {
         mark
     }
 
-    private func termAfterRestoring(_ mark: SnapshotMark) -> Term {
+    private func termAfterRestoring(_ mark: SnapshotMetadata) -> Term {
         mark.term
     }
 

@@ -52,7 +52,7 @@ public struct Raft: Sendable {
     var quorum: JointQuorum
 
     /// The latest durable snapshot, sent to followers that need compacted entries.
-    public internal(set) var snapshot: SnapshotMark
+    public internal(set) var snapshot: SnapshotMetadata
 
     public internal(set) var leader: ReplicaID?
 

@@ -5,7 +5,7 @@ public struct RestoredReplica: Sendable {
     public var hardState: HardState
 
     /// The latest snapshot; for a new group the mark at index 0 with its first configuration.
-    public var snapshot: SnapshotMark
+    public var snapshot: SnapshotMetadata
 
     /// The log, which must be contiguous from `snapshot.index + 1` with nondecreasing terms.
     public var entries: [Entry]
@@ -13,7 +13,7 @@ public struct RestoredReplica: Sendable {
     /// Set if durable data was lost, so that the replica must be repaired first (`Raft+Repair`).
     public var repair: RepairID?
 
-    public init(hardState: HardState, snapshot: SnapshotMark, entries: [Entry]) {
+    public init(hardState: HardState, snapshot: SnapshotMetadata, entries: [Entry]) {
         self.hardState = hardState
         self.snapshot = snapshot
         self.entries = entries
@@ -23,7 +23,7 @@ public struct RestoredReplica: Sendable {
     public init(bootstrap configuration: GroupConfiguration) {
         self.init(
             hardState: .initial,
-            snapshot: SnapshotMark(index: .zero, term: .zero, configuration: configuration),
+            snapshot: SnapshotMetadata(index: .zero, term: .zero, configuration: configuration),
             entries: []
         )
     }

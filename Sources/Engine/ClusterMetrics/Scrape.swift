@@ -58,7 +58,7 @@ public struct Scrape: Sendable {
     /// Returns the page for each of `audiences`, in Prometheus' text format.
     public func render(
         for audiences: [MetricsAudience],
-        answers: [EndOffsetNote.Entry],
+        answers: [EndOffsetMessage.Entry],
         history: inout ScrapeHistory
     ) -> [String] {
         let namesMax = settings.namesMax
@@ -88,7 +88,7 @@ public struct Scrape: Sendable {
     /// last scrape.
     private func updateEndOffsets(
         _ offsets: inout [GroupID: Int64],
-        with answers: [EndOffsetNote.Entry]
+        with answers: [EndOffsetMessage.Entry]
     ) -> Int {
         let answered = Dictionary(answers.map { ($0.group, $0.offset) }) { max($0, $1) }
         var (current, staleCount) = ([GroupID: Int64](), 0)

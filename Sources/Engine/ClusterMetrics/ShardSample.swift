@@ -71,7 +71,7 @@ public struct ClusterSample: Sendable {
     /// Whether clients must authenticate; also true while the metadata may be too old to tell.
     var isSecured = false
 
-    /// Whether the other nodes know `EndOffsetNote`; older ones would count it as a bad request.
+    /// Whether the other nodes know `EndOffsetMessage`; older ones would count it as a bad request.
     var mayAskPeers = false
 }
 

@@ -49,7 +49,7 @@ public final class ControlPlane {
         var map: ShardMap
         var peers: [NodeID]
         var level: FeatureLevel
-        var life: NodeLife
+        var life: DiskWatermark
         var nonce: UInt64
 
         /// `life` is the journal's watermark; `nonce` is a random number that differs for every start.
@@ -58,7 +58,7 @@ public final class ControlPlane {
             map: ShardMap,
             peers: [NodeID],
             level: FeatureLevel,
-            life: NodeLife,
+            life: DiskWatermark,
             nonce: UInt64
         ) {
             self.shard = shard
@@ -294,7 +294,7 @@ public final class ControlPlane {
         engine.peers.removedNodes = cluster.removedNodes
         if cluster.membersVersion != membersVersion { membersChanged() }
         if cluster.peers != former.peers { peersChanged() }
-        if cluster.knowsAllNodes, !former.knowsAllNodes { features.releaseHeldBackCommands() }
+        if cluster.knowsAllNodes, !former.knowsAllNodes { features.releaseQueuedCommands() }
     }
 
     private func distribute(_ change: GroupChanges.Change) {

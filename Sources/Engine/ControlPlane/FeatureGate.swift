@@ -53,7 +53,7 @@ final class FeatureGate {
     }
 
     /// Resubmits the commands that waited for `knowsAllNodes`.
-    func releaseHeldBackCommands() {
+    func releaseQueuedCommands() {
         for replica in engine.replicas where replica.openProposalCount > 0 {
             engine.replicas.touch(replica)
         }
@@ -62,7 +62,7 @@ final class FeatureGate {
     private func learnAllNodes() {
         guard !cluster.knowsAllNodes else { return }
         cluster.local.knowsAllNodes = true
-        releaseHeldBackCommands()
+        releaseQueuedCommands()
     }
 
     /// An unknown kind belongs to a level above the newest.

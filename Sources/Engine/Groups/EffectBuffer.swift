@@ -70,7 +70,7 @@ extension EffectBuffer: ControlPlaneOutput {
     }
 
     func deliver(_ note: ByteSlice, from node: NodeID) {
-        effects.notes.append(PeerNote(node: node, bytes: note))
+        effects.notes.append(FrontMessage(node: node, bytes: note))
     }
 }
 

@@ -11,7 +11,7 @@ public enum Limits {
     static let journalFilesUnreleasedMax = 16
 
     /// Outgoing snapshots whose manifests are cached, at about 40 KiB each.
-    static let parcelsMax = 1_024
+    static let bundlesMax = 1_024
 
     /// The snapshot bytes that a node sends per second: half of 1 Gbit/s, which leaves the rest to the voters.
     public static let snapshotBytesPerSecond = 64 << 20

@@ -8,7 +8,7 @@ internal import MartletSegments
 public import MartletStreams
 
 /// How current a replica's data is.
-public enum ReplicaStanding: Sendable, Equatable {
+public enum ReplicaFreshness: Sendable, Equatable {
     /// The replica leads, and has applied all that was committed before its term.
     case serves(Term)
 
@@ -83,7 +83,7 @@ extension Shard {
     }
 
     /// How the replica can be read; nil if the client must go to the leader.
-    public func standing(of group: GroupID, mayFollow: Bool) -> ReplicaStanding? {
+    public func standing(of group: GroupID, mayFollow: Bool) -> ReplicaFreshness? {
         if let term = servingTerm(group) { return .serves(term) }
         guard let status = status(group), status.leader != nil, !status.isDamaged,
             status.isLeader || mayFollow
@@ -125,7 +125,7 @@ extension Shard {
 extension Shard {
     public var peers: [NodeID] { controlPlane.cluster.peers }
     public var removedNodes: [NodeID] { controlPlane.cluster.removedNodes }
-    public var life: NodeLife { controlPlane.disks.life }
+    public var life: DiskWatermark { controlPlane.disks.life }
     public var isJournalConfirmed: Bool { controlPlane.disks.isConfirmed }
     public var downMembers: [NodeID] { controlPlane.monitor.downMembers }
     public var reachesMajority: Bool { controlPlane.monitor.reachesMajority }
@@ -153,8 +153,8 @@ extension Shard {
 
     public func isDown(_ peer: NodeID) -> Bool { controlPlane.monitor.isDown(peer) }
 
-    public func heardLife(of node: NodeID, shard: ShardID = .home) -> NodeLife? {
-        controlPlane.disks.witnessedLife(of: node, shard: shard)
+    public func observedWatermark(of node: NodeID, shard: ShardID = .home) -> DiskWatermark? {
+        controlPlane.disks.witnessedWatermark(of: node, shard: shard)
     }
 
     public func leader(of group: GroupID) -> (node: NodeID, term: Term)? {

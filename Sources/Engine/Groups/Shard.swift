@@ -56,7 +56,7 @@ public final class Shard {
         settings: ShardSettings,
         recovered: [RecoveredReplica],
         held: HeldReplicas = HeldReplicas(),
-        life: NodeLife = .unknown,
+        life: DiskWatermark = .unknown,
         seed: UInt64,
         id: ShardID = .home,
         map: ShardMap = .single,

@@ -32,7 +32,7 @@ public struct ShardEffects {
     public var advancedGroups: [GroupID] = []
 
     /// Notes from the fronts of other nodes; only the home shard has any.
-    public var notes: [PeerNote] = []
+    public var notes: [FrontMessage] = []
     public var watches: [WatchDelivery] = []
     public var events: [ShardEvent] = []
 
@@ -66,7 +66,7 @@ public struct ShardEffects {
 }
 
 /// A message from a front of another node, which the shard does not interpret.
-public struct PeerNote: Sendable {
+public struct FrontMessage: Sendable {
     public var node: NodeID
     public var bytes: ByteSlice
 }

@@ -30,7 +30,7 @@ extension Journal {
             let group = dropping.group
             guard holdsEntries(of: group) || lastMarks[group] != nil || lastStates[group] != nil
             else { continue }
-            batch.marks.append(JournalMark(ofDropped: group, in: dropping.change))
+            batch.marks.append(SnapshotMarker(ofDropped: group, in: dropping.change))
         }
         if !batch.marks.isEmpty {
             do throws(StorageError) {
@@ -67,10 +67,10 @@ extension Journal {
 
     private func reset(_ group: GroupID) throws(StorageError) {
         var beginning = JournalBatch()
-        beginning.marks = [JournalMark(ofReturned: group)]
+        beginning.marks = [SnapshotMarker(ofReturned: group)]
         try write(whole: RecordCodec.encode(beginning))
         dropped.remove(group)
-        lastMarks[group] = JournalMark(ofReturned: group)
+        lastMarks[group] = SnapshotMarker(ofReturned: group)
         released[group] = nil
         for place in files.indices { files[place].lastIndexes[group] = nil }
     }
@@ -80,7 +80,7 @@ extension Journal {
     }
 }
 
-extension JournalMark {
+extension SnapshotMarker {
     /// The index of a tombstone mark, which is above every valid log index.
     static let indexOfDropped = LogIndex(.max - 1)
 
@@ -97,7 +97,7 @@ extension JournalMark {
 
 extension RecoveredGroup {
     /// Whether the group was dropped, in which case its snapshots are obsolete and may be missing.
-    public var isDropped: Bool { mark?.index == JournalMark.indexOfDropped }
+    public var isDropped: Bool { mark?.index == SnapshotMarker.indexOfDropped }
 
     /// The replica-set change that dropped the group, or nil if it was not dropped.
     public var changeOfDrop: UInt64? { isDropped ? mark?.term.number : nil }

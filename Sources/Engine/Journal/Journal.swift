@@ -62,7 +62,7 @@ public final class Journal<Storage: Disk> {
 
     /// Each group's latest state, which the first batch of a new file repeats along with its mark.
     var lastStates: [GroupID: JournalState] = [:]
-    var lastMarks: [GroupID: JournalMark] = [:]
+    var lastMarks: [GroupID: SnapshotMarker] = [:]
     /// For each group, the last index that a durable snapshot covers.
     ///
     /// This is empty after a restart. A marked snapshot may be corrupt, so the caller must read it
@@ -336,7 +336,7 @@ public final class Journal<Storage: Disk> {
             .map { JournalGroupState(group: $0.key, state: $0.value) }
         batch.marks = lastMarks.values.sorted { $0.group < $1.group }
         batch.standings = damagedGroups.sorted().map {
-            JournalStanding(group: $0, isWhole: false)
+            DamageStatus(group: $0, isWhole: false)
         }
         return RecordCodec.encode(batch)
     }

@@ -56,7 +56,7 @@ public struct JournalGroupState: Sendable, Equatable {
 }
 
 /// A record that a durable snapshot covers a group's entries through `index`.
-public struct JournalMark: Sendable, Equatable {
+public struct SnapshotMarker: Sendable, Equatable {
     public var group: GroupID
     public var index: LogIndex
     public var term: Term
@@ -75,7 +75,7 @@ public struct JournalMark: Sendable, Equatable {
 
 /// A record that truncates a group's log after `index`, because later entries are lost or suspect.
 ///
-/// The group is damaged until a `JournalStanding` records its repair. A cut at index zero discards
+/// The group is damaged until a `DamageStatus` records its repair. A cut at index zero discards
 /// the whole log and its snapshots.
 public struct JournalCut: Sendable, Equatable {
     public var group: GroupID
@@ -89,13 +89,13 @@ public struct JournalCut: Sendable, Equatable {
     }
 
     /// The snapshot mark at the position of the cut, or nil at index zero.
-    var mark: JournalMark? {
-        index > .zero ? JournalMark(group: group, index: index, term: term) : nil
+    var mark: SnapshotMarker? {
+        index > .zero ? SnapshotMarker(group: group, index: index, term: term) : nil
     }
 }
 
 /// A record of whether a group is intact or must be repaired from its peers.
-public struct JournalStanding: Sendable, Equatable {
+public struct DamageStatus: Sendable, Equatable {
     public var group: GroupID
     public var isWhole: Bool
 
@@ -122,9 +122,9 @@ struct JournalLink: Sendable, Equatable {
 /// it, and discards any log if `replacesLog` is set.
 public struct JournalBatch: Sendable, Equatable {
     public var states: [JournalGroupState] = []
-    public var marks: [JournalMark] = []
+    public var marks: [SnapshotMarker] = []
     public var cuts: [JournalCut] = []
-    public var standings: [JournalStanding] = []
+    public var standings: [DamageStatus] = []
     public var entries: [JournalEntry] = []
 
     /// The links of a decoded batch; the journal generates them when it writes.
@@ -156,7 +156,7 @@ public struct JournalBatch: Sendable, Equatable {
     ///
     /// The group's entries already in this batch are removed. Marks apply before entries, so
     /// recovery would otherwise treat them as following the snapshot.
-    public mutating func install(_ mark: JournalMark) {
+    public mutating func install(_ mark: SnapshotMarker) {
         entries.removeAll { $0.group == mark.group }
         marks.append(mark)
     }
@@ -166,7 +166,7 @@ public struct JournalBatch: Sendable, Equatable {
 public struct RecoveredGroup: Sendable, Equatable {
     public var group: GroupID
     public var state: JournalState?
-    public var mark: JournalMark?
+    public var mark: SnapshotMarker?
 
     /// The part of the log that was read, without gaps; it can begin before or after the mark.
     public var entries: [JournalEntry]
@@ -177,7 +177,7 @@ public struct RecoveredGroup: Sendable, Equatable {
     public init(
         group: GroupID,
         state: JournalState? = nil,
-        mark: JournalMark? = nil,
+        mark: SnapshotMarker? = nil,
         entries: [JournalEntry] = []
     ) {
         self.group = group

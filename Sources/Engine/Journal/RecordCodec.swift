@@ -179,7 +179,7 @@ enum RecordCodec {
                 batch.states.append(JournalGroupState(group: group, state: state))
             case mark, replacement:
                 batch.marks.append(
-                    JournalMark(
+                    SnapshotMarker(
                         group: group,
                         index: LogIndex(try reader.integer()),
                         term: Term(try reader.integer()),
@@ -196,7 +196,7 @@ enum RecordCodec {
                 )
             case standing:
                 batch.standings.append(
-                    JournalStanding(group: group, isWhole: try reader.byte() != 0)
+                    DamageStatus(group: group, isWhole: try reader.byte() != 0)
                 )
             case entry: batch.entries.append(try decodeEntry(of: group, from: &reader))
             case link:

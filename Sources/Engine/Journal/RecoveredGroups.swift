@@ -190,7 +190,7 @@ struct DetachedLog {
 struct ScannedGroup {
     let group: GroupID
     var state: JournalState?
-    var mark: JournalMark?
+    var mark: SnapshotMarker?
     var log = LogOutline()
 
     /// See `RecoveredGroup.isDamaged`.
@@ -206,7 +206,7 @@ struct ScannedGroup {
     /// The log before a cut that does not follow it; `log` begins after the cut.
     var detached: DetachedLog?
 
-    var isDropped: Bool { mark?.index == JournalMark.indexOfDropped }
+    var isDropped: Bool { mark?.index == SnapshotMarker.indexOfDropped }
 
     /// The group without its entries.
     var recovered: RecoveredGroup {
@@ -215,8 +215,8 @@ struct ScannedGroup {
         return recovered
     }
 
-    fileprivate mutating func apply(_ mark: JournalMark) {
-        if isDropped, mark.index < JournalMark.indexOfDropped {
+    fileprivate mutating func apply(_ mark: SnapshotMarker) {
+        if isDropped, mark.index < SnapshotMarker.indexOfDropped {
             // The group was recreated, so its earlier records are void.
             log = LogOutline()
             state = nil
@@ -295,7 +295,7 @@ struct ScannedGroup {
         isDamaged = true
     }
 
-    fileprivate mutating func apply(_ standing: JournalStanding) {
+    fileprivate mutating func apply(_ standing: DamageStatus) {
         isDamaged = isSuspended || !standing.isWhole
     }
 

@@ -61,7 +61,7 @@ public final class NodeRuntime: Sendable {
     }
 
     /// Takes an event of a peer connection.
-    public func report(_ event: PeerFact) {
+    public func report(_ event: PeerEvent) {
         switch event {
         case .connected(let peer): connectedPeers.withLock { $0.append(peer) }
         case .disconnected(let peer, _): connectedPeers.withLock { $0.removeAll { $0 == peer } }

@@ -100,7 +100,7 @@ extension ShardObserver {
 /// Something that an operator should know, or that must stop the node.
 public enum RuntimeEvent: Sendable, Equatable {
     case shard(ShardEvent)
-    case peer(PeerFact)
+    case peer(PeerEvent)
     case diskPressureChanged(DiskPressure, availableBytes: UInt64)
 
     /// The cluster no longer accepts nodes of this version, so the node must stop; reported once.

@@ -10,7 +10,7 @@ public import MartletTelemetry
 public enum ShardInput: Sendable {
     case frame(ByteSlice, from: NodeID, isVerified: Bool)
     case shard(ShardMessage, from: ShardID)
-    case peerEvent(PeerFact)
+    case peerEvent(PeerEvent)
     case storage(StorageCompletion)
     case records(RecordReadOutcome)
 

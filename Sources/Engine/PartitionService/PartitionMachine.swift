@@ -140,7 +140,7 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func prepareSave(
-        at mark: SnapshotMark,
+        at mark: SnapshotMetadata,
         isSnapshotRequired: Bool,
         in replica: Replica
     ) -> SaveKind {

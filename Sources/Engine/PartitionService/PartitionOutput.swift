@@ -37,7 +37,7 @@ public enum StreamOutcome: Sendable {
 /// Work on a partition's segment files.
 public enum SegmentJob: Sendable {
     /// Writes the records to segments, without a snapshot.
-    case flush(GroupID, SnapshotMark, PartitionReplica)
+    case flush(GroupID, SnapshotMetadata, PartitionReplica)
 
     /// Deletes the segments that the manifest does not name.
     case sweep(GroupID, SegmentManifest)

@@ -149,7 +149,7 @@ public final class PartitionService {
     ///
     /// `snapshotBytes` is nil for a flush.
     public func didSave(
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         segments: SegmentManifest,
         snapshotBytes: Int?,
         in replica: Replica

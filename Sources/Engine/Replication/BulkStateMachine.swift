@@ -19,7 +19,7 @@ public protocol BulkStateMachine: ReplicatedStateMachine {
     /// Unless `isSnapshotRequired`, the machine may start a flush of its files instead and return
     /// `.flush`. It then reports the outcome with `SnapshotScheduler.didFlush` or `didFail`.
     func prepareSave(
-        at mark: SnapshotMark,
+        at mark: SnapshotMetadata,
         isSnapshotRequired: Bool,
         in replica: Replica
     ) -> SaveKind

@@ -327,7 +327,7 @@ extension ReplicationEngine {
 
     private func step(_ replica: Replica) {
         reportLeadership(replica)
-        proposals.releaseHeldBack(replica)
+        proposals.releaseQueued(replica)
         replica.machine.willStep(replica)
         batcher.update(replica)
         reads.openRound(replica)

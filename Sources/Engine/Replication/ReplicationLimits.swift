@@ -14,7 +14,7 @@ public enum ReplicationLimits {
     public static let commandBytesMax = 48 << 20
 
     /// Proposals held back while no leader is known.
-    public static let proposalsHeldBackMax = 10_000
+    public static let proposalsQueuedMax = 10_000
 
     /// The bytes of the proposals held back; a single one may exceed it.
     public static let bytesHeldBackMax = 64 << 20

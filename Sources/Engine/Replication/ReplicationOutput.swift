@@ -50,10 +50,10 @@ public enum JournalJob: Sendable {
 
 /// Work on snapshot files.
 public enum SnapshotRequest: Sendable {
-    case save(GroupID, SnapshotMark, any MachineSnapshot)
+    case save(GroupID, SnapshotMetadata, any MachineSnapshot)
 
     /// Reads a chunk of the newest snapshot for `target`.
-    case read(GroupID, SnapshotMark, offset: UInt64, target: ReplicaID)
+    case read(GroupID, SnapshotMetadata, offset: UInt64, target: ReplicaID)
 
     /// Writes a chunk from the leader. The last one completes, syncs and loads the snapshot.
     case receive(GroupID, SnapshotChunkRange, bytes: ByteSlice)
@@ -61,11 +61,11 @@ public enum SnapshotRequest: Sendable {
 
 /// The position of a chunk in a snapshot transfer.
 public struct SnapshotChunkRange: Sendable {
-    public var mark: SnapshotMark
+    public var mark: SnapshotMetadata
     public var offset: UInt64
     public var totalBytes: UInt64
 
-    public init(mark: SnapshotMark, offset: UInt64, totalBytes: UInt64) {
+    public init(mark: SnapshotMetadata, offset: UInt64, totalBytes: UInt64) {
         self.mark = mark
         self.offset = offset
         self.totalBytes = totalBytes

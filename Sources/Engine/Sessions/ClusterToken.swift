@@ -1,7 +1,6 @@
 public import MartletBytes
 public import MartletController
-internal import MartletCredentials
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletModel
 
 /// The token of a cluster user that has logged in with its password.

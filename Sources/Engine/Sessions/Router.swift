@@ -56,7 +56,7 @@ public final class Router<Front: ProtocolFront> {
     /// - Returns: A ticket for `Workers.cancel`, or nil if the job was rejected and neither closure runs.
     public func offload<Value: Sendable>(
         to workers: any Workers,
-        as standing: WorkStanding = .fresh,
+        as standing: JobAdmission = .fresh,
         _ work: @escaping @Sendable () -> Value,
         completion: @escaping @Sendable (Front, Value) -> Void
     ) -> WorkTicket? {

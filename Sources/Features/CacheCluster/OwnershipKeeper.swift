@@ -67,7 +67,7 @@ public final class OwnershipKeeper {
         if hasStalled(at: now) { leadingSince = nil }
         lastTick = now
         leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now
-        for other in awaited { peers.send(CacheNote.releaseWanted, to: other) }
+        for other in awaited { peers.send(CacheMessage.releaseWanted, to: other) }
         announceNewRelease()
         let changes =
             (hasLease ? ownChanges() : []) + supervise(at: now)
@@ -98,7 +98,7 @@ public final class OwnershipKeeper {
     }
 
     /// Handles a peer's note, unless it belongs to a link.
-    public func receive(_ note: CacheNote, from peer: NodeID) {
+    public func receive(_ note: CacheMessage, from peer: NodeID) {
         switch note {
         case .releaseWanted: announceRelease(to: peer)
         case .released(let epoch): noteRelease(upTo: epoch, by: peer)
@@ -109,7 +109,7 @@ public final class OwnershipKeeper {
 
     private func announceRelease(to other: NodeID) {
         let epoch = node.withLeases { leases, _ in leases.releasedEpoch }
-        peers.send(CacheNote.released(epoch: epoch), to: other)
+        peers.send(CacheMessage.released(epoch: epoch), to: other)
     }
 
     private func noteRelease(upTo epoch: UInt64, by other: NodeID) {
@@ -147,7 +147,7 @@ public final class OwnershipKeeper {
         if isMember || node.holdsPartitions, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
             // A node that receives nothing knows neither the leader nor whether it has joined.
             for peer in shard.controlPlane.cluster.peers {
-                peers.send(CacheNote.leaseLost, to: peer)
+                peers.send(CacheMessage.leaseLost, to: peer)
             }
         }
         renewalsWithoutLease += 1

@@ -24,7 +24,7 @@ enum Limits {
     static let changeAttempts = 5
 
     /// The age at which a registration's client may have given up; the SDK's shortest timeout.
-    static let registrationPatience = Duration.seconds(1)
+    static let registrationTimeout = Duration.seconds(1)
 
     /// DNS queries that a node has accepted and not answered; tenants share them, and more are dropped.
     static let queriesMax = 1_024

@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 public import MartletKeyspaceWire

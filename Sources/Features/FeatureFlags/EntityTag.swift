@@ -2,7 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 
 /// A strong `ETag` that is derived from contents (RFC 9110, section 8.8.3).
 struct EntityTag: Sendable, Equatable {

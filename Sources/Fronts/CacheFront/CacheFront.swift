@@ -55,8 +55,8 @@ public final class CacheFront: ProtocolFront {
         view = node.state.makeView()
         links = PeerLinks(context, node: node, view: view, post: router.poster)
         router.attach(self)
-        context.shard.controlPlane.inbox.localNoteKinds.append(CacheNote.kind.rawValue)
-        context.peers.handle(CacheNote.self) { [router] note, peer in
+        context.shard.controlPlane.inbox.localNoteKinds.append(CacheMessage.kind.rawValue)
+        context.peers.handle(CacheMessage.self) { [router] note, peer in
             switch note {
             case .link(let id, let message, let shard):
                 router.send(to: ShardID(Int(shard) % router.shardCount)) {

@@ -1,4 +1,4 @@
-internal import MartletCredentials
+internal import MartletCryptography
 public import MartletHTTP2Wire
 public import MartletModel
 

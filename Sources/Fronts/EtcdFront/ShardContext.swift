@@ -223,7 +223,7 @@ extension ShardContext {
 
     /// Runs `work` on a worker and `completion` on this shard; nil if the workers reject the job.
     func offload<Value: Sendable>(
-        as standing: WorkStanding,
+        as standing: JobAdmission,
         _ work: @escaping @Sendable () -> Value,
         completion: @escaping (Value) -> Void
     ) -> Job? {

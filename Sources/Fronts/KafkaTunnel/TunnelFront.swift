@@ -22,8 +22,8 @@ public final class TunnelFront: ProtocolFront {
         let id: UInt64
         let isOrigin: Bool
 
-        func note(_ segment: ReliableStream.Segment?) -> TunnelNote {
-            TunnelNote(isFromOrigin: isOrigin, id: id, segment: segment)
+        func note(_ segment: ReliableStream.Segment?) -> TunnelMessage {
+            TunnelMessage(isFromOrigin: isOrigin, id: id, segment: segment)
         }
     }
 
@@ -41,7 +41,7 @@ public final class TunnelFront: ProtocolFront {
         self.context = context
         router = Router(context.routes)
         router.attach(self)
-        context.peers.handle(TunnelNote.self) { [post = router.poster] note, peer in
+        context.peers.handle(TunnelMessage.self) { [post = router.poster] note, peer in
             // The Kafka front expects input between deliveries, as from a socket.
             post { $0.receive(note, from: peer) }
         }
@@ -86,7 +86,7 @@ public final class TunnelFront: ProtocolFront {
         context.shard.isDown(node) || !context.host.isConnected(to: node)
     }
 
-    private func receive(_ note: TunnelNote, from peer: NodeID) {
+    private func receive(_ note: TunnelMessage, from peer: NodeID) {
         let key = Key(peer: peer, id: note.id, isOrigin: !note.isFromOrigin)
         guard let segment = note.segment else { return remove(key) }
         guard let tunnel = tunnels[key] ?? accept(key, segment) else { return close(key) }

@@ -20,7 +20,7 @@ public enum APILimits {
     static let bodyCopies = 4
 
     /// How long a request waits for room in the memory budget.
-    static let memoryPatience = Duration.seconds(2)
+    static let memoryTimeout = Duration.seconds(2)
 
     public static let pageSize = 50
     public static let pageSizeMax = 500

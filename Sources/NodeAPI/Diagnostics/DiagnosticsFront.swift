@@ -38,7 +38,7 @@ final class DiagnosticsFront: ProtocolFront {
         sampler = TrafficSampler(context, sources)
         board = sources.board
         router.attach(self)
-        context.peers.handle(DiagnosticsNote.self) { [self] note, node in
+        context.peers.handle(DiagnosticsMessage.self) { [self] note, node in
             if case .request(let query) = note.body {
                 return answer(query, in: note.collection, to: node)
             }
@@ -89,7 +89,7 @@ final class DiagnosticsFront: ProtocolFront {
 }
 
 extension FrontContext {
-    func send(_ body: DiagnosticsNote.Body, _ collection: UInt64, to node: NodeID) {
-        peers.send(DiagnosticsNote(collection: collection, body), to: node)
+    func send(_ body: DiagnosticsMessage.Body, _ collection: UInt64, to node: NodeID) {
+        peers.send(DiagnosticsMessage(collection: collection, body), to: node)
     }
 }

@@ -10,7 +10,7 @@ internal import MartletStreams
 /// Runs the collections that this node's clients have asked for.
 struct MemberCollector {
     enum Event {
-        case received(DiagnosticsNote.Body)
+        case received(DiagnosticsMessage.Body)
         case finished(Result<ByteSlice, ReportFailure>)
     }
 

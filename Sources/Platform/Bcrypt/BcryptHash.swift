@@ -1,6 +1,6 @@
 public import MartletBytes
 internal import Glibc
-internal import MartletCredentials
+internal import MartletCryptography
 public import MartletKeyspaceModel
 
 /// A password hash that was imported from etcd, such as `$2a$10$…`.

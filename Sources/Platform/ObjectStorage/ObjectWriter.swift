@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 
 /// What `ObjectStore.upload` wrote.
 public struct UploadedObject: Sendable, Equatable {

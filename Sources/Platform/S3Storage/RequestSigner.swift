@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletObjectStorage
 
 /// Signs S3 requests with AWS Signature Version 4, in the Authorization header.

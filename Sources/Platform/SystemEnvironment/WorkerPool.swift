@@ -28,7 +28,7 @@ public final class WorkerPool: Workers {
     }
 
     public func submit(
-        _ standing: WorkStanding,
+        _ standing: JobAdmission,
         _ job: @escaping @Sendable () -> Void
     ) -> WorkTicket? {
         let ticket = WorkTicket(number: lastTicket.add(1, ordering: .relaxed).newValue)

@@ -83,12 +83,12 @@ final class LaneDetector: ChannelInboundHandler, RemovableChannelHandler {
     /// More than a TLS ClientHello, which is all that can arrive before an answer.
     private static let heldBytesMax = 16 << 10
 
-    private let office: PeerOffice
+    private let office: InboundConnectionState
     private let receiver: PeerReceiver
     private var held = ByteBuffer()
     private var hasPreface = false
 
-    init(_ office: PeerOffice, before receiver: PeerReceiver) {
+    init(_ office: InboundConnectionState, before receiver: PeerReceiver) {
         self.office = office
         self.receiver = receiver
     }

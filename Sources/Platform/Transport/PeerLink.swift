@@ -14,9 +14,9 @@ internal import Synchronization
 final class PeerLink: Sendable {
     let peer: PeerAddress
     private let settings: PeerTransportSettings
-    private let office: PeerOffice
+    private let office: InboundConnectionState
     private let loop: any EventLoop
-    private let tell: @Sendable (PeerFact) -> Void
+    private let tell: @Sendable (PeerEvent) -> Void
     private let queue = Mutex(FrameQueue())
     private let state: NIOLoopBoundBox<State>
 
@@ -45,9 +45,9 @@ final class PeerLink: Sendable {
     init(
         to peer: PeerAddress,
         from settings: PeerTransportSettings,
-        office: PeerOffice,
+        office: InboundConnectionState,
         lane: (preface: LanePreface, host: String)? = nil,
-        tell: @escaping @Sendable (PeerFact) -> Void
+        tell: @escaping @Sendable (PeerEvent) -> Void
     ) {
         self.peer = peer
         self.settings = settings
@@ -176,7 +176,8 @@ final class PeerLink: Sendable {
         }
         if let session { try channel.pipeline.syncOperations.addHandler(session) }
         let hello = PeerHello(cluster: settings.cluster, source: settings.own, target: peer.node)
-        let greeter = PeerGreeter(hello: hello, link: self, timings: settings.timings) {
+        let greeter = OutboundHandshakeHandler(hello: hello, link: self, timings: settings.timings)
+        {
             self.settings.tls?.mismatch(of: session?.peerCertificate, with: hello.target)
         }
         try channel.pipeline.syncOperations.addHandler(greeter)

@@ -25,7 +25,7 @@ final class PeerReceiver: ChannelInboundHandler {
         case closed
     }
 
-    private let office: PeerOffice
+    private let office: InboundConnectionState
     private let tls: NIOSSLServerHandler?
     private var state = State.awaitingHello
     private var assembler = FrameAssembler()
@@ -39,7 +39,7 @@ final class PeerReceiver: ChannelInboundHandler {
     private let lane: Lane?
     private var offered: AcceptedLanes?
 
-    init(_ office: PeerOffice, tls: NIOSSLServerHandler? = nil, lane: Lane? = nil) {
+    init(_ office: InboundConnectionState, tls: NIOSSLServerHandler? = nil, lane: Lane? = nil) {
         self.office = office
         self.tls = tls
         self.lane = lane
@@ -253,7 +253,7 @@ final class PeerReceiver: ChannelInboundHandler {
     /// The heartbeat can stop this node, so it counts only if the certificate is that of a node.
     private func finishExamining(
         _ node: NodeID,
-        greeting: PeerGreeting,
+        greeting: NodeHeartbeat,
         _ context: ChannelHandlerContext
     ) {
         let office = self.office

@@ -28,7 +28,7 @@ public struct ClusterDirectories: Sendable {
     }
 
     /// Whether the sender has another directory than the member, or knows this node with another.
-    func isForeign(_ greeting: PeerGreeting, from node: NodeID) -> Bool {
+    func isForeign(_ greeting: NodeHeartbeat, from node: NodeID) -> Bool {
         if let heard = greeting.heard?.life, heard.isKnown, heard.incarnation != own { return true }
         guard greeting.life.isKnown, let expected = registered[node] else { return false }
         return greeting.life.incarnation != expected
@@ -38,7 +38,7 @@ public struct ClusterDirectories: Sendable {
     var examinesUnknownNodes: Bool { isProvisionalFounder || hasAlwaysBeenAlone }
 
     /// The reason to stop, if the heartbeat of a node that is not a peer gives one.
-    func recognition(in greeting: PeerGreeting, from node: NodeID) -> PeerFact? {
+    func recognition(in greeting: NodeHeartbeat, from node: NodeID) -> PeerEvent? {
         guard let heard = greeting.heard?.life, heard.isKnown else { return nil }
         let isSame = heard.incarnation == own
         guard isSame ? hasAlwaysBeenAlone : isProvisionalFounder else { return nil }
@@ -83,7 +83,7 @@ struct PeerScreen {
     }
 
     /// The first heartbeat in a frame whose checksum was verified.
-    static func greeting(in frame: ByteSlice) -> PeerGreeting? {
+    static func greeting(in frame: ByteSlice) -> NodeHeartbeat? {
         guard var reader = try? PeerFrameReader(frame, isSound: true) else { return nil }
         while let item = try? reader.next() {
             if case .greeting(let greeting) = item { return greeting }

@@ -21,8 +21,8 @@ internal import Synchronization
 public final class PeerTransport: Network, Sendable {
     private let settings: PeerTransportSettings
     private let links = Mutex(Links())
-    private let tell: @Sendable (PeerFact) -> Void
-    private let office: PeerOffice
+    private let tell: @Sendable (PeerEvent) -> Void
+    private let office: InboundConnectionState
     private let listener = Mutex<(any Channel)?>(nil)
 
     /// One a peer; they dial once the transport has started.
@@ -38,10 +38,10 @@ public final class PeerTransport: Network, Sendable {
         _ settings: PeerTransportSettings,
         on loops: [any EventLoop],
         deliver: @escaping @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void,
-        tell: @escaping @Sendable (PeerFact) -> Void
+        tell: @escaping @Sendable (PeerEvent) -> Void
     ) {
         self.settings = settings
-        office = PeerOffice(settings, loops: loops, deliver: deliver, tell: tell)
+        office = InboundConnectionState(settings, loops: loops, deliver: deliver, tell: tell)
         self.tell = tell
         let peers = settings.peers.filter { $0.node != settings.own }
         links.withLock { links in

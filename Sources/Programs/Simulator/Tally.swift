@@ -11,7 +11,7 @@ struct Tally {
     private(set) var simulatedNanoseconds: UInt64 = 0
     private var operations = 0
     private var faults = 0
-    private var marks = [Int](repeating: 0, count: Mark.allCases.count)
+    private var marks = [Int](repeating: 0, count: CoverageProbe.allCases.count)
 
     mutating func add(_ outcome: SeedOutcome) {
         if outcome.complaint == nil { passed += 1 } else { failed += 1 }
@@ -24,11 +24,11 @@ struct Tally {
         for (mark, count) in outcome.report.marks { marks[mark.rawValue] += count }
     }
 
-    var missed: [Mark] { Mark.allCases.filter { marks[$0.rawValue] == 0 } }
+    var missed: [CoverageProbe] { CoverageProbe.allCases.filter { marks[$0.rawValue] == 0 } }
 
     /// How often each probe was reached, the rare ones among them, and what it cost.
     func report(_ cost: Cost) -> String {
-        var lines = Mark.allCases.map { "  \($0): \(marks[$0.rawValue])" }
+        var lines = CoverageProbe.allCases.map { "  \($0): \(marks[$0.rawValue])" }
         let missed = missed.map { "\($0)" }
         lines.append(
             "never reached: \(missed.isEmpty ? "nothing" : missed.joined(separator: ", "))"

@@ -12,7 +12,7 @@ public struct SimulationReport: Sendable {
     public var configurations: Int
 
     /// How often each noteworthy thing happened, sorted by name.
-    public var marks: [(mark: Mark, count: Int)]
+    public var marks: [(mark: CoverageProbe, count: Int)]
     public var violation: Violation?
 
     public var faults: Int { marks.reduce(0) { $1.mark.isFault ? $0 + $1.count : $0 } }

@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletKeyspace
 internal import MartletKeyspaceModel

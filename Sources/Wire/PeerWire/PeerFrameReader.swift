@@ -80,20 +80,20 @@ public struct PeerFrameReader: Sendable {
         }
     }
 
-    private mutating func greeting(hasHeard: Bool) throws(DecodeError) -> PeerGreeting {
-        var greeting = PeerGreeting(
+    private mutating func greeting(hasHeard: Bool) throws(DecodeError) -> NodeHeartbeat {
+        var greeting = NodeHeartbeat(
             boots: try reader.varint(),
             start: try reader.integer(),
             life: try life()
         )
         if hasHeard {
-            greeting.heard = HeardLife(start: try reader.integer(), life: try life())
+            greeting.heard = ObservedWatermark(start: try reader.integer(), life: try life())
         }
         return greeting
     }
 
-    private mutating func life() throws(DecodeError) -> NodeLife {
-        NodeLife(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
+    private mutating func life() throws(DecodeError) -> DiskWatermark {
+        DiskWatermark(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
     }
 
     private mutating func message(
@@ -254,7 +254,7 @@ extension PeerFrameReader {
         return SnapshotProgress(index: index, received: received, verdict: verdict)
     }
 
-    private mutating func mark() throws(DecodeError) -> SnapshotMark {
+    private mutating func mark() throws(DecodeError) -> SnapshotMetadata {
         let index = try index()
         let term = try term()
         let configuration = GroupConfiguration(
@@ -262,7 +262,7 @@ extension PeerFrameReader {
             outgoingVoters: try replicas(),
             learners: try replicas()
         )
-        return SnapshotMark(index: index, term: term, configuration: configuration)
+        return SnapshotMetadata(index: index, term: term, configuration: configuration)
     }
 
     private mutating func replicas() throws(DecodeError) -> [ReplicaID] {

@@ -96,7 +96,7 @@ public struct PeerFrameWriter: Sendable {
         self.payload(payload, isCommand: isCommand)
     }
 
-    private mutating func append(_ greeting: PeerGreeting) {
+    private mutating func append(_ greeting: NodeHeartbeat) {
         let flags = greeting.heard == nil ? 0 : PeerFrameFormat.first
         head(.greeting, GroupID(context.group), flags: flags)
         writer.varint(greeting.boots)
@@ -107,7 +107,7 @@ public struct PeerFrameWriter: Sendable {
         append(heard.life)
     }
 
-    private mutating func append(_ life: NodeLife) {
+    private mutating func append(_ life: DiskWatermark) {
         writer.integer(life.incarnation.number)
         writer.varint(life.batch)
     }
@@ -288,7 +288,7 @@ public struct PeerFrameWriter: Sendable {
         lengthPrefixed(chunk.bytes)
     }
 
-    private mutating func append(_ mark: SnapshotMark) {
+    private mutating func append(_ mark: SnapshotMetadata) {
         writer.varint(mark.index.number)
         writer.varint(mark.term.number)
         append(mark.configuration.voters)

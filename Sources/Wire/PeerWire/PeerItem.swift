@@ -8,10 +8,10 @@ public import MartletRaftCore
 /// within the protocol: frames may be lost, doubled or late, and whoever asked repeats itself.
 public enum PeerItem: Sendable, Equatable {
     /// The sender lives, in this start of its own; speaks for all its groups at once.
-    case greeting(PeerGreeting)
+    case greeting(NodeHeartbeat)
 
     /// What follows in the frame promises nothing that rests on a later batch of the sender's journal.
-    case promise(NodeLife)
+    case promise(DiskWatermark)
 
     /// The sender leads the group; for nodes that hold no replica of it, and so would not know.
     case leads(GroupID, Term)
@@ -74,7 +74,7 @@ public enum ProposalRefusal: UInt8, Sendable, CaseIterable {
 
 /// A part of a snapshot's file, as the leader streams it to a follower.
 public struct SnapshotChunk: Sendable, Equatable {
-    public var mark: SnapshotMark
+    public var mark: SnapshotMetadata
     public var term: Term
     public var leader: ReplicaID
 
@@ -85,7 +85,7 @@ public struct SnapshotChunk: Sendable, Equatable {
     public var bytes: ByteSlice
 
     public init(
-        mark: SnapshotMark,
+        mark: SnapshotMetadata,
         term: Term,
         leader: ReplicaID,
         offset: UInt64,

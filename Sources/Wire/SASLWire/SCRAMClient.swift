@@ -1,5 +1,5 @@
 public import MartletBytes
-public import MartletCredentials
+public import MartletCryptography
 
 /// The client's side of SCRAM: says who it is, then shows that it knows the password.
 public struct SCRAMClient: Sendable {

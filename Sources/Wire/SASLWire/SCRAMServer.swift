@@ -1,5 +1,5 @@
 public import MartletBytes
-public import MartletCredentials
+public import MartletCryptography
 
 // SASLWire: what a client and a server say to each other until they know that both know a password.
 //

@@ -77,10 +77,10 @@ extension FuzzTarget {
 
     /// How `node.json` and other nodes write where nodes are.
     private static func peerAddresses(_ input: ByteSlice, _ run: FuzzRun) {
-        let peers = run.decoding { JoinedMembership.peers(from: input.text) }
-        let admission = JoinedMembership(cluster: ClusterID(1), node: NodeID(1), peers: peers)
+        let peers = run.decoding { JoinResponse.peers(from: input.text) }
+        let admission = JoinResponse(cluster: ClusterID(1), node: NodeID(1), peers: peers)
         run.expect(
-            JoinedMembership.peers(from: admission.peersText) == peers,
+            JoinResponse.peers(from: admission.peersText) == peers,
             "\(admission.peersText) came back changed"
         )
         guard let url = PeerURL(input.text) else { return }

@@ -8,16 +8,16 @@ import MartletSessions
 extension FuzzTarget {
     static let diagnosticsTargets: [FuzzTarget] = [
         FuzzTarget("diagnostics-note", samples: diagnosticsSamples) {
-            roundTrip(DiagnosticsNote.self, $0, $1)
+            roundTrip(DiagnosticsMessage.self, $0, $1)
         }
     ]
 
     private static func diagnosticsSamples() -> [ByteSlice] {
-        let bodies: [DiagnosticsNote.Body] = [
+        let bodies: [DiagnosticsMessage.Body] = [
             .request(ReportQuery(sectionNames: ["host", "events"], tenant: nil)),
             .request(ReportQuery(sectionNames: ["traffic"], tenant: TenantID(3))),
             .acknowledgement(time: 1_000), .report("{}"), .failure(.busy),
         ]
-        return bodies.map { DiagnosticsNote(collection: 7, $0).encoded }
+        return bodies.map { DiagnosticsMessage(collection: 7, $0).encoded }
     }
 }

@@ -29,18 +29,18 @@ extension FuzzTarget {
         var stream = ReliableStream(at: .zero)
         stream.send(request)
         let report = KeyspaceReport(leader: NodeID(2), alarms: ["NOSPACE"], readFailure: "no")
-        let bodies: [ForwardingNote.Body] =
+        let bodies: [ForwardingMessage.Body] =
             stream.takeSegments(at: .zero).map { .request(token: 3, $0) } + [.report(report)]
         return [request, response.encoded]
-            + bodies.map { ForwardingNote(group: GroupID(9), id: 7, body: $0).encoded }
+            + bodies.map { ForwardingMessage(group: GroupID(9), id: 7, body: $0).encoded }
     }
 
     /// The input is tried as a note, as a request and as a response.
     private static func forwarding(_ input: ByteSlice, _ run: FuzzRun) {
         checkMessage(input, run)
-        guard let note = run.decoding({ try? ForwardingNote(decoding: input) }) else { return }
+        guard let note = run.decoding({ try? ForwardingMessage(decoding: input) }) else { return }
         run.expect(
-            (try? ForwardingNote(decoding: note.encoded)) == note,
+            (try? ForwardingMessage(decoding: note.encoded)) == note,
             "\(note) came back changed"
         )
         guard case .request(_, let segment) = note.body else { return }

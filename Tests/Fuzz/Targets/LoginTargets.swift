@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletCredentials
+import MartletCryptography
 import MartletSASLWire
 
 /// What anybody may say on Kafka's port before a login.

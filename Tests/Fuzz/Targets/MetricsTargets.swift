@@ -8,14 +8,14 @@ import MartletSessions
 extension FuzzTarget {
     static let metricsTargets: [FuzzTarget] = [
         FuzzTarget("end-offset-note", samples: endOffsetSamples) {
-            roundTrip(EndOffsetNote.self, $0, $1)
+            roundTrip(EndOffsetMessage.self, $0, $1)
         }
     ]
 
     private static func endOffsetSamples() -> [ByteSlice] {
-        let entry = EndOffsetNote.Entry(group: GroupID(300), offset: 70_000)
+        let entry = EndOffsetMessage.Entry(group: GroupID(300), offset: 70_000)
         return [
-            EndOffsetNote.request(scrape: 1, [GroupID(17), GroupID(300)]),
+            EndOffsetMessage.request(scrape: 1, [GroupID(17), GroupID(300)]),
             .answer(scrape: 1, examined: 2, [entry]),
         ].map(\.encoded)
     }

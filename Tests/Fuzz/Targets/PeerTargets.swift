@@ -52,7 +52,7 @@ extension FuzzTarget {
 
     private static func peerFrameSamples() -> [ByteSlice] {
         let group = GroupID(3)
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(9),
             term: Term(2),
             configuration: GroupConfiguration(voters: [ReplicaID(1), ReplicaID(2)])

@@ -1,7 +1,6 @@
 import MartletBytes
 import MartletController
-import MartletCredentials
-import MartletDigests
+import MartletCryptography
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
@@ -231,7 +230,7 @@ extension FuzzTarget {
         let group = GroupID(1)
         let state = JournalState(term: Term(2), votedFor: 1, commitIndex: LogIndex(4))
         batch.states = [JournalGroupState(group: group, state: state)]
-        batch.marks = [JournalMark(group: group, index: LogIndex(3), term: Term(1))]
+        batch.marks = [SnapshotMarker(group: group, index: LogIndex(3), term: Term(1))]
         batch.entries = [
             JournalEntry(
                 group: group,

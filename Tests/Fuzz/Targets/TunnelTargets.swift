@@ -19,12 +19,12 @@ extension FuzzTarget {
         let header = TunnelHeader(caller: caller, listener: listener).encoded
         let segment = ReliableStream.Segment(acknowledged: 1, sequence: 2, payload: header)
         return [header]
-            + [segment, nil].map { TunnelNote(isFromOrigin: true, id: 7, segment: $0).encoded }
+            + [segment, nil].map { TunnelMessage(isFromOrigin: true, id: 7, segment: $0).encoded }
     }
 
     /// The input is tried as a note and as a tunnel's first message.
     private static func tunnel(_ input: ByteSlice, _ run: FuzzRun) {
-        roundTrip(TunnelNote.self, input, run)
+        roundTrip(TunnelMessage.self, input, run)
         if let header = run.decoding({ try? TunnelHeader(decoding: input) }) {
             run.expect(
                 (try? TunnelHeader(decoding: header.encoded)) == header,

@@ -46,7 +46,7 @@ private struct Scraper {
     /// The samples by their names and labels.
     mutating func scrape(
         _ audience: MetricsAudience = .anonymous,
-        answers: [EndOffsetNote.Entry] = []
+        answers: [EndOffsetMessage.Entry] = []
     ) -> [String: String] {
         let scrape = Scrape(sample, settings: settings)
         let page = scrape.render(for: [audience], answers: answers, history: &history)[0]
@@ -137,7 +137,7 @@ private struct Scraper {
         node.sample.cluster.down = [NodeID(4)]
         let notes = Scrape(node.sample, settings: node.settings).requests(scrape: 9).notes
         #expect(notes.map(\.node) == [NodeID(2), NodeID(3)])
-        #expect(try EndOffsetNote(decoding: notes[0].bytes) == .request(scrape: 9, [a]))
+        #expect(try EndOffsetMessage(decoding: notes[0].bytes) == .request(scrape: 9, [a]))
         let stale = "martlet_consumergroup_stale_partitions"
         var page = node.scrape()
         #expect(page[lag("g")] == nil && page[stale] == "1")

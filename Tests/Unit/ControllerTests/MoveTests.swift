@@ -122,11 +122,11 @@ import Testing
     }
 }
 
-@Suite struct LeadershipReturnsTests {
+@Suite struct PreferredLeaderBackoffTests {
     private let group = GroupID(1024)
 
     @Test func whatComesBackIsOfferedEverLessOften() {
-        var returns = LeadershipReturns()
+        var returns = PreferredLeaderBackoff()
         var offered: [UInt64] = []
         for tick: UInt64 in 0...3_000
         where !returns.choose(among: [group], at: Tick(tick)).isEmpty {
@@ -136,14 +136,14 @@ import Testing
     }
 
     @Test func whatIsUrgentIsOfferedAtOnce() {
-        var returns = LeadershipReturns()
+        var returns = PreferredLeaderBackoff()
         _ = returns.choose(among: [group], at: Tick(0))
         #expect(returns.choose(among: [group], at: Tick(1)) == [])
         #expect(returns.choose(among: [group], urgent: [group], at: Tick(1)) == [group])
     }
 
     @Test func notAllGoAtOnce() {
-        var returns = LeadershipReturns()
+        var returns = PreferredLeaderBackoff()
         let groups = (0..<200).map { GroupID(1_024 + $0) }
         let first = returns.choose(among: groups, at: Tick(0))
         let second = returns.choose(among: groups, at: Tick(1))

@@ -205,7 +205,7 @@ private final class SplicedStory {
     func releaseAll() throws {
         _ = try write([ByteSlice(rig.payload(32_768))])
         var batch = JournalBatch()
-        batch.marks = [JournalMark(group: log, index: index, term: Term(1))]
+        batch.marks = [SnapshotMarker(group: log, index: index, term: Term(1))]
         try journal.append(batch)
         try journal.sync()
         try journal.release(log, upTo: index)

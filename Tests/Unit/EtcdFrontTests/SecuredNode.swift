@@ -1,6 +1,6 @@
 import MartletBytes
 import MartletController
-import MartletCredentials
+import MartletCryptography
 import MartletEtcdWire
 import MartletGroups
 import MartletHTTP2Wire

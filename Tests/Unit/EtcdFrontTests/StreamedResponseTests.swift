@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import MartletEtcdWire
 import MartletGroups
 import MartletHTTP2Wire

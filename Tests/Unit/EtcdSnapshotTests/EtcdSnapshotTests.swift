@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import MartletEtcdSnapshot
 import MartletEtcdWire
 import MartletKeyspace

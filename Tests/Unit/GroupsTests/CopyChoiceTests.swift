@@ -42,7 +42,7 @@ import Testing
             Entry(index: LogIndex(UInt64($0 + 1)), term: Term($1), kind: .empty, payload: .empty)
         }
         let last = entries.prefix(count).last
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: last?.index ?? .zero,
             term: last?.term ?? .zero,
             configuration: .unknown

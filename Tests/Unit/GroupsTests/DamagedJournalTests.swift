@@ -56,7 +56,7 @@ import Testing
         after image: MetadataImage,
         at index: UInt64
     ) -> [ShardEvent] {
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(index),
             term: Term(1),
             configuration: GroupConfiguration(voters: (1...3).map { ReplicaID($0) })

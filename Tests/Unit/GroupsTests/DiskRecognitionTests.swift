@@ -10,7 +10,9 @@ import Testing
 
 /// A node whose disk has forgotten promises is told so by the others before it can make new ones.
 @Suite struct DiskRecognitionTests {
-    private static let lives = (1...3).map { NodeLife(incarnation: Incarnation($0 * 11), batch: 5) }
+    private static let lives = (1...3).map {
+        DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5)
+    }
     private let cluster = TestCluster(nodes: 3, lives: lives)
     private let patience = RaftSettings().electionTicks
 
@@ -56,7 +58,7 @@ import Testing
 
     @Test func aNodeWithAWipedDiskIsRefused() throws {
         let node = follower()
-        cluster.restart(node, life: NodeLife(incarnation: Incarnation(99), batch: 0))
+        cluster.restart(node, life: DiskWatermark(incarnation: Incarnation(99), batch: 0))
         cluster.tick(100)
         #expect(refusals(of: node) == 1)
         #expect(try promises(of: node) == 0)
@@ -68,7 +70,10 @@ import Testing
     @Test func aNodeWithAnOlderCopyOfItsDiskIsRefused() throws {
         let node = follower()
         let life = cluster[node].shard.life
-        cluster.restart(node, life: NodeLife(incarnation: life.incarnation, batch: life.batch - 1))
+        cluster.restart(
+            node,
+            life: DiskWatermark(incarnation: life.incarnation, batch: life.batch - 1)
+        )
         cluster.tick(100)
         #expect(refusals(of: node) == 1)
         #expect(try promises(of: node) == 0)
@@ -77,9 +82,11 @@ import Testing
     /// As a node does that starts, and whose greetings are lost for a while.
     @Test func newBatchesDoNotHideThatOldOnesAreMissing() {
         let incarnation = Incarnation(11)
-        var rollbackGuard = DiskRollbackGuard(life: NodeLife(incarnation: incarnation, batch: 4))
+        var rollbackGuard = DiskRollbackGuard(
+            life: DiskWatermark(incarnation: incarnation, batch: 4)
+        )
         rollbackGuard.advance(to: 6)
-        let witnessed = NodeLife(incarnation: incarnation, batch: 5)
+        let witnessed = DiskWatermark(incarnation: incarnation, batch: 5)
         let isAccepted = rollbackGuard.check(witnessed, by: NodeID(2), isForCurrentStart: true)
         #expect(!isAccepted)
     }
@@ -116,7 +123,7 @@ import Testing
     /// Nodes 5 to 8 stand for members that were lost for good after node 4 was admitted.
     @Test(arguments: [FeatureLevel.newest, .recovery])
     func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters(level: FeatureLevel) {
-        let lives = (1...8).map { NodeLife(incarnation: Incarnation($0 * 11), batch: 5) }
+        let lives = (1...8).map { DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5) }
         let cluster = TestCluster(nodes: 3, spares: 5, lives: lives)
         for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
         cluster.tick(4 * patience)
@@ -148,8 +155,8 @@ import Testing
         cluster[node].isCutOff = true
         for other in others {
             var writer = PeerFrameWriter(source: NodeID(other))
-            let heard = HeardLife(start: 12_345, life: life)
-            writer.append(.greeting(PeerGreeting(boots: 1, life: Self.lives[0], heard: heard)))
+            let heard = ObservedWatermark(start: 12_345, life: life)
+            writer.append(.greeting(NodeHeartbeat(boots: 1, life: Self.lives[0], heard: heard)))
             cluster[node].shard.receive(writer.finish().joined, from: NodeID(other))
         }
         cluster.tick(3 * patience)
@@ -168,8 +175,8 @@ import Testing
         // A greeting that is answered: the frame says how far the journal is as yet.
         let other = NodeID(cluster.follower(of: node))
         var writer = PeerFrameWriter(source: other)
-        let itself = NodeLife(incarnation: Incarnation(other.number * 11), batch: 5)
-        writer.append(.greeting(PeerGreeting(boots: 1, start: 4_711, life: itself)))
+        let itself = DiskWatermark(incarnation: Incarnation(other.number * 11), batch: 5)
+        writer.append(.greeting(NodeHeartbeat(boots: 1, start: 4_711, life: itself)))
         member.shard.receive(writer.finish().joined, from: other)
         member.shard.completed(.appended(upTo: life.batch + 1))
         cluster.settle()
@@ -196,7 +203,7 @@ import Testing
             name: "n\(number)",
             peerAddress: "",
             clientURLs: [],
-            life: NodeLife(incarnation: Incarnation(incarnation), batch: batch)
+            life: DiskWatermark(incarnation: Incarnation(incarnation), batch: batch)
         )
     }
 
@@ -211,7 +218,7 @@ import Testing
         cluster.tick(5)
         cluster[node].isCutOff = true
         cluster.tick(3 * patience)
-        let heard = cluster[leader].shard.heardLife(of: NodeID(node))
+        let heard = cluster[leader].shard.observedWatermark(of: NodeID(node))
         #expect(heard.map { $0.batch > 5 } == true)
         for other in (1...3).filter({ $0 != node }) {
             #expect(cluster[other].shard.metadata?.node(NodeID(node))?.life == heard)
@@ -243,7 +250,7 @@ import Testing
             life: Self.lives[0],
             seed: 1
         )
-        #expect(shard.heardLife(of: NodeID(3)) == record.life)
+        #expect(shard.observedWatermark(of: NodeID(3)) == record.life)
     }
 
     /// All have restarted, and only the cluster's metadata knows the disk that was.

@@ -136,9 +136,9 @@ import Testing
 
     @Test func aDamagedReplicaKeepsWhatItHas() async throws {
         var batch = JournalBatch()
-        batch.standings = [JournalStanding(group: partitions[0], isWhole: false)]
+        batch.standings = [DamageStatus(group: partitions[0], isWhole: false)]
         // The journal names a snapshot that is missing.
-        batch.marks = [JournalMark(group: partitions[1], index: LogIndex(9), term: Term(2))]
+        batch.marks = [SnapshotMarker(group: partitions[1], index: LogIndex(9), term: Term(2))]
         try own.write(batch)
         let outcomes = try await force()
         #expect(outcomes["partition orders/0"] == .incomplete)

@@ -36,7 +36,11 @@ import Testing
         edit: (inout JournalEntry) -> Void = { _ in }
     ) throws {
         let disk = SystemDisk(root: root)
-        let mark = SnapshotMark(index: LogIndex(1), term: Term(snapshotTerm), configuration: voters)
+        let mark = SnapshotMetadata(
+            index: LogIndex(1),
+            term: Term(snapshotTerm),
+            configuration: voters
+        )
         let thread = SnapshotThread(try store(disk))
         _ = thread.run(partitions.map { .save($0, mark, .partition(PartitionReplica())) })
         let journal = try Journal.open(on: disk, in: "j", settings: JournalSettings()).journal
@@ -66,7 +70,7 @@ import Testing
         }
         let state = JournalState(term: Term(2), votedFor: 0, commitIndex: LogIndex(committed))
         batch.states = partitions.map { JournalGroupState(group: $0, state: state) }
-        batch.standings = partitions.map { JournalStanding(group: $0, isWhole: !isDamaged) }
+        batch.standings = partitions.map { DamageStatus(group: $0, isWhole: !isDamaged) }
         try journal.append(batch)
         try journal.sync()
     }
@@ -131,7 +135,7 @@ import Testing
             }
             if entry.index.number == 10 { entry.payload = ByteSlice([0x7f]) }
         }
-        let mark = SnapshotMark(index: LogIndex(9), term: Term(1), configuration: grown)
+        let mark = SnapshotMetadata(index: LogIndex(9), term: Term(1), configuration: grown)
         #expect(try restart(recordBytes: 0).map(\.restored.snapshot) == [mark, mark, mark])
     }
 

@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import MartletGroups
 import MartletKeyspace
 import MartletKeyspaceModel

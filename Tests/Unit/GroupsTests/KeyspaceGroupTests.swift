@@ -167,7 +167,7 @@ import Testing
                 member.appended.first { $0.states.contains { $0.group == orders } }
             )
             #expect(first.cuts == [JournalCut(group: orders, index: .zero, term: .zero)])
-            #expect(first.standings == [JournalStanding(group: orders, isWhole: true)])
+            #expect(first.standings == [DamageStatus(group: orders, isWhole: true)])
             #expect(member.appended.flatMap(\.cuts).count == 1)
         }
     }

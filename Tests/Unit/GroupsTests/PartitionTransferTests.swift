@@ -30,7 +30,7 @@ import Testing
     private func produce(_ count: Int) { cluster.produce(count, to: partition, at: 1) }
 
     /// The marks of the snapshots that a node has begun since it was last asked.
-    private func takeSaves(at node: UInt64 = 1) -> [SnapshotMark] {
+    private func takeSaves(at node: UInt64 = 1) -> [SnapshotMetadata] {
         let jobs = cluster[node].snapshotJobs
         cluster[node].snapshotJobs = []
         return jobs.compactMap {
@@ -39,8 +39,8 @@ import Testing
     }
 
     /// All that a node has is in segments then; the mark of its last snapshot.
-    private func finishSaves(upTo end: Int64, at node: UInt64 = 1) throws -> SnapshotMark {
-        var last: SnapshotMark?
+    private func finishSaves(upTo end: Int64, at node: UInt64 = 1) throws -> SnapshotMetadata {
+        var last: SnapshotMetadata?
         while let mark = takeSaves(at: node).last {
             cluster[node].shard.completed(
                 .snapshotSaved(

@@ -135,7 +135,7 @@ import Testing
         let node = cluster.follower(of: leader)
         #expect(cluster[node].shard.awakeGroupCount == 0)
         var writer = PeerFrameWriter(source: NodeID(leader))
-        writer.append(.greeting(PeerGreeting(boots: 2)))
+        writer.append(.greeting(NodeHeartbeat(boots: 2)))
         cluster[node].shard.receive(writer.finish().joined, from: NodeID(leader))
         #expect(cluster[node].shard.awakeGroupCount == 2)
         // The same greeting again, or one from before, is no news.
@@ -143,7 +143,7 @@ import Testing
         rest(cluster)
         #expect(awake(cluster) == [0, 0, 0])
         for boots: UInt64 in [1, 2] {
-            writer.append(.greeting(PeerGreeting(boots: boots)))
+            writer.append(.greeting(NodeHeartbeat(boots: boots)))
             cluster[node].shard.receive(writer.finish().joined, from: NodeID(leader))
         }
         #expect(cluster[node].shard.awakeGroupCount == 0)

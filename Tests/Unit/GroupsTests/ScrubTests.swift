@@ -53,7 +53,7 @@ import Testing
         #expect(savedGroups.isEmpty)
         finish(.journal(damage))
         #expect(savedGroups.sorted() == [.control, .defaultKeyspace])
-        #expect(cluster[1].facts.contains(.rotFound(damage)))
+        #expect(cluster[1].facts.contains(.corruptionFound(damage)))
         #expect(cluster[1].shard.counters.scrubDamages == 1)
     }
 

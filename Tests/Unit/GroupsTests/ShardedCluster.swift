@@ -144,7 +144,7 @@ final class ShardedCluster {
                     boots: boots,
                     settings: ShardSettings(),
                     recovered: id == .home ? seeds.map(RecoveredReplica.init(new:)) : [],
-                    life: NodeLife(
+                    life: DiskWatermark(
                         incarnation: Incarnation(UInt64(number)),
                         batch: batches[id.number]
                     ),

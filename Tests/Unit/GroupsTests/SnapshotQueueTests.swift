@@ -42,17 +42,17 @@ import Testing
         cluster[3].isCutOff = false
     }
 
-    private var saves: [GroupID: SnapshotMark] {
+    private var saves: [GroupID: SnapshotMetadata] {
         cluster[1].snapshotJobs.reduce(into: [:]) {
             if case .save(let group, let mark, _) = $1 { $0[group] = mark }
         }
     }
 
     /// What node 1 has begun to send, once it has.
-    private func begun() -> [(group: GroupID, mark: SnapshotMark)] {
+    private func begun() -> [(group: GroupID, mark: SnapshotMetadata)] {
         for _ in 0..<60 {
             cluster.tick()
-            let found = cluster[1].snapshotJobs.compactMap { job -> (GroupID, SnapshotMark)? in
+            let found = cluster[1].snapshotJobs.compactMap { job -> (GroupID, SnapshotMetadata)? in
                 if case .read(let group, let mark, 0, _) = job { (group, mark) } else { nil }
             }
             cluster[1].snapshotJobs.removeAll { if case .read = $0 { true } else { false } }
@@ -61,7 +61,7 @@ import Testing
         return []
     }
 
-    private func end(_ sent: [(group: GroupID, mark: SnapshotMark)]) {
+    private func end(_ sent: [(group: GroupID, mark: SnapshotMetadata)]) {
         for (group, mark) in sent {
             let progress = SnapshotProgress(index: mark.index, received: 0, verdict: .done)
             let engine = cluster[1].shard.engine

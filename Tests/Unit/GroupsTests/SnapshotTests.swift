@@ -50,7 +50,7 @@ import Testing
     }
 
     private func saved(_ bytes: Int) -> StorageCompletion {
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(1),
             term: Term(1),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])
@@ -125,8 +125,8 @@ import Testing
         #expect(follower.snapshotJobs.count { if case .receive = $0 { true } else { false } } == 2)
     }
 
-    private var transferred: SnapshotMark {
-        SnapshotMark(
+    private var transferred: SnapshotMetadata {
+        SnapshotMetadata(
             index: LogIndex(1_000),
             term: Term(1),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])
@@ -173,7 +173,7 @@ import Testing
         for request: UInt64 in 1...10 { cluster.put("a", "1", at: leader, as: request) }
         cluster.tick(2)
         let index = cluster[leader].shard.status(.defaultKeyspace)?.appliedIndex ?? .zero
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: index,
             term: cluster[leader].shard.status(.defaultKeyspace)?.term ?? .zero,
             configuration: GroupConfiguration(

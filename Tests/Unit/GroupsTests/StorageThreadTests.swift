@@ -28,8 +28,8 @@ import Testing
 
     deinit { try? FileManager.default.removeItem(at: folder) }
 
-    private func mark(_ index: UInt64) -> SnapshotMark {
-        SnapshotMark(
+    private func mark(_ index: UInt64) -> SnapshotMetadata {
+        SnapshotMetadata(
             index: LogIndex(index),
             term: Term(1),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])

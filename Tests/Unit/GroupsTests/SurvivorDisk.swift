@@ -66,7 +66,11 @@ final class SurvivorDisk: SurvivorStorage {
     /// Covers the partition's log by a snapshot without records.
     func snapshot(partition group: GroupID) async throws {
         let log = try replica(group)
-        let mark = SnapshotMark(index: log.lastIndex, term: log.lastTerm, configuration: founders)
+        let mark = SnapshotMetadata(
+            index: log.lastIndex,
+            term: log.lastTerm,
+            configuration: founders
+        )
         _ = await run(.save(group, mark, .empty(.partition)), on: .home)
     }
 

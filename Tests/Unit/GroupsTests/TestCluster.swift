@@ -111,7 +111,7 @@ final class TestCluster {
         seeds given: [GroupSeed] = [],
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas(),
-        lives: [NodeLife] = [],
+        lives: [DiskWatermark] = [],
         older: [UInt64] = [],
         timings: [UInt64: RaftTiming] = [:]
     ) {
@@ -159,7 +159,7 @@ final class TestCluster {
     /// Those in `damaged` it knows as lost.
     func restart(
         _ number: UInt64,
-        life: NodeLife,
+        life: DiskWatermark,
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas()
     ) {
@@ -184,7 +184,7 @@ final class TestCluster {
         _ number: UInt64,
         _ recovered: [RecoveredReplica],
         held: HeldReplicas,
-        life: NodeLife
+        life: DiskWatermark
     ) {
         let old = self[number].shard
         let shard = Shard(

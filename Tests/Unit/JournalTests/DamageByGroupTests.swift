@@ -47,7 +47,7 @@ import Testing
     func damageThatASnapshotCoversCostsNothing(covered: UInt64, wasDamaged: Bool) throws {
         let journal = try open().journal
         var first = state(1, term: 1, vote: 2)
-        if wasDamaged { first.standings = [JournalStanding(group: GroupID(1), isWhole: false)] }
+        if wasDamaged { first.standings = [DamageStatus(group: GroupID(1), isWhole: false)] }
         try journal.write(first)
         for index: UInt64 in 1...60 { try journal.write(batch(entry(1, index))) }
         try journal.write(mark(1, covered))
@@ -108,7 +108,7 @@ import Testing
         var beginning = JournalBatch()
         beginning.states = [JournalGroupState(group: GroupID(3), state: nothing)]
         beginning.cuts = [JournalCut(group: GroupID(3), index: .zero, term: .zero)]
-        beginning.standings = [JournalStanding(group: GroupID(3), isWhole: true)]
+        beginning.standings = [DamageStatus(group: GroupID(3), isWhole: true)]
         try journal.write(beginning)
         for group: UInt64 in 2...3 { try journal.write(batch(entry(group, 1))) }
         try journal.seal()

@@ -32,7 +32,7 @@ import Testing
 
     private var whole: JournalBatch {
         var batch = JournalBatch()
-        batch.standings = [JournalStanding(group: group, isWhole: true)]
+        batch.standings = [DamageStatus(group: group, isWhole: true)]
         return batch
     }
 

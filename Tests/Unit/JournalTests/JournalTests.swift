@@ -186,7 +186,7 @@ import Testing
         var installed = JournalBatch()
         let last = LogIndex(end)
         installed.install(
-            JournalMark(group: GroupID(1), index: last, term: Term(7), replacesLog: true)
+            SnapshotMarker(group: GroupID(1), index: last, term: Term(7), replacesLog: true)
         )
         try journal.write(installed)
         try journal.release(GroupID(1), upTo: last)
@@ -199,7 +199,7 @@ import Testing
         let journal = try open().journal
         try journal.write(batch(entry(1, 1), entry(1, 2)))
         var gathered = batch(entry(1, 3), entry(2, 1))
-        gathered.install(JournalMark(group: GroupID(1), index: LogIndex(2), term: Term(7)))
+        gathered.install(SnapshotMarker(group: GroupID(1), index: LogIndex(2), term: Term(7)))
         gathered.entries.append(entry(2, 2))
         try journal.write(gathered)
         let groups = try recovered()

@@ -6,7 +6,7 @@ import MartletModel
 struct ReferenceLog: Equatable {
     struct Group: Equatable {
         var state: JournalState?
-        var mark: JournalMark?
+        var mark: SnapshotMarker?
 
         /// Behind the mark.
         var entries: [JournalEntry] = []
@@ -19,7 +19,7 @@ struct ReferenceLog: Equatable {
             entries.append(entry)
         }
 
-        mutating func apply(_ mark: JournalMark) {
+        mutating func apply(_ mark: SnapshotMarker) {
             let covered = Int(mark.index.number - base)
             if covered <= entries.count, covered > 0, entries[covered - 1].term == mark.term {
                 entries.removeFirst(covered)
@@ -71,12 +71,12 @@ struct ReferenceLog: Equatable {
                 let covered = 1 + random.next() % (group.last - group.base)
                 let term = group.entries[Int(covered) - 1].term
                 batch.marks.append(
-                    JournalMark(group: id, index: LogIndex(group.base + covered), term: term)
+                    SnapshotMarker(group: id, index: LogIndex(group.base + covered), term: term)
                 )
             case 2 where random.next() % 4 == 0:
                 let index = group.base + 1 + random.next() % (group.last - group.base + 5)
                 let term = Term(1000 + random.next() % 1000)
-                batch.marks.append(JournalMark(group: id, index: LogIndex(index), term: term))
+                batch.marks.append(SnapshotMarker(group: id, index: LogIndex(index), term: term))
             default: appendEntries(id, group, to: &batch, &random)
             }
         }

@@ -1,7 +1,7 @@
 import MartletBytes
 import MartletCompression
 import MartletController
-import MartletCredentials
+import MartletCryptography
 import MartletGroups
 import MartletKafkaWire
 import MartletModel

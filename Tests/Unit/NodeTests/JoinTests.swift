@@ -33,7 +33,7 @@ import Testing
         #expect(configuration.id == NodeID(4))
         #expect(configuration.cluster == ClusterID(7))
         #expect(configuration.firstPeers.map(\.node) == [NodeID(1)])
-        #expect(JoinedMembership.peers(from: admission.peersText) == admission.peers)
+        #expect(JoinResponse.peers(from: admission.peersText) == admission.peers)
     }
 
     @Test func whoWasNotAddedIsToldHow() throws {
@@ -148,6 +148,6 @@ import Testing
     }
 
     @Test func garbageAmongTheKnownPeersIsLeftOut() {
-        #expect(JoinedMembership.peers(from: "x@a:1,1@,2@b:2,@c:3").map(\.node) == [NodeID(2)])
+        #expect(JoinResponse.peers(from: "x@a:1,1@,2@b:2,@c:3").map(\.node) == [NodeID(2)])
     }
 }

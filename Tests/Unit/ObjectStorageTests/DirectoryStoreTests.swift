@@ -1,6 +1,6 @@
 import Foundation
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import MartletObjectStorage
 import Testing
 

@@ -22,13 +22,14 @@ struct RandomItems {
 
     init(seed: UInt64) { numbers = SeededNumbers(state: seed) }
 
-    mutating func life() -> NodeLife {
-        NodeLife(incarnation: Incarnation(anyNumber()), batch: anyNumber())
+    mutating func life() -> DiskWatermark {
+        DiskWatermark(incarnation: Incarnation(anyNumber()), batch: anyNumber())
     }
 
-    mutating func greeting() -> PeerGreeting {
-        let heard = Bool.random(using: &numbers) ? HeardLife(start: anyNumber(), life: life()) : nil
-        return PeerGreeting(boots: anyNumber(), start: anyNumber(), life: life(), heard: heard)
+    mutating func greeting() -> NodeHeartbeat {
+        let heard =
+            Bool.random(using: &numbers) ? ObservedWatermark(start: anyNumber(), life: life()) : nil
+        return NodeHeartbeat(boots: anyNumber(), start: anyNumber(), life: life(), heard: heard)
     }
 
     mutating func item() -> PeerItem {
@@ -152,13 +153,13 @@ struct RandomItems {
         )
     }
 
-    private mutating func mark() -> SnapshotMark {
+    private mutating func mark() -> SnapshotMetadata {
         let configuration = GroupConfiguration(
             voters: replicas(),
             outgoingVoters: replicas(),
             learners: replicas()
         )
-        return SnapshotMark(
+        return SnapshotMetadata(
             index: LogIndex(bounded()),
             term: Term(bounded()),
             configuration: configuration

@@ -140,7 +140,7 @@ import Testing
 
     @Test func snapshotChunksAndNotesAreNotMistakenForCommands() throws {
         let bytes = ByteSlice([UInt8](repeating: 64, count: 70_000))
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(1),
             term: Term(1),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])

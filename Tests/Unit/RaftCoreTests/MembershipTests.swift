@@ -110,7 +110,7 @@ import Testing
 
     @Test func aReceivedSnapshotBringsItsConfiguration() {
         var raft = replica(four, of: [])
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(9),
             term: Term(2),
             configuration: GroupConfiguration(voters: [one, two], learners: [four])
@@ -126,7 +126,7 @@ import Testing
         let later = members(2, term: 1, [one, two, three], learners: [four])
         raft.hear(.entries([entry(1, term: 1), later]), from: one, term: 1)
         _ = raft.settle()
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(1),
             term: Term(1),
             configuration: GroupConfiguration(voters: [one, two, three])

@@ -125,7 +125,7 @@ struct Observer {
     }
 
     /// A snapshot holds what was committed.
-    mutating func expect(_ mark: SnapshotMark) {
+    mutating func expect(_ mark: SnapshotMetadata) {
         guard mark.index <= lastCommitted, mark.index > .zero else {
             return note("a snapshot of \(mark.index) was never committed")
         }

@@ -145,7 +145,7 @@ import Testing
     @Test func aSnapshotBeyondThePointEndsTheRepair() {
         var raft = damaged()
         raft.hear(point(3), from: two)
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: LogIndex(8),
             term: Term(1),
             configuration: GroupConfiguration(voters: [one, two, three])

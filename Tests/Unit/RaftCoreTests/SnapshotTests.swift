@@ -10,8 +10,8 @@ import Testing
         return settings
     }()
 
-    private func mark(_ index: UInt64, term: UInt64) -> SnapshotMark {
-        SnapshotMark(
+    private func mark(_ index: UInt64, term: UInt64) -> SnapshotMetadata {
+        SnapshotMetadata(
             index: LogIndex(index),
             term: Term(term),
             configuration: GroupConfiguration(voters: [one, two, three])

@@ -183,7 +183,7 @@ extension TestCluster {
         guard raft.appliedIndex > raft.snapshot.index, raft.appliedIndex <= raft.durableIndex,
             let term = raft.term(at: raft.appliedIndex)
         else { return }
-        let mark = SnapshotMark(
+        let mark = SnapshotMetadata(
             index: raft.appliedIndex,
             term: term,
             configuration: raft.configuration(at: raft.appliedIndex)

@@ -7,14 +7,14 @@ struct TestDisk {
         case persist(Persist)
 
         /// The journal learns of a snapshot that is on disk.
-        case mark(SnapshotMark)
+        case mark(SnapshotMetadata)
     }
 
     private(set) var content: RestoredReplica
     private(set) var pending: [Write] = []
 
     /// Snapshots are files of their own: durable at once, though the journal hears of it later.
-    private var latestSnapshot: SnapshotMark
+    private var latestSnapshot: SnapshotMetadata
 
     /// Entries that were on it, and may have been acknowledged, until they are made up for.
     private var lost: [Entry] = []
@@ -26,12 +26,12 @@ struct TestDisk {
 
     mutating func begin(_ persist: Persist) { pending.append(.persist(persist)) }
 
-    mutating func received(_ mark: SnapshotMark) {
+    mutating func received(_ mark: SnapshotMetadata) {
         latestSnapshot = mark
         pending.append(.mark(mark))
     }
 
-    mutating func taken(_ mark: SnapshotMark) {
+    mutating func taken(_ mark: SnapshotMetadata) {
         if mark.index > latestSnapshot.index { latestSnapshot = mark }
     }
 
@@ -95,7 +95,7 @@ extension RestoredReplica {
     }
 
     /// The journal's rule: what lies behind the mark is kept only if the log agrees at the mark.
-    fileprivate mutating func cover(_ mark: SnapshotMark) {
+    fileprivate mutating func cover(_ mark: SnapshotMetadata) {
         guard mark.index > snapshot.index else { return }
         let agrees = entries.contains { $0.index == mark.index && $0.term == mark.term }
         entries = agrees ? entries.filter { $0.index > mark.index } : []

@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletCredentials
+import MartletCryptography
 import MartletSASLWire
 import Testing
 

@@ -12,7 +12,7 @@ struct LoginServiceTests {
         let job = Mutex<(@Sendable () -> Void)?>(nil)
         let order = Mutex("")
 
-        func submit(_ standing: WorkStanding, _ new: @escaping @Sendable () -> Void) -> WorkTicket?
+        func submit(_ standing: JobAdmission, _ new: @escaping @Sendable () -> Void) -> WorkTicket?
         {
             job.withLock {
                 precondition($0 == nil, "hashes must not fill the workers")

@@ -40,7 +40,7 @@ struct RouterTests {
     }
 
     private final class InlineWorkers: Workers {
-        func submit(_ standing: WorkStanding, _ job: @escaping @Sendable () -> Void) -> WorkTicket?
+        func submit(_ standing: JobAdmission, _ job: @escaping @Sendable () -> Void) -> WorkTicket?
         {
             job()
             return WorkTicket(number: 1)

@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test func clientsLogInAndCrossShardsWhileMembersChange() {
-        var missing: Set<Mark> = [
+        var missing: Set<CoverageProbe> = [
             .loggedIn, .saslLoggedIn, .memberChangeSent, .recordsAcknowledged,
             .connectedToOtherShard, .clientBytesFragmented,
         ]

@@ -4,7 +4,7 @@ import Testing
 /// The tenants, encryption and cache modes, cut short; each must reach what it exists for.
 @Suite struct IsolationTests {
     @Test func eachModePassesAndReachesItsProbes() {
-        let runs: [(SimulationOptions, [Mark])] = [
+        let runs: [(SimulationOptions, [CoverageProbe])] = [
             (SimulationOptions(tenantsSeed: 6), [.tenantKeyWritten, .tenantRecordWritten]),
             (SimulationOptions(encryptionSeed: 1), [.journalEncrypted]),
             (SimulationOptions(cacheSeed: 1), [.cacheHit]),

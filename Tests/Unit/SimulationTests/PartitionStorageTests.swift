@@ -194,7 +194,7 @@ import Testing
     }
 
     /// Such a follower took all segments for a part of the snapshot, and asked for more for ever.
-    @Test(arguments: 64..<128) func aParcelWhoseHeadIsGarbledIsRefused(bit: Int) throws {
+    @Test(arguments: 64..<128) func aBundleWhoseHeadIsGarbledIsRefused(bit: Int) throws {
         var leader = try PartitionStory(seed: 1)
         var follower = leader.emptyCopy(seed: 2)
         try leader.append(100)
@@ -301,7 +301,8 @@ import Testing
         let job = SnapshotJob.save(story.group, story.mark, .partition(story.replica))
         let completions = story.thread.run([job])
         guard case .snapshotNotSaved = completions.first,
-            case .rotFound(.segment(story.group, .zero, .damaged(path, _, _))) = completions.last
+            case .corruptionFound(.segment(story.group, .zero, .damaged(path, _, _))) = completions
+                .last
         else { throw Unexpected() }
     }
 

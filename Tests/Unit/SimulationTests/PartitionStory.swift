@@ -93,8 +93,8 @@ struct PartitionStory {
         )
     }
 
-    var mark: SnapshotMark {
-        SnapshotMark(
+    var mark: SnapshotMetadata {
+        SnapshotMetadata(
             index: LogIndex(UInt64(replica.partition.highWatermark.number) + 1),
             term: Term(1),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])

@@ -66,7 +66,7 @@ import MartletPeerWire
                 )
         )
         #expect(ShardEvent.storageFailed("x").record.level == .error)
-        #expect(PeerFact.connected(to: NodeID(16)).record?.fields == [.text("peer", "10")])
-        #expect(PeerFact.roundTrip(to: NodeID(16), 5).record == nil)
+        #expect(PeerEvent.connected(to: NodeID(16)).record?.fields == [.text("peer", "10")])
+        #expect(PeerEvent.roundTrip(to: NodeID(16), 5).record == nil)
     }
 }

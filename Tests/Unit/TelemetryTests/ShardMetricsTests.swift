@@ -174,7 +174,7 @@ import MartletPeerWire
         metrics.noteSent(5, to: other)
         metrics.noteReceived(7, from: other)
         metrics.noteReceived(100, from: NodeID(77))
-        metrics.note(PeerFact.roundTrip(to: other, 100_000))
+        metrics.note(PeerEvent.roundTrip(to: other, 100_000))
         let page = samples(metrics, shard())
         #expect(page["etcd_network_peer_sent_bytes_total{To=\"ab\"}"] == 15)
         #expect(page["etcd_network_peer_received_bytes_total{From=\"ab\"}"] == 7)

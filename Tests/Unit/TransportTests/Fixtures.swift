@@ -12,7 +12,7 @@ final class Inbox: Sendable {
     enum Letter: Sendable, Equatable {
         case frame(NodeID, ByteSlice)
         case laneFrame(Int, ByteSlice)
-        case fact(PeerFact)
+        case fact(PeerEvent)
     }
 
     private let letters: AsyncStream<Letter>
@@ -39,7 +39,7 @@ final class Inbox: Sendable {
         }
     }
 
-    func fact(_ fact: PeerFact) async -> Bool { await first { $0 == .fact(fact) } != nil }
+    func fact(_ fact: PeerEvent) async -> Bool { await first { $0 == .fact(fact) } != nil }
 }
 
 let first = NodeID(1)

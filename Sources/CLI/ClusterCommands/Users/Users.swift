@@ -4,7 +4,7 @@ import MartletUserInput
 import ArgumentParser
 import MartletBytes
 import MartletClientCore
-import MartletCredentials
+import MartletCryptography
 import MartletEtcdWire
 import MartletKeyspaceModel
 

@@ -2,7 +2,7 @@ import MartletCLISupport
 import MartletNode
 import MartletNodeSettings
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import MartletEncryption
 import MartletEnvironment
 import MartletGroups

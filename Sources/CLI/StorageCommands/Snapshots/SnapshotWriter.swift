@@ -1,5 +1,5 @@
 import MartletCLISupport
-import MartletDigests
+import MartletCryptography
 import MartletFiles
 import MartletNodeSettings
 import MartletBytes

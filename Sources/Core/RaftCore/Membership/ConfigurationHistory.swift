@@ -13,7 +13,7 @@ struct ConfigurationHistory: Sendable {
     /// The changes in index order; never empty, and the first is always committed.
     private var changes: [Change]
 
-    init(_ mark: SnapshotMark) {
+    init(_ mark: SnapshotMetadata) {
         changes = [Change(index: mark.index, configuration: mark.configuration)]
     }
 
@@ -43,5 +43,5 @@ struct ConfigurationHistory: Sendable {
         while changes.count > 1, changes[1].index <= index { changes.removeFirst() }
     }
 
-    mutating func reset(to mark: SnapshotMark) { self = ConfigurationHistory(mark) }
+    mutating func reset(to mark: SnapshotMetadata) { self = ConfigurationHistory(mark) }
 }

@@ -123,7 +123,11 @@ struct Leadership: Sendable {
 // Sending.
 extension Leadership {
     /// Emits all due heartbeats, appends and snapshots, followed by any `timeoutNow`.
-    mutating func emit(from log: RaftLog, snapshot: SnapshotMark, into broadcast: inout Broadcast) {
+    mutating func emit(
+        from log: RaftLog,
+        snapshot: SnapshotMetadata,
+        into broadcast: inout Broadcast
+    ) {
         guard hasWork else { return }
         hasWork = false
         broadcast.receiptIndex = receiptIndex
@@ -157,7 +161,11 @@ extension Leadership {
 
 extension Progress {
     /// Sends what the mode and the window allow.
-    mutating func emit(from log: RaftLog, snapshot: SnapshotMark, into broadcast: inout Broadcast) {
+    mutating func emit(
+        from log: RaftLog,
+        snapshot: SnapshotMetadata,
+        into broadcast: inout Broadcast
+    ) {
         while !isWaiting {
             guard let previousTerm = log.term(at: nextIndex.previous) else {
                 return emitSnapshot(snapshot, into: &broadcast)
@@ -197,7 +205,7 @@ extension Progress {
     }
 
     /// Sends a snapshot in place of compacted entries, unless the follower is inactive.
-    private mutating func emitSnapshot(_ mark: SnapshotMark, into broadcast: inout Broadcast) {
+    private mutating func emitSnapshot(_ mark: SnapshotMetadata, into broadcast: inout Broadcast) {
         guard isRecentlyActive else { return }
         broadcast.send(.installSnapshot(mark), to: replica)
         sentSnapshot(at: mark.index)

@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletModel
 
 /// The latest offset of each key; never iterated, so hash order cannot affect results.

@@ -65,30 +65,30 @@ struct BatchLog: Sendable {
     }
 
     /// Locates the first batch that ends at or after `offset`.
-    func place(of offset: Offset) -> BatchPlace {
+    func place(of offset: Offset) -> BatchIndex {
         var low = firstChunk
         var high = chunks.count
         while low < high {
             let middle = (low + high) / 2
             if chunks[middle].lastOffset < offset { low = middle + 1 } else { high = middle }
         }
-        guard low < chunks.count else { return BatchPlace(chunk: low, index: 0) }
-        return BatchPlace(chunk: low, index: chunks[low].index(of: offset))
+        guard low < chunks.count else { return BatchIndex(chunk: low, index: 0) }
+        return BatchIndex(chunk: low, index: chunks[low].index(of: offset))
     }
 
     /// Returns the batch at `place` and advances it; nil at the end.
-    func batch(at place: inout BatchPlace) -> StoredBatch? {
+    func batch(at place: inout BatchIndex) -> StoredBatch? {
         guard place.chunk < chunks.count else { return nil }
         let batches = chunks[place.chunk].batches
         let batch = batches[place.index]
         place.index += 1
-        if place.index == batches.count { place = BatchPlace(chunk: place.chunk + 1, index: 0) }
+        if place.index == batches.count { place = BatchIndex(chunk: place.chunk + 1, index: 0) }
         return batch
     }
 }
 
 /// An index into a `BatchLog`, valid until the log changes.
-struct BatchPlace: Sendable, Equatable {
+struct BatchIndex: Sendable, Equatable {
     var chunk: Int
     var index: Int
 }

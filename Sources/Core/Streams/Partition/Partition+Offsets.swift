@@ -182,7 +182,7 @@ extension Partition {
                     return batch.baseOffset < offsets.upperBound ? batch : nil
                 }
             }
-            place = BatchPlace(chunk: place.chunk + 1, index: 0)
+            place = BatchIndex(chunk: place.chunk + 1, index: 0)
         }
         return nil
     }

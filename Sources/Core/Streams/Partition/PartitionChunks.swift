@@ -29,7 +29,7 @@ public struct PartitionChunks: Sendable {
     private var aborted: ArraySlice<AbortedTransaction>
     private var remoteSegments: ArraySlice<RemoteSegment>
     private var shareGroups: ArraySlice<ByteSlice>
-    private var place: BatchPlace
+    private var place: BatchIndex
     private var stage = PartitionChunkKind.header
 
     /// The first offset of the segment batches that the caller inserts, if any.

@@ -15,7 +15,7 @@ public struct EndOffsetRequests: Sendable {
             for start in stride(from: 0, to: groups.count, by: Limits.endOffsetsPerNoteMax)
             where count < Limits.endOffsetsPerScrapeMax {
                 let part = Array(groups[start...].prefix(Limits.endOffsetsPerNoteMax))
-                notes.append((node, EndOffsetNote.request(scrape: scrape, part).encoded))
+                notes.append((node, EndOffsetMessage.request(scrape: scrape, part).encoded))
                 count += part.count
             }
         }
@@ -29,7 +29,7 @@ public struct EndOffsetPoll: Sendable {
     private var scrape: UInt64?
     private var unanswered = 0
     private var ticksLeft = 0
-    private var entries: [EndOffsetNote.Entry] = []
+    private var entries: [EndOffsetMessage.Entry] = []
 
     public init() {}
 
@@ -43,13 +43,14 @@ public struct EndOffsetPoll: Sendable {
 
     public mutating func tick() { if ticksLeft > 0 { ticksLeft -= 1 } }
 
-    public mutating func receive(_ answer: [EndOffsetNote.Entry], examined: Int, scrape: UInt64) {
+    public mutating func receive(_ answer: [EndOffsetMessage.Entry], examined: Int, scrape: UInt64)
+    {
         if scrape == self.scrape { unanswered -= examined }
         if entries.count < 2 * Limits.endOffsetsPerScrapeMax { entries += answer }
     }
 
     /// Removes the answers that have arrived.
-    public mutating func take() -> [EndOffsetNote.Entry] {
+    public mutating func take() -> [EndOffsetMessage.Entry] {
         defer { entries = [] }
         return entries
     }

@@ -1,6 +1,6 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 
 // The bytes of users: name · credentials; of a credential: its mechanism (1), iterations, salt, and two
 // keys. All users of an image stand at its end, behind the seed of those that do not exist.

@@ -376,13 +376,13 @@ enum ControlRecordCodec {
         )
     }
 
-    private static func encode(_ life: NodeLife, into writer: inout ByteWriter) {
+    private static func encode(_ life: DiskWatermark, into writer: inout ByteWriter) {
         writer.integer(life.incarnation.number)
         writer.varint(life.batch)
     }
 
-    private static func life(from reader: inout ByteReader) throws(DecodeError) -> NodeLife {
-        NodeLife(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
+    private static func life(from reader: inout ByteReader) throws(DecodeError) -> DiskWatermark {
+        DiskWatermark(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
     }
 
     private static func keyspace(

@@ -18,7 +18,7 @@ struct DiskRollbackGuard {
     /// The journal's watermark.
     ///
     /// Until it is confirmed it stays where recovery found it, so that new batches cannot hide lost ones.
-    private(set) var life: NodeLife
+    private(set) var life: DiskWatermark
     private var durableBatch: UInt64 = 0
     private var state: State
 
@@ -26,7 +26,7 @@ struct DiskRollbackGuard {
     private var witnesses: [NodeID] = []
 
     /// With an unknown `life`, the journal is trusted.
-    init(life: NodeLife) {
+    init(life: DiskWatermark) {
         self.life = life
         state = life.isKnown ? .unconfirmed(since: nil) : .confirmed
     }
@@ -41,7 +41,11 @@ struct DiskRollbackGuard {
     /// Compares what a peer has seen with the journal.
     ///
     /// Returns false if the journal has lost it.
-    mutating func check(_ witnessed: NodeLife, by node: NodeID, isForCurrentStart: Bool) -> Bool {
+    mutating func check(
+        _ witnessed: DiskWatermark,
+        by node: NodeID,
+        isForCurrentStart: Bool
+    ) -> Bool {
         guard life.isKnown else { return true }
         guard life.holds(witnessed) else {
             state = .rejected

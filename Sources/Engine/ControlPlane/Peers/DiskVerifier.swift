@@ -34,7 +34,7 @@ public final class DiskVerifier {
         cluster: ClusterState,
         requests: ControlRequests,
         output: any ControlPlaneOutput,
-        life: NodeLife,
+        life: DiskWatermark,
         start: UInt64
     ) {
         self.engine = engine
@@ -48,13 +48,13 @@ public final class DiskVerifier {
     }
 
     /// The watermark of this shard's journal.
-    public var life: NodeLife { rollbackGuard.life }
+    public var life: DiskWatermark { rollbackGuard.life }
 
     /// Whether peers have confirmed the journal; until then the shard neither votes nor acknowledges.
     public var isConfirmed: Bool { rollbackGuard.isConfirmed }
 
     /// The highest watermark that the home shard has seen of another node's journal.
-    public func witnessedLife(of node: NodeID, shard: ShardID) -> NodeLife? {
+    public func witnessedWatermark(of node: NodeID, shard: ShardID) -> DiskWatermark? {
         guard var life = peers.heard(of: node)?.life else { return nil }
         if shard != .home { life.batch = peers.shards(of: node)?[shard] ?? 0 }
         return life
@@ -169,7 +169,7 @@ extension DiskVerifier {
             items.append(.note(shards.encoded(as: .witnessedWatermarks)))
         }
         let boots = engine.context.boots
-        let greeting = PeerGreeting(
+        let greeting = NodeHeartbeat(
             boots: boots,
             start: start,
             life: life,
@@ -180,7 +180,7 @@ extension DiskVerifier {
 
     /// Records a peer's greeting, and returns the heartbeat for each shard of this node.
     func receive(
-        _ greeting: PeerGreeting,
+        _ greeting: NodeHeartbeat,
         witnessed shards: ShardWatermarks?,
         from node: NodeID
     ) -> [PeerHeartbeat] {
@@ -203,7 +203,7 @@ extension DiskVerifier {
         }
     }
 
-    func learn(_ life: NodeLife, of node: NodeID) { peers.learn(life, of: node) }
+    func learn(_ life: DiskWatermark, of node: NodeID) { peers.learn(life, of: node) }
 
     func learn(_ shards: ShardWatermarks, of node: NodeID) { peers.learn(shards, of: node) }
 

@@ -19,7 +19,7 @@ public final class PeerInbox {
     /// The first bytes of the notes that this shard's fronts route themselves; others go to the home shard.
     public var localNoteKinds: [UInt8] = []
 
-    /// Handles `GroupNote.recordCopy`, which belongs to the partition service.
+    /// Handles `GroupMessage.recordCopy`, which belongs to the partition service.
     public var receiveRecordCopy: (ByteSlice, NodeID) throws(DecodeError) -> Void = { _, _ in }
 
     init(

@@ -17,7 +17,7 @@ struct PeerLiveness {
         var boots: UInt64?
 
         /// How often it has greeted since `countAnew`.
-        var greetingCount = 0
+        var heartbeatCount = 0
     }
 
     private var peers: [Peer]
@@ -50,7 +50,7 @@ struct PeerLiveness {
         let wasSilent = peers[place].isSilent
         peers[place].heardAt = now
         peers[place].isSilent = false
-        peers[place].greetingCount += 1
+        peers[place].heartbeatCount += 1
         peers[place].boots = boots
         if boots != known || wasSilent { peers[place].steadySince = now }
         if boots != known { return .hasRestarted }
@@ -58,14 +58,14 @@ struct PeerLiveness {
     }
 
     mutating func countAnew() {
-        for place in peers.indices { peers[place].greetingCount = 0 }
+        for place in peers.indices { peers[place].heartbeatCount = 0 }
     }
 
     /// Whether a peer has sent over 1.5 times this node's `greetings` heartbeats since `countAnew`.
     ///
     /// Idle peers send half as many heartbeats, so beside them this node must be twice as slow.
     func isOutpaced(greetings: Int) -> Bool {
-        peers.contains { 2 * $0.greetingCount > 3 * greetings }
+        peers.contains { 2 * $0.heartbeatCount > 3 * greetings }
     }
 
     /// The nodes that were heard of until now, and not for `ticks`.

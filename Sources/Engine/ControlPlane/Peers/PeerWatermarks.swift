@@ -8,10 +8,10 @@ struct PeerWatermarks {
 
         /// The random number of the peer's latest start; zero if only the metadata told of the peer.
         var start: UInt64 = 0
-        var life: NodeLife
+        var life: DiskWatermark
         var shards: ShardWatermarks
 
-        init(_ node: NodeID, start: UInt64, life: NodeLife) {
+        init(_ node: NodeID, start: UInt64, life: DiskWatermark) {
             self.node = node
             self.start = start
             self.life = life
@@ -21,8 +21,8 @@ struct PeerWatermarks {
 
     private var peers: [Peer] = []
 
-    func heard(of node: NodeID) -> HeardLife? {
-        peers.first { $0.node == node }.map { HeardLife(start: $0.start, life: $0.life) }
+    func heard(of node: NodeID) -> ObservedWatermark? {
+        peers.first { $0.node == node }.map { ObservedWatermark(start: $0.start, life: $0.life) }
     }
 
     func shards(of node: NodeID) -> ShardWatermarks? { peers.first { $0.node == node }?.shards }
@@ -33,7 +33,7 @@ struct PeerWatermarks {
     ///
     /// Of another incarnation only the start is recorded, so that the node can be told that it is refused.
     @discardableResult
-    mutating func learn(_ life: NodeLife, of node: NodeID, start: UInt64? = nil) -> Bool {
+    mutating func learn(_ life: DiskWatermark, of node: NodeID, start: UInt64? = nil) -> Bool {
         guard life.isKnown else { return false }
         guard let index = peers.firstIndex(where: { $0.node == node }) else {
             peers.append(Peer(node, start: start ?? 0, life: life))
@@ -48,7 +48,7 @@ struct PeerWatermarks {
     }
 
     mutating func learn(_ shards: ShardWatermarks, of node: NodeID) {
-        learn(NodeLife(incarnation: shards.incarnation, batch: 0), of: node)
+        learn(DiskWatermark(incarnation: shards.incarnation, batch: 0), of: node)
         guard let index = peers.firstIndex(where: { $0.node == node }),
             peers[index].life.incarnation == shards.incarnation
         else { return }
@@ -56,7 +56,7 @@ struct PeerWatermarks {
     }
 
     /// Records watermarks from the metadata, whose incarnation overrides any that was seen first.
-    mutating func register(_ life: NodeLife, shardBatches: [UInt64], of node: NodeID) {
+    mutating func register(_ life: DiskWatermark, shardBatches: [UInt64], of node: NodeID) {
         guard life.isKnown else { return }
         if let index = peers.firstIndex(where: { $0.node == node }),
             peers[index].life.incarnation != life.incarnation

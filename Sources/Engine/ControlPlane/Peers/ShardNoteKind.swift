@@ -4,7 +4,7 @@ internal import MartletBytes
 ///
 /// Nodes ignore notes that they do not know, so notes extend the peer protocol without a new version.
 enum ShardNoteKind: UInt8 {
-    /// See `GroupNote`.
+    /// See `GroupMessage`.
     case snapshotRequest = 0x50
     case recordCopy = 0x51
 

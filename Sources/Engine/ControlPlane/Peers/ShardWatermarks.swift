@@ -30,7 +30,7 @@ public struct ShardWatermarks: Equatable, Sendable {
     }
 
     subscript(shard: ShardID) -> UInt64 {
-        precondition(shard != .home, "the home shard's watermark is a NodeLife")
+        precondition(shard != .home, "the home shard's watermark is a DiskWatermark")
         return shard.number <= batches.count ? batches[shard.number - 1] : 0
     }
 

@@ -5,12 +5,12 @@ internal import MartletReplication
 
 /// Returns leadership to each group's preferred leader, for example after a restart of all nodes.
 ///
-/// `LeadershipReturns` limits the rate and backs off.
+/// `PreferredLeaderBackoff` limits the rate and backs off.
 final class PreferredLeaderBalancer {
     private let engine: ReplicationEngine
     private let cluster: ClusterState
     private let monitor: PeerMonitor
-    private var returns = LeadershipReturns()
+    private var returns = PreferredLeaderBackoff()
 
     /// For groups that another node should lead, the index that it must have synced at the next round.
     private var requiredIndexes: [GroupID: LogIndex] = [:]

@@ -42,7 +42,7 @@ final class SnapshotRestorer {
         }
         restoration.request = (source, tick)
         replica.restoration = restoration
-        var note = GroupNote.snapshotRequest.writer(for: replica.id)
+        var note = GroupMessage.snapshotRequest.writer(for: replica.id)
         note.integer(restoration.mark.index.number)
         note.integer(restoration.mark.term.number)
         engine.peers.send(.note(note.slice), to: source)
@@ -50,10 +50,10 @@ final class SnapshotRestorer {
 
     func receive(_ note: ByteSlice, from node: NodeID) throws(DecodeError) {
         var reader = ByteReader(note)
-        let group = try GroupNote.snapshotRequest.group(from: &reader)
+        let group = try GroupMessage.snapshotRequest.group(from: &reader)
         let (index, term) = (LogIndex(try reader.integer()), Term(try reader.integer()))
         guard let replica = engine.replicas[group] else { return }
-        let mark = SnapshotMark(index: index, term: term, configuration: .unknown)
+        let mark = SnapshotMetadata(index: index, term: term, configuration: .unknown)
         engine.snapshotSender.replace(mark, on: node, from: replica)
     }
 }

@@ -53,7 +53,7 @@ struct PeerHeartbeat: Sendable {
     var boots: UInt64
 
     /// The highest watermark of that journal that the peer has seen; nil if it knows nothing of this node.
-    var witnessed: NodeLife?
+    var witnessed: DiskWatermark?
 
     /// Whether the peer has heard from this node since it started.
     var isForCurrentStart: Bool

@@ -177,7 +177,7 @@ private struct JournalReplay<Storage: Disk> {
 
     private func applyBacklog(
         of group: GroupID
-    ) -> (group: GroupID, mark: SnapshotMark, replica: PartitionReplica)? {
+    ) -> (group: GroupID, mark: SnapshotMetadata, replica: PartitionReplica)? {
         guard let snapshot = latestSnapshots[group], case .partition(var replica) = snapshot.source,
             let end = backlogs[group]?.end
         else { return nil }

@@ -8,7 +8,7 @@ internal import MartletSegments
 /// A group's newest snapshot that is whole, loaded.
 public struct LoadedSnapshot: Sendable {
     let group: GroupID
-    let mark: SnapshotMark
+    let mark: SnapshotMetadata
     var source: SnapshotSource
     let byteCount: Int
 }

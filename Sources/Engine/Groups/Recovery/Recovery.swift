@@ -84,7 +84,7 @@ public struct RecoveredReplica: Sendable {
             source: seed.source,
             restored: RestoredReplica(
                 hardState: .initial,
-                snapshot: SnapshotMark(
+                snapshot: SnapshotMetadata(
                     index: .zero,
                     term: .zero,
                     configuration: seed.configuration
@@ -181,7 +181,7 @@ public enum Recovery {
     ) throws(RecoveryError) -> RecoveredReplica {
         let mark =
             snapshot?.mark
-            ?? SnapshotMark(index: .zero, term: .zero, configuration: seed.configuration)
+            ?? SnapshotMetadata(index: .zero, term: .zero, configuration: seed.configuration)
         let log = logged?.entries ?? []
         let isDamaged = try isDamaged(logged, behind: mark, hasPeers: hasPeers)
         let isUsable = !isDamaged || follows(log, mark)
@@ -203,7 +203,11 @@ public enum Recovery {
             isDamaged: isDamaged
         )
         if isDamaged, let logged, !logged.isDamaged, let marked = logged.mark, !logged.isDropped {
-            let lost = SnapshotMark(index: marked.index, term: marked.term, configuration: .unknown)
+            let lost = SnapshotMetadata(
+                index: marked.index,
+                term: marked.term,
+                configuration: .unknown
+            )
             replica.intactLog = IntactLog(
                 snapshot: lost,
                 entries: try suffix(of: log, after: lost, in: seed.id),
@@ -220,7 +224,7 @@ public enum Recovery {
     /// as long as the log reaches back to it.
     private static func isDamaged(
         _ logged: RecoveredGroup?,
-        behind mark: SnapshotMark,
+        behind mark: SnapshotMetadata,
         hasPeers: Bool
     ) throws(RecoveryError) -> Bool {
         guard let logged else { return false }
@@ -238,7 +242,7 @@ public enum Recovery {
     }
 
     /// Whether a log goes on where a snapshot ends, or before.
-    private static func follows(_ log: [JournalEntry], _ mark: SnapshotMark) -> Bool {
+    private static func follows(_ log: [JournalEntry], _ mark: SnapshotMetadata) -> Bool {
         guard let first = log.first else { return true }
         guard first.index <= mark.index else { return first.index == mark.index.next }
         let place = mark.index - first.index
@@ -249,7 +253,7 @@ public enum Recovery {
     /// snapshot was then installed over it.
     private static func suffix(
         of logged: [JournalEntry],
-        after mark: SnapshotMark,
+        after mark: SnapshotMetadata,
         in group: GroupID
     ) throws(RecoveryError) -> [Entry] {
         guard let first = logged.first, let last = logged.last, last.index > mark.index else {

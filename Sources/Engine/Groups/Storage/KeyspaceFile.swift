@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 public import MartletKeyspace
 internal import MartletKeyspaceWire
 

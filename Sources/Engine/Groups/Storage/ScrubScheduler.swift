@@ -73,7 +73,7 @@ final class ScrubScheduler {
 
     func repair(_ finding: ScrubFinding) {
         engine.context.counters.scrubDamages += 1
-        engine.context.report(.rotFound(finding.damage))
+        engine.context.report(.corruptionFound(finding.damage))
         switch finding {
         case .snapshot(let group, _): engine.replicas[group].map(engine.snapshots.request)
         case .journal: replaceJournalFiles()

@@ -82,7 +82,7 @@ enum SnapshotCodec {
         }
         return LoadedSnapshot(
             group: group,
-            mark: SnapshotMark(
+            mark: SnapshotMetadata(
                 index: descriptor.index,
                 term: descriptor.term,
                 configuration: configuration

@@ -11,7 +11,7 @@ internal import MartletStreams
 extension SnapshotThread {
     func receive(
         _ group: GroupID,
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         offset: UInt64,
         totalBytes: UInt64,
         bytes: ByteSlice
@@ -21,15 +21,15 @@ extension SnapshotThread {
             guard let receiving = receivers[group], receiving.mark == mark,
                 receiving.received == offset
             else { return .snapshotChunkRefused(group, mark, "chunk out of order") }
-            if let parcel = receiving.parcel {
-                guard parcel.fits(bytes.count, at: offset, of: totalBytes) else {
+            if let bundle = receiving.bundle {
+                guard bundle.fits(bytes.count, at: offset, of: totalBytes) else {
                     throw .damaged(
                         path: "the incoming snapshot",
                         offset: 0,
                         reason: "invalid snapshot length"
                     )
                 }
-                return try receive(group, bytes, parcel)
+                return try receive(group, bytes, bundle)
             }
             try receiving.receiver.append(bytes)
             let received = offset + UInt64(bytes.count)
@@ -52,7 +52,7 @@ extension SnapshotThread {
 
     private func beginReceiving(
         _ group: GroupID,
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         _ bytes: ByteSlice
     ) throws(StorageError) {
         receivers.removeValue(forKey: group)?.abandon()
@@ -60,8 +60,8 @@ extension SnapshotThread {
             mark: mark,
             receiver: try snapshots.receive(group: group, index: mark.index, term: mark.term),
             received: 0,
-            parcel: SnapshotParcel.snapshotByteCount(in: bytes).map {
-                ParcelIntake(snapshotBytes: $0)
+            bundle: SnapshotBundle.snapshotByteCount(in: bytes).map {
+                BundleReceiver(snapshotBytes: $0)
             }
         )
     }
@@ -70,7 +70,7 @@ extension SnapshotThread {
     /// written it could not start again.
     private func load(
         _ group: GroupID,
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         _ receiver: SnapshotReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
         let received = try receiver.whole()
@@ -82,7 +82,7 @@ extension SnapshotThread {
             return .snapshotChunkRefused(group, mark, "\(error)")
         }
         try receiver.publish()
-        forgetParcels(of: group)
+        forgetBundles(of: group)
         flushed[group] = nil
         if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
         didAccountForFiles(of: group)
@@ -95,27 +95,27 @@ extension SnapshotThread {
     private func receive(
         _ group: GroupID,
         _ bytes: ByteSlice,
-        _ parcel: ParcelIntake<Storage>
+        _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
         guard let receiving = receivers[group] else { preconditionFailure("nothing is received") }
-        if parcel.takesSnapshot {
-            let start = receiving.received == 0 ? SnapshotParcel.headByteCount : 0
+        if bundle.takesSnapshot {
+            let start = receiving.received == 0 ? SnapshotBundle.headByteCount : 0
             try receiving.receiver.append(bytes[start..<bytes.count])
             let received = receiving.received + UInt64(bytes.count)
             receivers[group]?.received = received
-            guard parcel.isSnapshotWhole(at: received) else {
+            guard bundle.isSnapshotWhole(at: received) else {
                 return .snapshotChunkReceived(group, receiving.mark, received: received)
             }
-            try expectSegments(of: group, receiving, parcel)
+            try expectSegments(of: group, receiving, bundle)
         } else {
             do throws(StorageError) {
-                try parcel.append(bytes)
+                try bundle.append(bytes)
             } catch {
                 if case .damaged = error { suspects.insert(group) }
                 throw error
             }
         }
-        guard let next = parcel.next else { return try finish(group, receiving, parcel) }
+        guard let next = bundle.next else { return try finish(group, receiving, bundle) }
         receivers[group]?.received = next
         return .snapshotChunkReceived(group, receiving.mark, received: next)
     }
@@ -123,7 +123,7 @@ extension SnapshotThread {
     private func expectSegments(
         of group: GroupID,
         _ receiving: Receiving,
-        _ parcel: ParcelIntake<Storage>
+        _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) {
         let received = try receiving.receiver.whole()
         let source: SnapshotSource
@@ -154,7 +154,7 @@ extension SnapshotThread {
             origin: saved == nil ? .discovery : suspects.contains(group) ? .suspect : .snapshot,
             partitions: (wanted: replica.partition, held: own)
         )
-        parcel.expect(intake, of: replica)
+        bundle.expect(intake, of: replica)
     }
 
     /// The partition in this disk's last snapshot; nil if there is none or it is damaged.
@@ -181,10 +181,10 @@ extension SnapshotThread {
     private func finish(
         _ group: GroupID,
         _ receiving: Receiving,
-        _ parcel: ParcelIntake<Storage>
+        _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
-        guard let replica = try parcel.finished() else {
-            preconditionFailure("a parcel without a partition")
+        guard let replica = try bundle.finished() else {
+            preconditionFailure("a bundle without a partition")
         }
         receivers.removeValue(forKey: group)
         receiving.receiver.abandon()
@@ -197,7 +197,7 @@ extension SnapshotThread {
         if case .snapshotNotSaved(_, _, let reason) = completion {
             return .snapshotChunkRefused(group, receiving.mark, reason)
         }
-        forgetParcels(of: group)
+        forgetBundles(of: group)
         suspects.remove(group)
         try partitions.settle(group, on: replica.segments)
         return .snapshotReceived(group, receiving.mark, .partition(replica))

@@ -8,7 +8,7 @@ internal import MartletStreams
 /// A snapshot that is to be saved.
 struct SnapshotToSave {
     let group: GroupID
-    let mark: SnapshotMark
+    let mark: SnapshotMetadata
     var source: SnapshotSource
 
     /// Whether only a partition's records are to be written for now.
@@ -46,7 +46,7 @@ extension SnapshotThread {
             // A compaction has read it. The scrubber may be days away from there, or off.
             let damage = StorageError.damaged(path: path, offset: offset, reason: reason)
             let findings = saves.compactMap { partitions.finding(damage, in: $0.group) }
-            return refuse(saves, damage) + findings.map { .rotFound($0) }
+            return refuse(saves, damage) + findings.map { .corruptionFound($0) }
         } catch {
             return [.failed("\(error)")]
         }

@@ -22,7 +22,7 @@ public final class SnapshotThread<Storage: Disk> {
     private var failedReads = 0
 
     /// What goes to followers; what was begun last is at the end.
-    private var parcels: [(target: ReplicaID, parcel: SnapshotParcel)] = []
+    private var bundles: [(target: ReplicaID, bundle: SnapshotBundle)] = []
 
     var receivers: [GroupID: Receiving] = [:]
 
@@ -41,13 +41,13 @@ public final class SnapshotThread<Storage: Disk> {
     var flushed: [GroupID: SegmentManifest] = [:]
 
     struct Receiving {
-        var mark: SnapshotMark
+        var mark: SnapshotMetadata
         var receiver: SnapshotReceiver<Storage>
         var received: UInt64
-        var parcel: ParcelIntake<Storage>?
+        var bundle: BundleReceiver<Storage>?
 
         func abandon() {
-            parcel?.abandon()
+            bundle?.abandon()
             receiver.abandon()
         }
     }
@@ -190,7 +190,7 @@ public final class SnapshotThread<Storage: Disk> {
     func drop(_ groups: [GroupID]) -> [StorageCompletion] {
         for group in groups {
             receivers.removeValue(forKey: group)?.abandon()
-            forgetParcels(of: group)
+            forgetBundles(of: group)
             flushed[group] = nil
             suspects.remove(group)
         }
@@ -214,15 +214,15 @@ public final class SnapshotThread<Storage: Disk> {
 
     private func read(
         _ group: GroupID,
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         offset: UInt64,
         target: ReplicaID
     ) -> StorageCompletion {
         var segment: SegmentState?
         do throws(StorageError) {
             let offset = Int(clamping: offset)
-            guard let parcel = try parcel(of: group, to: target, from: offset),
-                parcel.snapshot.index == mark.index
+            guard let bundle = try bundle(of: group, to: target, from: offset),
+                bundle.snapshot.index == mark.index
             else {
                 return .snapshotUnreadable(
                     group,
@@ -231,13 +231,13 @@ public final class SnapshotThread<Storage: Disk> {
                     "superseded by a newer snapshot"
                 )
             }
-            segment = parcel.place(of: offset).map { parcel.segments.segments[$0.segment] }
+            segment = bundle.place(of: offset).map { bundle.segments.segments[$0.segment] }
             return .snapshotRead(
                 group,
                 mark,
                 offset: UInt64(offset),
-                totalBytes: UInt64(parcel.totalBytes),
-                bytes: try parcel.bytes(from: offset, count: chunkBytes, of: snapshots, indexes),
+                totalBytes: UInt64(bundle.totalBytes),
+                bytes: try bundle.bytes(from: offset, count: chunkBytes, of: snapshots, indexes),
                 target: target
             )
         } catch {
@@ -248,26 +248,26 @@ public final class SnapshotThread<Storage: Disk> {
     /// The snapshot that a follower is being sent, with what it names; the newest if it is sent none yet.
     ///
     /// Once its own file has been sent, another may replace it.
-    private func parcel(
+    private func bundle(
         of group: GroupID,
         to target: ReplicaID,
         from offset: Int
-    ) throws(StorageError) -> SnapshotParcel? {
-        let place = parcels.firstIndex { $0.target == target && $0.parcel.snapshot.group == group }
+    ) throws(StorageError) -> SnapshotBundle? {
+        let place = bundles.firstIndex { $0.target == target && $0.bundle.snapshot.group == group }
         if let place {
-            if offset > 0 { return parcels[place].parcel }
-            parcels.remove(at: place)
+            if offset > 0 { return bundles[place].bundle }
+            bundles.remove(at: place)
         }
         guard let latest = try snapshots.latest(of: group) else { return nil }
-        let parcel = SnapshotParcel(snapshot: latest, segments: try segments(in: latest))
-        if parcels.count >= Limits.parcelsMax { parcels.removeFirst() }
-        parcels.append((target, parcel))
-        return parcel
+        let bundle = SnapshotBundle(snapshot: latest, segments: try segments(in: latest))
+        if bundles.count >= Limits.bundlesMax { bundles.removeFirst() }
+        bundles.append((target, bundle))
+        return bundle
     }
 
     /// Its segments are replaced, or go.
-    func forgetParcels(of group: GroupID) {
-        parcels.removeAll { $0.parcel.snapshot.group == group }
+    func forgetBundles(of group: GroupID) {
+        bundles.removeAll { $0.bundle.snapshot.group == group }
     }
 
     func segments(in snapshot: SnapshotDescriptor) throws(StorageError) -> SegmentManifest {

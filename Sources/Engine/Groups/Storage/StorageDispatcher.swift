@@ -29,7 +29,7 @@ struct StorageDispatcher {
         case .snapshotsDropped(let group): manager.didDeleteFiles(of: group)
         case .coldFiles(let files): scrubber.read(files)
         case .scrubbed(let report): scrubber.didRead(report)
-        case .rotFound(let finding): scrubber.repair(finding)
+        case .corruptionFound(let finding): scrubber.repair(finding)
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .examined(let outcome): partitions.repairs.completed(outcome)
         case .segmentsSwept: break
@@ -62,7 +62,7 @@ struct StorageDispatcher {
     }
 
     private func didSave(
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         of group: GroupID,
         byteCount: Int,
         segments: SegmentManifest

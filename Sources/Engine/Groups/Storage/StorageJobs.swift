@@ -10,10 +10,10 @@ internal import MartletStreams
 
 /// Work that reads or writes snapshot files.
 public enum SnapshotJob: Sendable {
-    case save(GroupID, SnapshotMark, SnapshotSource)
+    case save(GroupID, SnapshotMetadata, SnapshotSource)
 
     /// Write a partition's records to segments, as for a snapshot, and no snapshot.
-    case flush(GroupID, SnapshotMark, PartitionReplica)
+    case flush(GroupID, SnapshotMetadata, PartitionReplica)
 
     /// Readers of the partition go by this manifest: segments that it does not name go.
     case sweep(GroupID, SegmentManifest)
@@ -23,10 +23,10 @@ public enum SnapshotJob: Sendable {
     case scrub(byteCount: Int, files: [ColdJournalFile]?)
 
     /// Read a chunk of the newest snapshot file, to be sent to `target`.
-    case read(GroupID, SnapshotMark, offset: UInt64, target: ReplicaID)
+    case read(GroupID, SnapshotMetadata, offset: UInt64, target: ReplicaID)
 
     /// Write a chunk that the leader sent; the last one makes the snapshot whole and loads it.
-    case receive(GroupID, SnapshotMark, offset: UInt64, totalBytes: UInt64, bytes: ByteSlice)
+    case receive(GroupID, SnapshotMetadata, offset: UInt64, totalBytes: UInt64, bytes: ByteSlice)
 
     /// The group is no more: its files go.
     case drop(GroupID)
@@ -98,21 +98,21 @@ public enum StorageCompletion: Sendable {
     /// `segments` are a partition's, as the snapshot has them.
     case snapshotSaved(
         GroupID,
-        SnapshotMark,
+        SnapshotMetadata,
         byteCount: Int,
         segments: SegmentManifest = SegmentManifest()
     )
 
     /// A partition's segments are durable as far as this says; a start goes by its last snapshot.
-    case recordsFlushed(GroupID, SnapshotMark, SegmentManifest)
+    case recordsFlushed(GroupID, SnapshotMetadata, SegmentManifest)
 
     /// Also of a flush.
-    case snapshotNotSaved(GroupID, SnapshotMark, String)
+    case snapshotNotSaved(GroupID, SnapshotMetadata, String)
     case segmentsSwept(GroupID)
     case reclaimed(hasMore: Bool)
     case snapshotRead(
         GroupID,
-        SnapshotMark,
+        SnapshotMetadata,
         offset: UInt64,
         totalBytes: UInt64,
         bytes: ByteSlice,
@@ -122,14 +122,14 @@ public enum StorageCompletion: Sendable {
     /// `segment` is set if one of a partition's segments is the cause.
     case snapshotUnreadable(
         GroupID,
-        SnapshotMark,
+        SnapshotMetadata,
         target: ReplicaID,
         String,
         segment: SegmentState? = nil
     )
-    case snapshotChunkReceived(GroupID, SnapshotMark, received: UInt64)
-    case snapshotReceived(GroupID, SnapshotMark, SnapshotSource)
-    case snapshotChunkRefused(GroupID, SnapshotMark, String)
+    case snapshotChunkReceived(GroupID, SnapshotMetadata, received: UInt64)
+    case snapshotReceived(GroupID, SnapshotMetadata, SnapshotSource)
+    case snapshotChunkRefused(GroupID, SnapshotMetadata, String)
     case snapshotsDropped(GroupID)
     case examined(RepairReadOutcome)
 
@@ -140,7 +140,7 @@ public enum StorageCompletion: Sendable {
     case scrubbed(ScrubReport)
 
     /// Another job than the scrubber's has come upon it.
-    case rotFound(ScrubFinding)
+    case corruptionFound(ScrubFinding)
 
     /// The disk cannot be trusted any longer; the node stops.
     case failed(String)

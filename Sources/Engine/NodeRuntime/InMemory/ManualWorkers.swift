@@ -20,7 +20,7 @@ public final class ManualWorkers: Workers {
     public func limit(to count: Int) { state.withLock { $0.jobsMax = count } }
 
     public func submit(
-        _ standing: WorkStanding,
+        _ standing: JobAdmission,
         _ job: @escaping @Sendable () -> Void
     ) -> WorkTicket? {
         state.withLock { state in

@@ -42,7 +42,7 @@ final class MetricsScraper {
         self.node = node
         self.peers = peers
         self.workers = workers
-        peers.handle(EndOffsetNote.self, receive)
+        peers.handle(EndOffsetMessage.self, receive)
     }
 
     func add(_ request: Request) {
@@ -55,7 +55,7 @@ final class MetricsScraper {
         renderIfReady()
     }
 
-    private func receive(_ note: EndOffsetNote, from peer: NodeID) {
+    private func receive(_ note: EndOffsetMessage, from peer: NodeID) {
         switch note {
         case .request(let scrape, let groups): answer(scrape, groups, to: peer)
         case .answer(let scrape, let examined, let entries):
@@ -109,7 +109,7 @@ final class MetricsScraper {
         for (mailbox, part) in zip(node.mailboxes, parts) where !part.isEmpty {
             mailbox.post(
                 .task {
-                    let answer = EndOffsetNote(answering: scrape, for: part, on: $0.shard)
+                    let answer = EndOffsetMessage(answering: scrape, for: part, on: $0.shard)
                     $0.peers.send(answer, to: peer)
                 }
             )

@@ -29,7 +29,7 @@ public struct CopyMessage: Sendable, Equatable {
     }
 
     public var encoded: ByteSlice {
-        var writer = GroupNote.recordCopy.writer(for: group)
+        var writer = GroupMessage.recordCopy.writer(for: group)
         writer.integer(id)
         func write(_ type: UInt8, _ offsets: Offset...) {
             writer.byte(type)
@@ -56,7 +56,7 @@ public struct CopyMessage: Sendable, Equatable {
     /// Decodes a note, and verifies the batches in it.
     public init(decoding note: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(note)
-        group = try GroupNote.recordCopy.group(from: &reader)
+        group = try GroupMessage.recordCopy.group(from: &reader)
         id = try reader.integer()
         switch try reader.byte() {
         case 0: body = .request(try Self.range(from: &reader))

@@ -128,7 +128,7 @@ struct JournalQueue {
         }
     }
 
-    mutating func gather(_ mark: JournalMark) { batch.marks.append(mark) }
+    mutating func gather(_ mark: SnapshotMarker) { batch.marks.append(mark) }
 
     /// A cut counts together with the group's term and vote.
     mutating func gather(_ cut: JournalCut, _ state: JournalState) {
@@ -136,7 +136,7 @@ struct JournalQueue {
         batch.cuts.append(cut)
     }
 
-    mutating func gather(_ standing: JournalStanding) { batch.standings.append(standing) }
+    mutating func gather(_ standing: DamageStatus) { batch.standings.append(standing) }
 
     /// Entries that a snapshot has replaced before they were written: marks come first in a batch,
     /// so these would seem to follow the snapshot.

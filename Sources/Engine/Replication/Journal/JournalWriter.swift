@@ -144,7 +144,7 @@ public final class JournalWriter {
         queue.gather(cut, state)
     }
 
-    func add(_ standing: JournalStanding) {
+    func add(_ standing: DamageStatus) {
         gatherBacklog(of: standing.group)
         queue.gather(standing)
     }
@@ -152,9 +152,9 @@ public final class JournalWriter {
     /// Marks a durable snapshot.
     ///
     /// Once the mark is durable too, the entries that it covers are released.
-    func add(_ mark: SnapshotMark, replacesLog: Bool, of replica: Replica) {
+    func add(_ mark: SnapshotMetadata, replacesLog: Bool, of replica: Replica) {
         queue.gather(
-            JournalMark(
+            SnapshotMarker(
                 group: replica.id,
                 index: mark.index,
                 term: mark.term,

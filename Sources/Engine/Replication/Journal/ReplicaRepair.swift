@@ -47,7 +47,7 @@ public final class ReplicaRepair {
         precondition(!replica.raft.isDamaged, "group \(replica.id) is damaged")
         let nothing = JournalState(term: .zero, votedFor: 0, commitIndex: .zero)
         journal.add(JournalCut(group: replica.id, index: .zero, term: .zero), nothing)
-        journal.add(JournalStanding(group: replica.id, isWhole: true))
+        journal.add(DamageStatus(group: replica.id, isWhole: true))
     }
 
     /// Whether the replica is damaged and has found no leader to repair it.
@@ -89,7 +89,7 @@ public final class ReplicaRepair {
     }
 
     /// Continues the intact log from a peer's snapshot, which the machine and the disk already have.
-    func finishRestoration(of replica: Replica, at mark: SnapshotMark) {
+    func finishRestoration(of replica: Replica, at mark: SnapshotMetadata) {
         guard let log = replica.repair.restoration.take()?.log else {
             preconditionFailure("group \(replica.id) has lost no snapshot")
         }
@@ -107,7 +107,7 @@ public final class ReplicaRepair {
         guard replica.repair.isMarked, !replica.raft.isDamaged else { return }
         replica.repair.isMarked = false
         context.cluster.didRepair(replica)
-        journal.add(JournalStanding(group: replica.id, isWhole: true))
+        journal.add(DamageStatus(group: replica.id, isWhole: true))
         guard !replica.isArriving else { return replica.repair.isArriving = false }
         context.counters.groupsRepaired += 1
         context.report(.repaired(replica.id, replica.raft.durableIndex))

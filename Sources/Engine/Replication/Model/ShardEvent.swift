@@ -33,7 +33,7 @@ public enum ShardEvent: Sendable, Equatable {
     case damaged(GroupID, LogIndex)
 
     /// Stored data is corrupt, and will be rewritten from memory or from a peer.
-    case rotFound(StorageError)
+    case corruptionFound(StorageError)
 
     /// The replica is damaged and has no leader to repair it, so it answers `groupDamaged`.
     case halted(GroupID)

@@ -3,7 +3,7 @@ internal import MartletModel
 /// A replica's state for commands that pass between followers and the leader.
 struct ForwardingState {
     /// Commands that wait for a leader to be known, or for a leadership transfer to end.
-    var heldBack = HeldBackCommands()
+    var heldBack = QueuedCommands()
 
     /// Held-back commands stay until this tick or a change of leader, because the known leader has just
     /// returned one.

@@ -130,7 +130,7 @@ public final class ProposalPipeline {
     }
 
     /// Submits held-back commands in order, once a leader is known.
-    func releaseHeldBack(_ replica: Replica) {
+    func releaseQueued(_ replica: Replica) {
         guard !replica.forwarding.heldBack.isEmpty, takesProposals(replica),
             context.tick >= replica.forwarding.heldBackUntil
         else { return }
@@ -216,7 +216,7 @@ public final class ProposalPipeline {
     }
 
     private func holdBack(_ payload: ByteSlice, _ sequence: UInt64, in replica: Replica) {
-        let command = HeldBackCommands.Command(sequence: sequence, payload: payload)
+        let command = QueuedCommands.Command(sequence: sequence, payload: payload)
         if !replica.forwarding.heldBack.append(command) {
             fail(sequence, in: replica, .tooManyRequests)
         }

@@ -34,7 +34,7 @@ struct CatchUp {
 ///
 /// A follower has caught up once it has applied a read index that it asked for after it found its leader, and
 /// a leader once it has applied an entry of its own term. The other groups apply the same two tests to every
-/// request (`ReplicaStanding`), and so need no state here.
+/// request (`ReplicaFreshness`), and so need no state here.
 public final class ReadinessTracker {
     /// Increases whenever a replica's readiness changes.
     public private(set) var changeCount: UInt64 = 0

@@ -31,7 +31,7 @@ public final class SnapshotInstaller {
     /// A chunk was written.
     ///
     /// `received` may skip ahead over files that this disk already has.
-    public func didWrite(_ mark: SnapshotMark, received: UInt64, in replica: Replica) {
+    public func didWrite(_ mark: SnapshotMetadata, received: UInt64, in replica: Replica) {
         guard var incoming = takeIncoming(mark, in: replica) else { return }
         incoming.isWriting = false
         incoming.received = received
@@ -40,15 +40,18 @@ public final class SnapshotInstaller {
     }
 
     /// A chunk could not be written, or the snapshot is invalid.
-    public func didFail(_ mark: SnapshotMark, in replica: Replica) {
+    public func didFail(_ mark: SnapshotMetadata, in replica: Replica) {
         if let incoming = takeIncoming(mark, in: replica) {
             reply(.refused, to: incoming, in: replica)
         }
     }
 
     /// The whole snapshot is durable.
-    public func install(_ snapshot: any MachineSnapshot, at mark: SnapshotMark, in replica: Replica)
-    {
+    public func install(
+        _ snapshot: any MachineSnapshot,
+        at mark: SnapshotMetadata,
+        in replica: Replica
+    ) {
         guard let incoming = takeIncoming(mark, in: replica) else { return }
         guard mark.index > replica.raft.commitIndex else {
             return reply(.done, to: incoming, in: replica)
@@ -159,7 +162,7 @@ public final class SnapshotInstaller {
         scheduler.saveIfNeeded(replica)
     }
 
-    private func takeIncoming(_ mark: SnapshotMark, in replica: Replica) -> IncomingSnapshot? {
+    private func takeIncoming(_ mark: SnapshotMetadata, in replica: Replica) -> IncomingSnapshot? {
         context.replicas.touch(replica)
         return replica.snapshots.incoming?.mark == mark ? replica.snapshots.incoming.take() : nil
     }
@@ -181,7 +184,7 @@ public final class SnapshotInstaller {
 
     private func reply(
         _ verdict: SnapshotProgress.Verdict,
-        _ mark: SnapshotMark,
+        _ mark: SnapshotMetadata,
         received: UInt64,
         to node: NodeID,
         in replica: Replica

@@ -6,12 +6,12 @@ public import MartletRaftCore
 /// A snapshot holds only committed state, so that of any replica can take its place (ADR 83).
 public struct IntactLog: Sendable {
     /// The lost snapshot, as the journal records it; its configuration is unknown.
-    public let snapshot: SnapshotMark
+    public let snapshot: SnapshotMetadata
     public let entries: [Entry]
     public let hardState: HardState
 
     /// `entries` must follow `snapshot` without a gap.
-    public init(snapshot: SnapshotMark, entries: [Entry], hardState: HardState) {
+    public init(snapshot: SnapshotMetadata, entries: [Entry], hardState: HardState) {
         self.snapshot = snapshot
         self.entries = entries
         self.hardState = hardState
@@ -20,7 +20,7 @@ public struct IntactLog: Sendable {
     /// The replica as a restart would find it with a snapshot at `mark`, which must not be older.
     ///
     /// The later entries are kept only if the log agrees with the snapshot (Raft thesis, section 5.1).
-    func continued(from mark: SnapshotMark) -> RestoredReplica {
+    func continued(from mark: SnapshotMetadata) -> RestoredReplica {
         precondition(mark.index >= snapshot.index, "the log does not reach back to \(mark.index)")
         let covered = entries.prefix { $0.index <= mark.index }
         let isAgreed = (covered.last?.term ?? snapshot.term) == mark.term
@@ -40,7 +40,7 @@ public struct SnapshotRestoration {
     public var ignoredCount = 0
 
     /// The snapshot that was lost.
-    public var mark: SnapshotMark { log.snapshot }
+    public var mark: SnapshotMetadata { log.snapshot }
 }
 
 extension Replica {

@@ -47,7 +47,7 @@ public final class SnapshotScheduler {
     }
 
     /// A snapshot is durable.
-    public func didSave(_ mark: SnapshotMark, byteCount: Int, in replica: Replica) {
+    public func didSave(_ mark: SnapshotMetadata, byteCount: Int, in replica: Replica) {
         replica.snapshots.saving = nil
         replica.snapshots.lastBytes = byteCount
         replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, mark.index)
@@ -59,7 +59,7 @@ public final class SnapshotScheduler {
     /// A flush is durable.
     ///
     /// Raft's log is compacted, but the journal keeps the entries.
-    public func didFlush(_ mark: SnapshotMark, in replica: Replica) {
+    public func didFlush(_ mark: SnapshotMetadata, in replica: Replica) {
         precondition(replica.snapshots.saving?.mark == mark, "no such flush is in progress")
         replica.snapshots.saving = nil
         replica.raft.snapshotTaken(mark)
@@ -69,7 +69,7 @@ public final class SnapshotScheduler {
     /// A snapshot or flush failed.
     ///
     /// Returns false if it belonged to an earlier replica of the group.
-    public func didFail(_ mark: SnapshotMark, in replica: Replica) -> Bool {
+    public func didFail(_ mark: SnapshotMetadata, in replica: Replica) -> Bool {
         context.replicas.touch(replica)
         guard replica.snapshots.saving?.mark == mark else { return false }
         replica.snapshots.saving = nil
@@ -112,13 +112,13 @@ public final class SnapshotScheduler {
     }
 
     /// Nil while the applied index is beyond the synced log: such a snapshot would leave a gap behind it.
-    private func mark(for replica: Replica) -> SnapshotMark? {
+    private func mark(for replica: Replica) -> SnapshotMetadata? {
         let index = replica.raft.appliedIndex
         guard index <= replica.raft.durableIndex, let term = replica.raft.term(at: index) else {
             return nil
         }
         let configuration = replica.raft.configuration(at: index)
-        return SnapshotMark(index: index, term: term, configuration: configuration)
+        return SnapshotMetadata(index: index, term: term, configuration: configuration)
     }
 
     /// A snapshot writes the whole state, so a large one waits for a proportionate amount of log.

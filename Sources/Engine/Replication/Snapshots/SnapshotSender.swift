@@ -82,7 +82,8 @@ public final class SnapshotSender {
     }
 
     /// A chunk could not be read.
-    public func didFailToRead(_ mark: SnapshotMark, for target: ReplicaID, in replica: Replica) {
+    public func didFailToRead(_ mark: SnapshotMetadata, for target: ReplicaID, in replica: Replica)
+    {
         context.replicas.touch(replica)
         if let index = transfer(of: mark.index, to: target, in: replica) {
             pause(index, in: replica)
@@ -94,7 +95,7 @@ public final class SnapshotSender {
     /// Sends a snapshot to a peer that has lost its own at `mark`; this replica need not lead.
     ///
     /// The peer asks again, so this may only prepare a snapshot that is recent enough.
-    public func replace(_ mark: SnapshotMark, on node: NodeID, from replica: Replica) {
+    public func replace(_ mark: SnapshotMetadata, on node: NodeID, from replica: Replica) {
         let target = ReplicaID(node.number)
         guard !replica.raft.isDamaged else { return }
         replica.raft.learnCommit(mark.index, term: mark.term)
@@ -112,7 +113,7 @@ public final class SnapshotSender {
         if !isQueued { begin(replica.raft.snapshot, to: target, in: replica) }
     }
 
-    func begin(_ mark: SnapshotMark, to target: ReplicaID, in replica: Replica) {
+    func begin(_ mark: SnapshotMetadata, to target: ReplicaID, in replica: Replica) {
         replica.snapshots.outgoing.removeAll { $0.target == target }
         replica.snapshots.outgoing.append(
             OutgoingSnapshot(

@@ -24,7 +24,7 @@ public struct SnapshotState {
     public internal(set) var lastBytes = 0
 
     /// The snapshot or flush that is being written.
-    public internal(set) var saving: (mark: SnapshotMark, kind: SaveKind)?
+    public internal(set) var saving: (mark: SnapshotMetadata, kind: SaveKind)?
 
     /// After a failure, optional snapshots wait until this tick.
     public internal(set) var retryAt = Tick.zero
@@ -94,7 +94,7 @@ struct OutgoingSnapshot {
 
     var stage = Stage.reading
     var target: ReplicaID
-    var mark: SnapshotMark
+    var mark: SnapshotMetadata
     var term: Term
     var lastProgress: Tick
 
@@ -117,7 +117,7 @@ struct OutgoingSnapshot {
 
 /// A snapshot in transfer from the leader.
 struct IncomingSnapshot {
-    var mark: SnapshotMark
+    var mark: SnapshotMetadata
     var leader: ReplicaID
     var term: Term
     var received: UInt64

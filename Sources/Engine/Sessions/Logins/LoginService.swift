@@ -1,7 +1,6 @@
 public import MartletBytes
 public import MartletController
-internal import MartletCredentials
-internal import MartletDigests
+internal import MartletCryptography
 internal import Synchronization
 
 /// A node's password checks and connections, shared by all protocols and threads.

@@ -57,7 +57,7 @@ extension ShardEvent {
                     + " until it is repaired from the leader",
                 [.group(group), .number("whole_up_to", index.number)]
             )
-        case .rotFound(let what):
+        case .corruptionFound(let what):
             LogRecord(
                 .error,
                 "the scrubber found corrupt data on disk; rewriting it from memory or a peer",

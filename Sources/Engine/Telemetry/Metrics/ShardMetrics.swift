@@ -5,7 +5,7 @@ public import MartletPeerWire
 
 // Telemetry: what a node tells people, as lines of a log and as metrics.
 //
-// Whatever happens is told as a value: the shard's `ShardEvent`, the transport's `PeerFact`. This module
+// Whatever happens is told as a value: the shard's `ShardEvent`, the transport's `PeerEvent`. This module
 // turns them into log records (Log/) and counts (Metrics/); nothing below it has a logger. A number
 // is a plain integer that belongs to whoever counts: the shard, the front, or `ShardMetrics` here,
 // which the driver of a shard keeps beside it. All of them live on the shard's event loop, which
@@ -67,14 +67,14 @@ public struct ShardMetrics {
         case .becameLeader(group, _), .followsLeader(group, _, _): leaderChanges += 1
         case .becameLeader, .followsLeader, .lostLeadership, .membersChanged, .snapshotTaken,
             .snapshotInstalled, .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
-            .snapshotFailed, .recordsUnreadable, .damaged, .rotFound, .halted, .repaired,
+            .snapshotFailed, .recordsUnreadable, .damaged, .corruptionFound, .halted, .repaired,
             .recordRepair, .snapshotLost, .snapshotRestored,
             .diskRefused, .outdated, .storageFailed:
             return
         }
     }
 
-    public mutating func note(_ fact: PeerFact) {
+    public mutating func note(_ fact: PeerEvent) {
         guard case .roundTrip(let node, let nanoseconds) = fact,
             let place = place(of: node)
         else { return }

@@ -1,6 +1,6 @@
 public import MartletBytes
 internal import FoundationEssentials
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletJSON
 
 /// What can be known about a backup without its key.

@@ -6,7 +6,7 @@ public struct CutAttempts: Sendable {
     /// Between these counts, attempts end once they have wasted `patience`.
     private static let counts = 3...20
     private static let patience = Duration.seconds(60)
-    private static let patienceInOutage = Duration.seconds(10)
+    private static let timeoutInOutage = Duration.seconds(10)
 
     private let tenant: String
     private var wasted = Duration.zero
@@ -31,7 +31,7 @@ public struct CutAttempts: Sendable {
         pauseSeconds = UInt8(
             min(2 * max(Int64(pauseSeconds), cutSeconds + 1), Self.pauseSecondsMax)
         )
-        let patience = isInOutage ? Self.patienceInOutage : Self.patience
+        let patience = isInOutage ? Self.timeoutInOutage : Self.patience
         let countMax = self.wasted < patience ? Self.counts.upperBound : Self.counts.lowerBound
         guard count >= countMax else { return .milliseconds(100 * count) }
         var error = BackupError(

@@ -2,7 +2,7 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel

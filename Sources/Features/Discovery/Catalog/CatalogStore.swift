@@ -25,10 +25,10 @@ struct CatalogStore: Sendable {
 
     /// Creates or replaces an instance, on a new lease.
     ///
-    /// A request can outlive its client's timeout. Once it is older than `Limits.registrationPatience`,
+    /// A request can outlive its client's timeout. Once it is older than `Limits.registrationTimeout`,
     /// it fails rather than overwrite a change that may be a retry's or a successor's.
     func register(_ value: InstanceRecord.Value, ttlSeconds: Int) async throws {
-        let deadline = ContinuousClock.now + Limits.registrationPatience
+        let deadline = ContinuousClock.now + Limits.registrationTimeout
         let cached = try await catalogs.cached(of: caller.identity.tenant)
         try cached.view.requireRoom(for: service, instance: value.instance.id)
         let (key, bytes) = (key(of: value.instance.id), try StoredJSON.encode(value))

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletJSON
 internal import MartletSchemas
 

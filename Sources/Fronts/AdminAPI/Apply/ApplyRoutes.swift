@@ -2,7 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletResources
 
 /// Declarative management, which `martlet apply` and `martlet diff` use.

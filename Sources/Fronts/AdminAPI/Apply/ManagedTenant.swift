@@ -3,7 +3,7 @@ internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient

@@ -2,7 +2,7 @@ internal import MartletAPIKit
 internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletResources

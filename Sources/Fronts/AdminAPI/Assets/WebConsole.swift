@@ -1,6 +1,6 @@
 internal import MartletAPIKit
 internal import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 public import MartletHTTPFront
 internal import HTTPTypes
 public import Hummingbird

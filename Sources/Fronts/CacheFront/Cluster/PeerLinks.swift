@@ -43,7 +43,7 @@ final class PeerLinks {
             self.id = id
             openedAt = now
             stream = PeerStream(to: peer, over: rpc) {
-                CacheNote.link(id, .request($0), shard: shard)
+                CacheMessage.link(id, .request($0), shard: shard)
             }
             stream.isPaused = true
         }
@@ -89,7 +89,7 @@ final class PeerLinks {
     }
 
     func receive(
-        _ message: CacheNote.LinkMessage,
+        _ message: CacheMessage.LinkMessage,
         on id: UInt64,
         of shard: UInt8,
         from peer: NodeID
@@ -100,7 +100,7 @@ final class PeerLinks {
             if id > inbound[origin]?.id ?? 0 {
                 inbound[origin]?.stream.close()
                 let stream = PeerStream(to: peer, over: context.peers) {
-                    CacheNote.link(id, .response($0), shard: shard)
+                    CacheMessage.link(id, .response($0), shard: shard)
                 }
                 inbound[origin] = (id, stream)
             }
@@ -201,10 +201,10 @@ final class PeerLinks {
     }
 
     private func open(_ id: UInt64, to peer: NodeID) {
-        context.peers.send(CacheNote.link(id, .open, shard: ownShard), to: peer)
+        context.peers.send(CacheMessage.link(id, .open, shard: ownShard), to: peer)
     }
 
     private func reset(_ id: UInt64, of origin: Origin) {
-        context.peers.send(CacheNote.link(id, .reset, shard: origin.shard), to: origin.node)
+        context.peers.send(CacheMessage.link(id, .reset, shard: origin.shard), to: origin.node)
     }
 }

@@ -1,6 +1,5 @@
 internal import MartletBytes
-internal import MartletCredentials
-internal import MartletDigests
+internal import MartletCryptography
 internal import MartletModel
 
 /// What a client shows instead of its password: who has logged in, and when.

@@ -367,7 +367,7 @@ final class ActiveCalls {
     /// A call has at most one job. A failure, or a full queue of fresh jobs, fails the call.
     func offload<Value: Sendable>(
         _ call: Call,
-        as standing: WorkStanding = .fresh,
+        as standing: JobAdmission = .fresh,
         _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
         then completion: @escaping (Value) -> Void
     ) {

@@ -11,12 +11,12 @@ struct NoteSender {
 
     func makeID() -> UInt64 { peers.pending.makeID() }
 
-    func send(_ body: ForwardingNote.Body, id: UInt64, about group: GroupID, to node: NodeID) {
-        peers.send(ForwardingNote(group: group, id: id, body: body), to: node)
+    func send(_ body: ForwardingMessage.Body, id: UInt64, about group: GroupID, to node: NodeID) {
+        peers.send(ForwardingMessage(group: group, id: id, body: body), to: node)
     }
 
     /// Answers a note of `node`.
-    func reply(_ body: ForwardingNote.Body, to note: ForwardingNote, of node: NodeID) {
+    func reply(_ body: ForwardingMessage.Body, to note: ForwardingMessage, of node: NodeID) {
         send(body, id: note.id, about: note.group, to: node)
     }
 }
@@ -41,11 +41,11 @@ final class ForwardingLink {
     /// `wrap` makes the note for a segment, which differs between the two ends.
     init(
         to peer: NodeID,
-        for note: ForwardingNote,
+        for note: ForwardingMessage,
         token: UInt64,
         sender: NoteSender,
         budget: SharedBudget,
-        wrap: @escaping (ReliableStream.Segment) -> ForwardingNote.Body
+        wrap: @escaping (ReliableStream.Segment) -> ForwardingMessage.Body
     ) {
         self.peer = peer
         group = note.group
@@ -58,10 +58,10 @@ final class ForwardingLink {
             to: peer,
             over: sender.peers,
             now: { sender.context.now },
-            wrap: { [group, id, throttle] segment -> ForwardingNote in
+            wrap: { [group, id, throttle] segment -> ForwardingMessage in
                 var segment = segment
                 segment.acknowledged = throttle.acknowledgement(of: segment.acknowledged)
-                return ForwardingNote(group: group, id: id, body: wrap(segment))
+                return ForwardingMessage(group: group, id: id, body: wrap(segment))
             }
         )
     }
@@ -103,7 +103,7 @@ final class ForwardingLink {
     }
 
     /// Discards the buffered messages and sends `notice`; if that is lost, the peer times out.
-    func close(sending notice: ForwardingNote.Body) {
+    func close(sending notice: ForwardingMessage.Body) {
         guard !isClosed else { return }
         stream.close()
         settleBudget()

@@ -20,8 +20,8 @@ final class ForwardingService {
         context = sender.context
         migrator = CallMigrator(dispatcher, sender)
         inbound = InboundLinks(dispatcher, sender)
-        context.shard.controlPlane.inbox.localNoteKinds.append(ForwardingNote.kind.rawValue)
-        sender.peers.handle(ForwardingNote.self) { [context] note, node in
+        context.shard.controlPlane.inbox.localNoteKinds.append(ForwardingMessage.kind.rawValue)
+        sender.peers.handle(ForwardingMessage.self) { [context] note, node in
             context.router.send(to: context.owner(of: note.group)) {
                 $0.forwarding.receive(note, from: node)
             }
@@ -35,7 +35,7 @@ final class ForwardingService {
 
     func flush() { sender.peers.flush() }
 
-    private func receive(_ note: ForwardingNote, from node: NodeID) {
+    private func receive(_ note: ForwardingMessage, from node: NodeID) {
         // A proposal's timestamp must not be older than its request, or a lease would end early.
         context.readClock()
         switch note.body {

@@ -76,7 +76,7 @@ final class InboundLinks {
     }
 
     /// Handles an origin's note about a link.
-    func receive(_ note: ForwardingNote, from node: NodeID) {
+    func receive(_ note: ForwardingMessage, from node: NodeID) {
         let key = Key(origin: node, group: note.group, id: note.id)
         let link = byKey[key]
         switch note.body {
@@ -121,7 +121,7 @@ final class InboundLinks {
         return context.hasLeader(group) ? .serving : .leaderless
     }
 
-    private func accept(_ note: ForwardingNote, as key: Key) -> InboundLink? {
+    private func accept(_ note: ForwardingMessage, as key: Key) -> InboundLink? {
         let group = note.group
         guard state(of: group) != .draining, byKey.count < Limits.inboundLinksMax else {
             return nil

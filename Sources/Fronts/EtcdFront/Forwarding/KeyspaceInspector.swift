@@ -26,7 +26,7 @@ final class KeyspaceInspector {
     private let locator: KeyspaceLocator
 
     /// Other nodes' queries that wait for a linearizable read.
-    private var reads = SlotTable<(note: ForwardingNote, origin: NodeID)>()
+    private var reads = SlotTable<(note: ForwardingMessage, origin: NodeID)>()
 
     init(_ sender: NoteSender) {
         self.sender = sender
@@ -42,7 +42,10 @@ final class KeyspaceInspector {
     ) {
         let deadline = context.now + context.settings.leaderlessNanoseconds
         var query = Query(group: group, isLinearizable: isLinearizable, deadline: deadline)
-        let id = sender.peers.pending.begin(ForwardingNote.self, limit: Limits.keyspaceQueriesMax) {
+        let id = sender.peers.pending.begin(
+            ForwardingMessage.self,
+            limit: Limits.keyspaceQueriesMax
+        ) {
             [self] id, input in
             let isPending =
                 if let input { receive(input.event, from: input.node, for: &query) } else {
@@ -55,8 +58,11 @@ final class KeyspaceInspector {
     }
 
     /// Returns whether the query continues.
-    private func receive(_ note: ForwardingNote, from node: NodeID, for query: inout Query) -> Bool
-    {
+    private func receive(
+        _ note: ForwardingMessage,
+        from node: NodeID,
+        for query: inout Query
+    ) -> Bool {
         guard query.group == note.group else { return true }
         if case .report(let report?) = note.body {
             query.fallback = report
@@ -67,7 +73,7 @@ final class KeyspaceInspector {
     }
 
     /// Answers another node's query.
-    func answer(_ note: ForwardingNote, isLinearizable: Bool, from node: NodeID) {
+    func answer(_ note: ForwardingMessage, isLinearizable: Bool, from node: NodeID) {
         guard isLinearizable, locator.hasUsableReplica(of: note.group) else {
             return report(to: note, of: node, readFailure: nil)
         }
@@ -90,7 +96,7 @@ final class KeyspaceInspector {
         report(to: read.note, of: read.origin, readFailure: failure)
     }
 
-    private func report(to note: ForwardingNote, of node: NodeID, readFailure: String?) {
+    private func report(to note: ForwardingMessage, of node: NodeID, readFailure: String?) {
         guard locator.hasUsableReplica(of: note.group) else {
             return sender.reply(.report(nil), to: note, of: node)
         }
@@ -112,7 +118,7 @@ final class KeyspaceInspector {
         }
         query.asked.append(holder)
         query.nextAttemptAt = context.now + context.settings.connectTimeoutNanoseconds / 2
-        let body = ForwardingNote.Body.query(isLinearizable: query.isLinearizable)
+        let body = ForwardingMessage.Body.query(isLinearizable: query.isLinearizable)
         sender.send(body, id: id, about: query.group, to: holder)
         return true
     }

@@ -102,7 +102,7 @@ final class OutboundLinks {
     }
 
     /// Handles a holder's note about a link.
-    func receive(_ note: ForwardingNote, from node: NodeID) {
+    func receive(_ note: ForwardingMessage, from node: NodeID) {
         let link = byID[note.id].flatMap { $0.holder == node && $0.group == note.group ? $0 : nil }
         switch note.body {
         case .accept(let token):
@@ -182,7 +182,7 @@ final class OutboundLinks {
         sender.send(.connect, id: link.id, about: group, to: holder)
     }
 
-    private func establish(_ link: Link, _ note: ForwardingNote, token: UInt64) {
+    private func establish(_ link: Link, _ note: ForwardingMessage, token: UInt64) {
         link.rank = locator.rank(of: link.holder, for: link.group)
         link.transport = ForwardingLink(
             to: link.holder,

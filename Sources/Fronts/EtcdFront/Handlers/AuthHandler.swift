@@ -2,7 +2,7 @@ internal import MartletAccess
 internal import MartletBcrypt
 internal import MartletBytes
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups

@@ -206,7 +206,7 @@ final class ResponseWriter {
         }
     }
 
-    private func refill(_ call: Call, _ response: StreamedResponse, as standing: WorkStanding) {
+    private func refill(_ call: Call, _ response: StreamedResponse, as standing: JobAdmission) {
         calls.offload(call, as: standing) {
             var response = response
             return .success(response.refill() ? response : nil)

@@ -1,7 +1,7 @@
 internal import MartletAccess
 internal import MartletBytes
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace

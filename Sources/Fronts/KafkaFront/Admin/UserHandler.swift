@@ -1,6 +1,6 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire

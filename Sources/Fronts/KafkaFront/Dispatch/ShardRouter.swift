@@ -104,7 +104,7 @@ final class ShardRouter {
     /// - Returns: False if the workers rejected the job; neither closure is then called.
     func offload<Value: Sendable>(
         to workers: any Workers,
-        as standing: WorkStanding = .fresh,
+        as standing: JobAdmission = .fresh,
         _ work: @escaping @Sendable () -> Value,
         completion: @escaping (Value) -> Void
     ) -> Bool {

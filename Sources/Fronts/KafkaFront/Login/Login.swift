@@ -1,6 +1,6 @@
 internal import MartletBytes
 public import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletModel
 internal import MartletSASLWire

@@ -1,7 +1,7 @@
 internal import DequeModule
 internal import MartletBytes
 internal import MartletController
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire

@@ -72,14 +72,14 @@ final class OffsetSearch: RequestHandler {
         if queue.count == 1 { startWorker(.fresh) }
     }
 
-    private func startWorker(_ standing: WorkStanding) {
+    private func startWorker(_ standing: JobAdmission) {
         guard let group = queue.first?.search.group else { return }
         let holder = shard.metadata?.holder(of: group) ?? .soleTenant
         context.sessions.workerGate.submit(for: holder) { self.offloadFirst(standing, for: holder) }
     }
 
     /// Returns whether a worker took the first lookup; if not, all lookups fail.
-    private func offloadFirst(_ standing: WorkStanding, for holder: BudgetHolder) -> Bool {
+    private func offloadFirst(_ standing: JobAdmission, for holder: BudgetHolder) -> Bool {
         guard let (search, lookup) = queue.first else { return false }
         let isAccepted =
             !client.isClosed

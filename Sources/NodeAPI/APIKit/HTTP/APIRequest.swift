@@ -52,7 +52,7 @@ public struct APIRequest: Sendable {
 
     /// Reserves memory in the caller's share for as long as the result is kept, waiting briefly for room.
     public func reserveMemory(_ byteCount: Int) async throws(APIError) -> BudgetLease {
-        guard let lease = await exchange.reserve(byteCount, within: APILimits.memoryPatience) else {
+        guard let lease = await exchange.reserve(byteCount, within: APILimits.memoryTimeout) else {
             throw .outOfMemory
         }
         return lease

@@ -1,4 +1,4 @@
-public import MartletCredentials
+public import MartletCryptography
 public import MartletKeyspaceModel
 
 // What is kept of a password, as messages have it.

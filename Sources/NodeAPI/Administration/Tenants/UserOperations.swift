@@ -1,6 +1,6 @@
 internal import MartletBytes
 internal import MartletController
-public import MartletCredentials
+public import MartletCryptography
 internal import MartletEnvironment
 public import MartletKeyspaceModel
 internal import MartletModel

@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletDigests
+internal import MartletCryptography
 
 /// The fields that tie an audit record into the hash chain.
 ///

@@ -76,7 +76,7 @@ public struct NodeConfiguration: Sendable {
     var discoveredID: NodeID?
 
     /// The cluster's answer to a joining node, from now or from `node.json`.
-    public var admission: JoinedMembership?
+    public var admission: JoinResponse?
 
     /// The cluster's Kafka authentication modes when this node joined it, from now or from `node.json`.
     public var inheritedKafkaAuth: KafkaAuthModes?
@@ -239,7 +239,7 @@ public struct NodeConfiguration: Sendable {
     public func completed(origin: String?, joiners: String?) -> NodeConfiguration {
         var configuration = self
         configuration.origin = origin
-        configuration.joiners = JoinedMembership.peers(from: joiners ?? "").filter { $0.node != id }
+        configuration.joiners = JoinResponse.peers(from: joiners ?? "").filter { $0.node != id }
         return configuration
     }
 

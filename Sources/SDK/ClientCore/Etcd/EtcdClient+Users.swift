@@ -1,5 +1,5 @@
 public import MartletBytes
-public import MartletCredentials
+public import MartletCryptography
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 

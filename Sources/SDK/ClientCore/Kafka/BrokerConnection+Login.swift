@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletKafkaWire
 internal import MartletSASLWire
 internal import NIOCore

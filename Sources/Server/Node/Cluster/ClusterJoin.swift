@@ -23,10 +23,10 @@ struct ClusterJoin {
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
-    func admission() async throws(CLIError) -> JoinedMembership { try await retrying(attempt) }
+    func admission() async throws(CLIError) -> JoinResponse { try await retrying(attempt) }
 
     /// Asks the other members how their Kafka listeners authenticate; nil if none reports a mode.
-    func kafkaAuthModes(of admission: JoinedMembership) async throws(CLIError) -> KafkaAuthModes? {
+    func kafkaAuthModes(of admission: JoinResponse) async throws(CLIError) -> KafkaAuthModes? {
         func query() async throws(CLIError) -> KafkaAuthModes? {
             let replies = await ask(admission.peers.map(\.address))
             return try kafkaAuthModes(from: replies, of: admission.cluster)
@@ -71,7 +71,7 @@ struct ClusterJoin {
         return try await attempt()
     }
 
-    private func attempt() async throws(CLIError) -> JoinedMembership {
+    private func attempt() async throws(CLIError) -> JoinResponse {
         guard node.join.isEmpty else { return try await join() }
         let others = node.members.filter { $0.id != node.id }.compactMap(\.peer)
         guard !others.isEmpty else {
@@ -86,7 +86,7 @@ struct ClusterJoin {
         return try admission(from: await ask(others))
     }
 
-    private func join() async throws(CLIError) -> JoinedMembership {
+    private func join() async throws(CLIError) -> JoinResponse {
         let list: MemberListResponse
         do {
             list = try await memberList()
@@ -117,7 +117,7 @@ struct ClusterJoin {
     }
 
     /// Uses the newest member list, because a lagging node may still list a predecessor at this address.
-    func admission(from replies: [Reply]) throws(CLIError) -> JoinedMembership {
+    func admission(from replies: [Reply]) throws(CLIError) -> JoinResponse {
         let answers = replies.compactMap { try? $0.result.get() }
         guard let newest = answers.max(by: { $0.roster.appliedIndex < $1.roster.appliedIndex })
         else { throw unanswered(replies) }
@@ -177,7 +177,7 @@ struct ClusterJoin {
         return node.join.map { scheme + "\($0)" }.joined(separator: ",")
     }
 
-    func admission(from response: MemberListResponse) throws(CLIError) -> JoinedMembership {
+    func admission(from response: MemberListResponse) throws(CLIError) -> JoinResponse {
         let members = response.members.flatMap { member in
             member.peerURLs.map {
                 MemberRoster.Member(id: NodeID(member.id), name: member.name, peerURL: $0)
@@ -197,7 +197,7 @@ struct ClusterJoin {
         to cluster: ClusterID,
         members: [MemberRoster.Member],
         clientEndpoints: String? = nil
-    ) throws(CLIError) -> JoinedMembership {
+    ) throws(CLIError) -> JoinResponse {
         let options = clientEndpoints.map { " --endpoints \($0)" } ?? ""
         let entries = members.compactMap { member in
             PeerURL(member.peerURL).map {
@@ -221,7 +221,7 @@ struct ClusterJoin {
             )
         }
         let peers = entries.filter { $0.node != own.node }
-        return JoinedMembership(cluster: cluster, node: own.node, peers: peers)
+        return JoinResponse(cluster: cluster, node: own.node, peers: peers)
     }
 
     private func notAdded(_ address: String, options: String) -> CLIError {

@@ -68,10 +68,10 @@ extension NodeConfiguration {
             configuration = try configuration.inheriting(modes)
         }
         if let peers = recorded.peers {
-            configuration.admission = JoinedMembership(
+            configuration.admission = JoinResponse(
                 cluster: recorded.cluster,
                 node: recorded.node,
-                peers: JoinedMembership.peers(from: peers)
+                peers: JoinResponse.peers(from: peers)
             )
         } else if !join.isEmpty {
             throw CLIError(

@@ -103,7 +103,7 @@ final class PeerDirectory {
     }
 
     /// Follows the connections; returns a warning if a member was not found at its recorded address.
-    func observe(_ event: PeerFact) -> LogRecord? {
+    func observe(_ event: PeerEvent) -> LogRecord? {
         if case .disconnected(let node, _) = event { connected.remove(node) }
         guard case .connected(let node) = event else { return nil }
         connected.insert(node)
@@ -137,7 +137,7 @@ final class PeerDirectory {
         let joiners = peers.prefix(Self.joinersNotedMax).map {
             PeerEntry(node: $0.node, address: Address(host: $0.host, port: $0.port))
         }
-        noteJoiners?(JoinedMembership.text(of: joiners))
+        noteJoiners?(JoinResponse.text(of: joiners))
     }
 
     private func addresses(of node: NodeID, on shard: Shard) -> [PeerAddress] {

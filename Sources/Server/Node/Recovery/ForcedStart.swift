@@ -60,7 +60,7 @@ struct ForcedStart {
         logSummary(of: recovery.report, cluster: cluster)
         var forced = configuration
         if !isResuming { forced.formerClusters.append(configuration.cluster) }
-        forced.admission = JoinedMembership(cluster: cluster, node: configuration.id, peers: [])
+        forced.admission = JoinResponse(cluster: cluster, node: configuration.id, peers: [])
         forced.joiners = []
         return forced
     }

@@ -52,7 +52,7 @@ struct SurvivorDirectory: SurvivorStorage {
         }
         var configuration = own
         configuration.shardCount = nil
-        configuration.admission = JoinedMembership(
+        configuration.admission = JoinResponse(
             cluster: member.cluster,
             node: member.node,
             peers: []

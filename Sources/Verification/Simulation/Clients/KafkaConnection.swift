@@ -1,7 +1,7 @@
 internal import DequeModule
 internal import MartletBytes
 internal import MartletCheckers
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletKafkaWire
 internal import MartletModel
 

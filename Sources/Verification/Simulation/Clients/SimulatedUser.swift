@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletKeyspaceModel
 
 /// The user with which Kafka clients log in, by SCRAM-SHA-256.

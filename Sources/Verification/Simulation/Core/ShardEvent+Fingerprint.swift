@@ -30,7 +30,7 @@ extension ShardEvent {
         case .malformedFrame(let node, _): 13 << 32 | node.number
         case .storageIsFull: 14
         case .storageHasSpaceAgain: 15
-        case .rotFound: 16
+        case .corruptionFound: 16
         case .diskRefused: 17
         case .storageFailed: 18
         }
@@ -43,7 +43,7 @@ extension ShardEvent {
 
 extension ShardEvent {
     /// The coverage probe that the event counts for, if any.
-    var mark: Mark? {
+    var mark: CoverageProbe? {
         switch self {
         case .becameLeader: .leaderElected
         case .lostLeadership: .leaderSteppedDown
@@ -55,7 +55,7 @@ extension ShardEvent {
         case .snapshotFailed: .snapshotFailed
         case .storageIsFull: .storageFull
         case .storageHasSpaceAgain: .storageFullEnded
-        case .rotFound: .rotFound
+        case .corruptionFound: .corruptionFound
         case .malformedFrame: .malformedFrameRefused
         default: nil
         }

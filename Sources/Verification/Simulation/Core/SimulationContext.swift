@@ -38,7 +38,7 @@ final class SimulationContext {
     /// The first violation, which ends the run.
     private(set) var violation: Violation?
     private var queue = EventQueue<Event>()
-    private var markCounts = [Int](repeating: 0, count: Mark.allCases.count)
+    private var markCounts = [Int](repeating: 0, count: CoverageProbe.allCases.count)
 
     init(_ options: SimulationOptions, narrate: ((String) -> Void)?) {
         self.options = options
@@ -90,10 +90,12 @@ final class SimulationContext {
 
     func mix(_ bytes: ByteSlice) { trace.mix(bytes) }
 
-    func mark(_ mark: Mark, _ times: Int) { markCounts[mark.rawValue] += times }
+    func mark(_ mark: CoverageProbe, _ times: Int) { markCounts[mark.rawValue] += times }
 
     /// How often each coverage probe was reached.
-    var marks: [(mark: Mark, count: Int)] { zip(Mark.allCases, markCounts).map { ($0, $1) } }
+    var marks: [(mark: CoverageProbe, count: Int)] {
+        zip(CoverageProbe.allCases, markCounts).map { ($0, $1) }
+    }
 }
 
 /// A part of the simulator, with shorthands for the shared context.
@@ -123,7 +125,7 @@ extension SimulationComponent {
     }
 
     /// Counts that a coverage probe was reached.
-    func mark(_ mark: Mark, _ times: Int = 1) { context.mark(mark, times) }
+    func mark(_ mark: CoverageProbe, _ times: Int = 1) { context.mark(mark, times) }
 
     /// Prints a line in verbose runs; the line is not evaluated otherwise.
     func log(_ line: @autoclosure () -> String) { context.trace.tell(context.now, line()) }

@@ -55,7 +55,7 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
 
     /// Counts a fault that has begun, and schedules its end after about `typical` nanoseconds.
     private func begin(
-        _ fault: Mark,
+        _ fault: CoverageProbe,
         on node: SimulatedNode,
         lasting typical: UInt64,
         end: @escaping () -> Void

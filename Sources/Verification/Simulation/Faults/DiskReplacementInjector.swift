@@ -12,7 +12,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         /// The images by shard; nil for a volume that was not copied.
         var images: [DiskImage?]
         /// The watermarks of the copied journals, likewise.
-        var watermarks: [NodeLife?]
+        var watermarks: [DiskWatermark?]
         /// The boot counter, if the whole data directory was copied.
         var boots: UInt64?
     }
@@ -23,7 +23,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
     /// Backups that are yet to be restored, by node index.
     private var backups: [Backup?]
     /// By node index, a journal whose end was damaged and its watermark before, until the restart.
-    private var damagedEnds: [(shard: Int, watermark: NodeLife)?]
+    private var damagedEnds: [(shard: Int, watermark: DiskWatermark)?]
 
     init(_ host: NodeHost, disks: DiskFaultInjector) {
         context = host.context
@@ -61,7 +61,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
     private func wipe(_ node: SimulatedNode) {
         // A sole founder would found a new cluster on an empty disk.
         guard options.founders > 1 || node.index > 0 else { return }
-        let watermark = NodeLife(incarnation: Incarnation(1_000_000 + node.starts), batch: 0)
+        let watermark = DiskWatermark(incarnation: Incarnation(1_000_000 + node.starts), batch: 0)
         let empty = Backup(
             images: node.volumes.map { _ in DiskImage() },
             watermarks: node.volumes.map { _ in watermark },
@@ -106,7 +106,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         guard let current = node.process?.durableWatermarks[shard], current.batch > 0,
             !host.budget.decidesAlone(node)
         else { return }
-        let older = NodeLife(incarnation: node.incarnation, batch: current.batch - 1)
+        let older = DiskWatermark(incarnation: node.incarnation, batch: current.batch - 1)
         guard takeDown(node, toReturnAt: node.volumes.indices.map { $0 == shard ? older : nil })
         else { return }
         damagedEnds[node.index] = (shard, current)
@@ -132,7 +132,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
     }
 
     /// Kills the node if every other node with its own disk has seen a later watermark of it.
-    private func takeDown(_ node: SimulatedNode, toReturnAt watermarks: [NodeLife?]) -> Bool {
+    private func takeDown(_ node: SimulatedNode, toReturnAt watermarks: [DiskWatermark?]) -> Bool {
         guard host.budget.mayDamage(node), !node.hasReplacedDisk, node.isRunning else {
             return false
         }
@@ -142,7 +142,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         let isDetectable = witnesses.allSatisfy { witness in
             !witness.mayStop
                 && watermarks.areOlder {
-                    witness.process?.home.shard.heardLife(of: node.id, shard: $0)
+                    witness.process?.home.shard.observedWatermark(of: node.id, shard: $0)
                 }
         }
         guard isDetectable else { return false }
@@ -162,9 +162,9 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
     }
 }
 
-extension [NodeLife?] {
+extension [DiskWatermark?] {
     /// Whether any of these watermarks, indexed by shard, is older than the one that a peer knows.
-    func areOlder(than known: (ShardID) -> NodeLife?) -> Bool {
+    func areOlder(than known: (ShardID) -> DiskWatermark?) -> Bool {
         enumerated().contains { shard, watermark in
             guard let watermark, let known = known(ShardID(shard)) else { return false }
             return !watermark.holds(known)

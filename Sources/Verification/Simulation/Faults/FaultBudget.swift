@@ -18,7 +18,7 @@ final class FaultBudget: SimulationComponent {
     /// Such a proposal may commit much later.
     private var joiningVoters: [NodeID] = []
     /// Replaced disks that the other nodes have not yet durably recorded as outdated.
-    private var unrecordedDisks: [(node: SimulatedNode, watermarks: [NodeLife?])] = []
+    private var unrecordedDisks: [(node: SimulatedNode, watermarks: [DiskWatermark?])] = []
 
     init(cluster: Cluster, network: PeerNetwork, catalog: GroupCatalog) {
         context = cluster.context
@@ -32,7 +32,7 @@ final class FaultBudget: SimulationComponent {
     func noteVoterRequest(for node: NodeID) { joiningVoters.append(node) }
 
     /// Notes the watermarks, by shard, of the replaced journals that the node comes back with.
-    func noteReplacedDisk(of node: SimulatedNode, _ watermarks: [NodeLife?]) {
+    func noteReplacedDisk(of node: SimulatedNode, _ watermarks: [DiskWatermark?]) {
         unrecordedDisks.removeAll { $0.node === node }
         unrecordedDisks.append((node, watermarks))
     }
@@ -46,7 +46,7 @@ final class FaultBudget: SimulationComponent {
         return unrecordedDisks.contains { !$0.node.isLeftBroken }
     }
 
-    private func isRecorded(_ node: SimulatedNode, _ watermarks: [NodeLife?]) -> Bool {
+    private func isRecorded(_ node: SimulatedNode, _ watermarks: [DiskWatermark?]) -> Bool {
         cluster.nodes.allSatisfy { other in
             guard !other.hasReplacedDisk else { return true }
             guard let known = other.metadata?.node(node.id), let status = other.status(.control),
@@ -55,7 +55,7 @@ final class FaultBudget: SimulationComponent {
             let batches = [known.life.batch] + known.shardBatches
             return watermarks.areOlder { shard in
                 batches.dropFirst(shard.number).first.map {
-                    NodeLife(incarnation: known.life.incarnation, batch: $0)
+                    DiskWatermark(incarnation: known.life.incarnation, batch: $0)
                 }
             }
         }

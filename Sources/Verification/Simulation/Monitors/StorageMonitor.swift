@@ -70,7 +70,7 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
                 volumes.contains(where: { !$0.corruptedPaths.isEmpty })
             else { throw Violation(.scrubbing, "\(host) reports \(step) \(records)") }
         }
-        for case .rotFound(let error) in effects.events where !host.node.mayStop {
+        for case .corruptionFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
                 continue
             }

@@ -63,7 +63,7 @@ final class NodeHost: SimulationComponent {
     /// Crashes a running node and schedules its restart.
     ///
     /// Does nothing to a node that is down.
-    func crashAndRestart(_ node: SimulatedNode, losesPower: Bool, as reason: Mark) {
+    func crashAndRestart(_ node: SimulatedNode, losesPower: Bool, as reason: CoverageProbe) {
         guard node.isRunning else { return }
         mark(reason)
         crash(node, losesPower: losesPower)

@@ -41,9 +41,9 @@ final class NodeProcess {
     func owner(of group: GroupID) -> ShardHost { shards[home.shard.owner(of: group).number] }
 
     /// The last durable batch of every journal, indexed by shard.
-    var durableWatermarks: [NodeLife] {
+    var durableWatermarks: [DiskWatermark] {
         shards.map {
-            NodeLife(
+            DiskWatermark(
                 incarnation: $0.node.incarnation,
                 batch: $0.recovery.journal.durableBatchNumber
             )

@@ -82,7 +82,7 @@ struct ShardRecovery {
             settings: options.shard(at: node.level),
             recovered: fixed,
             held: held,
-            life: NodeLife(incarnation: node.incarnation, batch: journal.durableBatchNumber),
+            life: DiskWatermark(incarnation: node.incarnation, batch: journal.durableBatchNumber),
             seed: options.seed &+ node.id.number &* 7919 &+ node.starts &+ UInt64(id.number) << 32,
             id: id,
             map: map,

@@ -16,7 +16,7 @@ final class SimulatedWorkers: Workers {
     /// `wake` is called for each new job.
     init(wake: @escaping @Sendable () -> Void) { self.wake = wake }
 
-    func submit(_ standing: WorkStanding, _ job: @escaping @Sendable () -> Void) -> WorkTicket? {
+    func submit(_ standing: JobAdmission, _ job: @escaping @Sendable () -> Void) -> WorkTicket? {
         defer { wake() }
         return state.withLock {
             $0.lastTicket += 1

@@ -37,7 +37,7 @@ extension StorageCompletion {
             .snapshotsDropped, .examined, .groupsDropped, .segmentsSwept,
             .recordsFlushed, .reclaimed:
             "ok"
-        case .rotFound(let finding): "\(finding.damage)"
+        case .corruptionFound(let finding): "\(finding.damage)"
         case .coldFiles(let files): "\(files.count) files"
         case .scrubbed(let report):
             report.finding.map { "\($0.damage)" } ?? "\(report.byteCount) bytes are sound"

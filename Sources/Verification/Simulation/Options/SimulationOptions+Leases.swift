@@ -21,7 +21,7 @@ extension SimulationOptions {
         keyspaces = 1
         keyspacePause = 0
         keys = 12
-        clientPatience = nil
+        clientTimeout = nil
         clientPause = random.pick([2_000_000, 10_000_000, 100_000_000])
         journalFileBytes = 1 << 20
         diskLatency = random.pick([500_000, 3_000_000, 20_000_000])

@@ -25,7 +25,7 @@ public struct SimulationOptions: Sendable {
 
     /// After how long clients typically give a call up, in nanoseconds; nil if they wait for the
     /// server to give up first.
-    var clientPatience: UInt64?
+    var clientTimeout: UInt64?
 
     /// How often a client turns to another node though the last one answered.
     var clientMovesPermille: Int
@@ -160,7 +160,7 @@ public struct SimulationOptions: Sendable {
         }
         sparesMajority = random.happens(permille: 750)
         let electionTime = shard.tickNanoseconds * UInt64(shard.raft.electionTicks)
-        clientPatience = random.pick([nil, electionTime / 4, electionTime, electionTime * 2])
+        clientTimeout = random.pick([nil, electionTime / 4, electionTime, electionTime * 2])
         clientMovesPermille = random.pick([1_000, 1_000, 200, 20])
         watcherPauseMax = random.pick([800_000_000, 800_000_000, 100_000_000])
         powerLoss = PowerLoss(
@@ -337,7 +337,7 @@ extension SimulationOptions: CustomStringConvertible {
             \(watchers) watchers, \(keys) keys, \(faultSeconds) s of \
             \(faults.map(\.rawValue).joined(separator: " "))
               clients: rest \(clientPause / 1_000_000) ms, patience \
-            \(clientPatience.map { "\($0 / 1_000_000) ms" } ?? "the server's"), \
+            \(clientTimeout.map { "\($0 / 1_000_000) ms" } ?? "the server's"), \
             \(clientMovesPermille) ‰ move; watchers rest up to \(watcherPauseMax / 1_000_000) ms; \
             majority spared \(sparesMajority)
               network: delay \(network.typicalDelay / 1_000) µs, loss \(network.lossPermille) ‰, \

@@ -35,14 +35,14 @@ extension RecoveredReplica {
     }
 
     /// Whether the replica has the committed entries up to another one's snapshot.
-    func contains(_ mark: SnapshotMark) -> Bool {
+    func contains(_ mark: SnapshotMetadata) -> Bool {
         guard mark.index > restored.snapshot.index else { return true }
         return mark.index <= lastIndex
             && restored.entries[mark.index - restored.snapshot.index.next].term == mark.term
     }
 
     /// A partition with the entries up to another replica's snapshot that are known to be committed.
-    func committedPartition(upTo mark: SnapshotMark) -> PartitionReplica? {
+    func committedPartition(upTo mark: SnapshotMetadata) -> PartitionReplica? {
         guard case .partition(var replica) = source else { return nil }
         // An entry of the snapshot's term is from the same leader, and so is in the snapshot's log.
         let shared = restored.entries.last { $0.term == mark.term }?.index ?? .zero

@@ -19,7 +19,7 @@ struct Takeover: Sendable {
 
     let choice: CopyChoice
     let snapshot: Snapshot
-    let mark: SnapshotMark
+    let mark: SnapshotMetadata
 
     /// Whether the node's own copy is of no use, and is deleted first.
     let erases: Bool
@@ -56,7 +56,7 @@ struct Takeover: Sendable {
         let own = choice.own.replica
         (self.choice, self.term) = (choice, term)
         erases = own.lastIndex == .zero && own.id > .lastReserved
-        mark = SnapshotMark(
+        mark = SnapshotMetadata(
             index: max(own.lastIndex, choice.best.replica.lastIndex).next,
             term: term,
             configuration: GroupConfiguration(alone: choice.own.node)
@@ -83,7 +83,7 @@ struct Takeover: Sendable {
         batch.states.append(JournalGroupState(group: group, state: state))
         if mark.index > .zero {
             batch.marks.append(
-                JournalMark(
+                SnapshotMarker(
                     group: group,
                     index: mark.index,
                     term: mark.term,
@@ -93,7 +93,7 @@ struct Takeover: Sendable {
         }
         if cuts {
             batch.cuts.append(JournalCut(group: group, index: mark.index, term: mark.term))
-            batch.standings.append(JournalStanding(group: group, isWhole: true))
+            batch.standings.append(DamageStatus(group: group, isWhole: true))
         }
         batch.entries += entries.map {
             JournalEntry(

@@ -70,7 +70,7 @@ final class SimulatedCacheFront: ProtocolFront {
         cache = context.shard.id == .home ? SimulatedCache(context) : nil
         keeper = cache.map { OwnershipKeeper(context, node: $0) }
         guard let keeper else { return }
-        context.peers.handle(CacheNote.self) { [weak keeper] in keeper?.receive($0, from: $1) }
+        context.peers.handle(CacheMessage.self) { [weak keeper] in keeper?.receive($0, from: $1) }
     }
 
     func advance(to now: Instant) {

@@ -144,7 +144,7 @@ final class KeyValueWorkload: SimulationComponent, Workload {
         let longest = options.requestTimeout * 3 / 2
         // A lease holder needs to know the outcome of its renewal.
         if case .leaseKeepAlive = request { return longest }
-        guard let typical = client.pinned == nil ? options.clientPatience : options.electionTime / 8
+        guard let typical = client.pinned == nil ? options.clientTimeout : options.electionTime / 8
         else { return longest }
         return min(client.generator.random.heavyTailed(typical), longest)
     }
@@ -263,7 +263,7 @@ final class KeyValueWorkload: SimulationComponent, Workload {
 }
 
 extension OperationOutcome {
-    fileprivate var mark: Mark {
+    fileprivate var mark: CoverageProbe {
         switch self {
         case .succeeded: .operationSucceeded
         case .rejected(.noSpace, _): .outOfSpace

@@ -83,7 +83,7 @@ struct LockUser {
     }
 
     /// What is noteworthy of a use of the lock.
-    static func mark(of request: TxnRequest, _ response: TxnResponse) -> Mark? {
+    static func mark(of request: TxnRequest, _ response: TxnResponse) -> CoverageProbe? {
         guard request.compare.first?.key == lock,
             case .requestPut(let put)? = request.success.first?.request
         else { return nil }

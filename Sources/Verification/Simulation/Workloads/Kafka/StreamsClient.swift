@@ -42,7 +42,7 @@ struct StreamsWorld {
     var offsets = OffsetsChecker()
     var holders = HoldersChecker()
     /// The coverage probes that were reached since the workload last collected them.
-    var marks: [Mark] = []
+    var marks: [CoverageProbe] = []
     /// The producer IDs and epochs that were handed out.
     private var identities: Set<[Int64]> = []
     private var calls: [StreamsCall] = []

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletCoordinators
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel

@@ -121,7 +121,7 @@ final class TenantChecker: SimulationComponent {
     }
 
     /// A reason to reject the request that has held ever since it was sent.
-    private func lastingDenial(of request: Request) -> Mark? {
+    private func lastingDenial(of request: Request) -> CoverageProbe? {
         let user = request.user
         if let guest = user.guest, !request.known.users.isEmpty {
             let next = TenantUser(tenant: user.tenant, guest: guest + 1).login
@@ -134,7 +134,7 @@ final class TenantChecker: SimulationComponent {
     }
 
     /// The reasons to reject the request in each version that may decide it; nil for one that was not seen.
-    private func denials(of request: Request) -> [[Mark]?] {
+    private func denials(of request: Request) -> [[CoverageProbe]?] {
         observe(request.node)
         let oldest = request.known.version
         return (oldest...max(oldest, newestVersions[request.node.id] ?? 0)).map { version in
@@ -145,7 +145,7 @@ final class TenantChecker: SimulationComponent {
         }
     }
 
-    private static func denials(of request: Request, in tenant: TenantRecord) -> [Mark] {
+    private static func denials(of request: Request, in tenant: TenantRecord) -> [CoverageProbe] {
         let user = request.user
         let groups = tenant.access.groups.filter { $0.members.map(\.text).contains(user.name) }
         let principals = ["User:*", "User:\(user.name)"] + groups.map { "Group:\($0.name.text)" }
@@ -154,7 +154,7 @@ final class TenantChecker: SimulationComponent {
             $0.type == request.type && ($0.operation == .all || $0.operation == request.operation)
                 && principals.contains($0.principal) && hosts.contains($0.host)
         }
-        var reasons: [Mark] = []
+        var reasons: [CoverageProbe] = []
         if tenant.isSuspended { reasons.append(.suspendedTenantRejected) }
         if tenant.access.revocations.contains(where: { $0.credential == request.token }) {
             reasons.append(.revokedTokenRejected)

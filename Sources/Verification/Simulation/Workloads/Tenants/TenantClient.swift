@@ -2,7 +2,7 @@ internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletCoordinators
-internal import MartletCredentials
+internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import MartletKafkaWire

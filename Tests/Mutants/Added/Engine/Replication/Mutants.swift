@@ -173,7 +173,7 @@ public protocol AnswersEarly {
 }
 
 /// The mark that a mutant of the snapshot scheduler chooses; nil for the correct one.
-func mutatedMark(for replica: Replica, _ mutant: GroupsMutant?) -> SnapshotMark? {
+func mutatedMark(for replica: Replica, _ mutant: GroupsMutant?) -> SnapshotMetadata? {
     var index = replica.raft.appliedIndex
     if mutant == .snapshotNamesEarlierIndex, index > replica.raft.snapshot.index.next {
         index = index.previous
@@ -184,5 +184,5 @@ func mutatedMark(for replica: Replica, _ mutant: GroupsMutant?) -> SnapshotMark?
     let configuration =
         mutant == .snapshotHasLatestConfiguration
         ? replica.raft.configuration : replica.raft.configuration(at: index)
-    return SnapshotMark(index: index, term: term, configuration: configuration)
+    return SnapshotMetadata(index: index, term: term, configuration: configuration)
 }

@@ -205,7 +205,7 @@ extension Mutant {
         case .etcd(.timeoutIsReportedAsNoLeader):
             // Proposals outlast the request timeout, and clients wait for it.
             options.concentrate(on: [.diskStalls, .slowDisk, .clogging])
-            options.clientPatience = nil
+            options.clientTimeout = nil
             options.shard.requestTimeoutTicks = 20
         case .etcd(.lockCleanupIsNotFenced):
             options = SimulationOptions(locksSeed: options.seed)
@@ -446,7 +446,7 @@ extension SimulationOptions {
         concentrate(on: faults)
         (keyspaces, clients, watchers) = (1, 6, 2)
         clientMovesPermille = 1_000
-        clientPatience = 50_000_000
+        clientTimeout = 50_000_000
         faultPause = 200_000_000
         sendEntryByEntry()
     }

@@ -1,7 +1,7 @@
 public import MartletModel
 
 /// Something about a connection between nodes that people may want to know.
-public enum PeerFact: Sendable, Equatable {
+public enum PeerEvent: Sendable, Equatable {
     /// The peer has answered; this node's frames reach it.
     case connected(to: NodeID)
 

@@ -3,7 +3,7 @@ public import MartletModel
 /// What a running cluster tells a joining node: its ID, the cluster's ID and the other nodes' addresses.
 ///
 /// The node asks once and stores the answer in `node.json`. Later changes come from the control group.
-public struct JoinedMembership: Sendable, Equatable {
+public struct JoinResponse: Sendable, Equatable {
     public var cluster: ClusterID
     public var node: NodeID
     public var peers: [PeerEntry]

@@ -2,7 +2,7 @@ public import MartletBytes
 public import MartletModel
 
 /// A peer note for the shard that owns a group; it starts with its kind and the group's ID.
-public enum GroupNote: Sendable {
+public enum GroupMessage: Sendable {
     /// Asks for a snapshot in place of a lost one.
     case snapshotRequest
 

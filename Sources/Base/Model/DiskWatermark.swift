@@ -12,7 +12,7 @@ public struct Incarnation: Identifier {
 /// All that a node promises, its votes and acknowledgements, rests on batches of its journal that were
 /// durable before, and their numbers only grow. So a disk that ends before a batch that somebody has
 /// heard of has forgotten promises.
-public struct NodeLife: Sendable, Equatable {
+public struct DiskWatermark: Sendable, Equatable {
     public var incarnation: Incarnation
 
     /// The number of the journal's last durable batch.
@@ -23,12 +23,12 @@ public struct NodeLife: Sendable, Equatable {
         self.batch = batch
     }
 
-    public static let unknown = NodeLife(incarnation: .unknown, batch: 0)
+    public static let unknown = DiskWatermark(incarnation: .unknown, batch: 0)
 
     public var isKnown: Bool { incarnation != .unknown }
 
     /// Whether this disk holds all that `heard` promises.
-    public func holds(_ heard: NodeLife) -> Bool {
+    public func holds(_ heard: DiskWatermark) -> Bool {
         !heard.isKnown || heard.incarnation == incarnation && heard.batch <= batch
     }
 }

@@ -46,7 +46,7 @@ enum ReportFailure: UInt8, Error, Sendable {
 /// A peer note between the node that collects reports and another member.
 ///
 ///     0xe9 · kind: UInt8 · collection: UInt64 · the kind's fields
-struct DiagnosticsNote: PeerMessage, Sendable, Equatable {
+struct DiagnosticsMessage: PeerMessage, Sendable, Equatable {
     static let kind = PeerMessageKind.diagnostics
 
     enum Body: Sendable, Equatable {

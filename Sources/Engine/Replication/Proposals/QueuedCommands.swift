@@ -1,7 +1,7 @@
 internal import MartletBytes
 
 /// Commands of this node's clients that cannot go to a leader yet, oldest first.
-struct HeldBackCommands {
+struct QueuedCommands {
     struct Command {
         var sequence: UInt64
         var payload: ByteSlice
@@ -14,7 +14,7 @@ struct HeldBackCommands {
 
     /// False if too many wait already: an election should not cost more memory.
     mutating func append(_ command: Command) -> Bool {
-        guard commands.count < ReplicationLimits.proposalsHeldBackMax,
+        guard commands.count < ReplicationLimits.proposalsQueuedMax,
             commands.isEmpty || command.payload.count <= ReplicationLimits.bytesHeldBackMax - bytes
         else { return false }
         commands.append(command)
@@ -29,7 +29,7 @@ struct HeldBackCommands {
 
     /// Empties it; what was held back is to be proposed in this order.
     mutating func takeAll() -> [Command] {
-        defer { self = HeldBackCommands() }
+        defer { self = QueuedCommands() }
         return commands
     }
 }

@@ -8,7 +8,7 @@ internal import MartletSessions
 /// A peer note of a tunnel.
 ///
 ///     0xea, direction, tunnel ID, and a segment unless the note closes the tunnel
-struct TunnelNote: PeerMessage, Equatable, Sendable {
+struct TunnelMessage: PeerMessage, Equatable, Sendable {
     static let kind = PeerMessageKind.tunnel
 
     /// Whether the sender opened the tunnel, whose ID is unique only among that node's.
@@ -28,7 +28,7 @@ struct TunnelNote: PeerMessage, Equatable, Sendable {
     }
 }
 
-extension TunnelNote {
+extension TunnelMessage {
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let (kind, direction) = try (reader.byte(), reader.byte())

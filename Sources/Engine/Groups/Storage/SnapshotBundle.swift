@@ -11,7 +11,7 @@ internal import MartletSegments
 ///
 /// The follower says which byte it wants next, and leaves out what it has. Snapshots that name no
 /// segments go as they are.
-struct SnapshotParcel {
+struct SnapshotBundle {
     let snapshot: SnapshotDescriptor
     let segments: SegmentManifest
 
@@ -35,7 +35,7 @@ struct SnapshotParcel {
         manifest.segments[..<number].reduce(headByteCount + snapshotBytes) { $0 + $1.byteCount }
     }
 
-    /// The length of the snapshot's file, if a parcel begins with these bytes.
+    /// The length of the snapshot's file, if a bundle begins with these bytes.
     static func snapshotByteCount(in bytes: ByteSlice) -> Int? {
         guard bytes.count >= headByteCount, bytes[0..<8] == magic else { return nil }
         var reader = ByteReader(bytes[8..<headByteCount])
@@ -72,7 +72,7 @@ struct SnapshotParcel {
         return try reader.file(of: number, at: position, count: count)
     }
 
-    /// The segment that has the parcel's byte at `offset`, and the position in its file; nil if none.
+    /// The segment that has the bundle's byte at `offset`, and the position in its file; nil if none.
     func place(of offset: Int) -> (segment: Int, position: Int)? {
         var position = offset - Self.headByteCount - snapshot.byteCount
         for (number, segment) in segments.segments.enumerated() where position >= 0 {
@@ -83,8 +83,8 @@ struct SnapshotParcel {
     }
 }
 
-/// A parcel that arrives.
-final class ParcelIntake<Storage: Disk> {
+/// A bundle that arrives.
+final class BundleReceiver<Storage: Disk> {
     private let snapshotBytes: Int
     private var state: State
 
@@ -114,7 +114,7 @@ final class ParcelIntake<Storage: Disk> {
         !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd <= totalBytes
     }
 
-    private var snapshotEnd: UInt64 { UInt64(SnapshotParcel.headByteCount + snapshotBytes) }
+    private var snapshotEnd: UInt64 { UInt64(SnapshotBundle.headByteCount + snapshotBytes) }
 
     /// The snapshot names these segments of its sender's.
     func expect(_ segments: SegmentIntake<Storage>, of replica: PartitionReplica) {
@@ -126,12 +126,12 @@ final class ParcelIntake<Storage: Disk> {
         try intake.append(bytes)
     }
 
-    /// Which byte of the parcel is wanted next; nil if all is here.
+    /// Which byte of the bundle is wanted next; nil if all is here.
     var next: UInt64? {
         guard case .segments(let intake, let replica) = state, let missing = intake.missing else {
             return nil
         }
-        let start = SnapshotParcel.position(
+        let start = SnapshotBundle.position(
             ofSegment: missing.segment,
             in: replica.segments,
             snapshotBytes

@@ -6,7 +6,7 @@ internal import MartletSessions
 ///
 /// The encoding is the `PeerMessageKind`, the group, the ID, one byte for the body's kind and then the
 /// body's fields. Numbers are varints, and byte strings have a varint length.
-struct ForwardingNote: PeerMessage, Equatable, Sendable {
+struct ForwardingMessage: PeerMessage, Equatable, Sendable {
     static let kind = PeerMessageKind.keyspaceForwarding
 
     enum Body: Equatable, Sendable {
@@ -57,7 +57,7 @@ enum HolderState: UInt8, Sendable {
     case draining = 2
 }
 
-extension ForwardingNote {
+extension ForwardingMessage {
     private enum Kind: UInt8 {
         case connect = 1
         case accept, refuse, request, response, close, reset, query, report, released

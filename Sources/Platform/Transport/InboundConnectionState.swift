@@ -6,7 +6,7 @@ internal import NIOSSL
 internal import Synchronization
 
 /// What all accepted connections of a transport share.
-final class PeerOffice: Sendable {
+final class InboundConnectionState: Sendable {
     let cluster: ClusterID
     let formerClusters: [ClusterID]
     let own: NodeID
@@ -23,7 +23,7 @@ final class PeerOffice: Sendable {
     private let connectionsMax: Int
     private let hasClusterToken: Bool
     private let directory: Mutex<Directory>
-    private let tell: @Sendable (PeerFact) -> Void
+    private let tell: @Sendable (PeerEvent) -> Void
     private let open = Mutex(OpenConnections())
     private let refusals = Mutex(RecentRefusals())
     private let examined = Mutex(RecentRefusals())
@@ -40,7 +40,7 @@ final class PeerOffice: Sendable {
         _ settings: PeerTransportSettings,
         loops: [any EventLoop],
         deliver: @escaping @Sendable (NodeID, ByteSlice, _ lane: Int) -> Void,
-        tell: @escaping @Sendable (PeerFact) -> Void
+        tell: @escaping @Sendable (PeerEvent) -> Void
     ) {
         cluster = settings.cluster
         formerClusters = settings.formerClusters
@@ -93,7 +93,7 @@ final class PeerOffice: Sendable {
     }
 
     /// Ends the examination of a node, whose next connections get the usual answer.
-    func finishExamining(_ node: NodeID, greeting: PeerGreeting?) {
+    func finishExamining(_ node: NodeID, greeting: NodeHeartbeat?) {
         if let greeting, let fact = directories?.recognition(in: greeting, from: node) {
             tell(fact)
         }

@@ -10,7 +10,7 @@ internal import MartletStreams
 ///     answer:  0xec · 2 · scrape · examined · (group · offset)…
 ///
 /// All numbers are varints.
-public enum EndOffsetNote: PeerMessage, Sendable, Equatable {
+public enum EndOffsetMessage: PeerMessage, Sendable, Equatable {
     public static let kind = PeerMessageKind.endOffsets
 
     public struct Entry: Sendable, Equatable {

@@ -7,7 +7,7 @@ internal import NIOCore
 /// The dialled connection's handler: says hello, checks the answer, then pings.
 ///
 /// Frames go out by the link; what comes back is nothing but the peer's answers to pings.
-final class PeerGreeter: ChannelInboundHandler {
+final class OutboundHandshakeHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 

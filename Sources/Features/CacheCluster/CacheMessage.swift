@@ -6,7 +6,7 @@ public import MartletSessions
 ///     0xf1 · kind + 8 × shard: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
 ///
 /// A link's messages are a number and a `Batch`, or that number and a `BatchResult`.
-public enum CacheNote: PeerMessage, Equatable, Sendable {
+public enum CacheMessage: PeerMessage, Equatable, Sendable {
     public static let kind = PeerMessageKind.cache
 
     public enum LinkMessage: Equatable, Sendable {

@@ -1,7 +1,7 @@
 /// A probe: something that must happen now and then, or the simulation tests less than it seems to.
 ///
 /// The Simulator says which of them a campaign never reached.
-public enum Mark: Int, CaseIterable, Sendable {
+public enum CoverageProbe: Int, CaseIterable, Sendable {
     // What strikes processes.
     case settingsChanged
     case killed, poweredOff, poweredOffWithinWrite, poweredOffBeforeSync, paused, everybodyDied
@@ -41,7 +41,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case restarted, recoveredInFullyNewJournal, recoveredBehindSnapshot
     case snapshotTaken, snapshotInstalled, snapshotFailed, snapshotUnreadable, snapshotTorn
     case snapshotChunkRefused, snapshotsCrossed, snapshotsSavedTogether, snapshotPutOff
-    case storageFull, storageFullEnded, stoppedByStorage, damageFound, repaired, rotFound
+    case storageFull, storageFullEnded, stoppedByStorage, damageFound, repaired, corruptionFound
     case recordsRepaired, snapshotRestored
     case diskRefused
     case malformedFrameRefused
@@ -97,11 +97,11 @@ public enum Mark: Int, CaseIterable, Sendable {
     // The cache.
     case cacheHit, cacheHandedOver, cacheTakenFromDeadOwner, cacheTakenFromUnawareOwner
 
-    public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
+    public var isFault: Bool { rawValue < CoverageProbe.transferAsked.rawValue }
 }
 
 extension FaultPoint {
-    var mark: Mark {
+    var mark: CoverageProbe {
         switch self {
         case .batchWritten: .diedAtBatch
         case .journalSynced: .diedAtJournalSync
@@ -124,7 +124,7 @@ extension FaultPoint {
 }
 
 extension Damage {
-    var mark: Mark {
+    var mark: CoverageProbe {
         switch self {
         case .flippedBit: .bitFlipped
         case .zeroedSector: .sectorZeroed

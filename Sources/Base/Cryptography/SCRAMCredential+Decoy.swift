@@ -1,5 +1,4 @@
 public import MartletBytes
-internal import MartletDigests
 
 extension SCRAMCredential {
     /// A credential for a user whom nobody knows, which no password opens.

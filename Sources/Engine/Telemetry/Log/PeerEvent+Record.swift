@@ -1,6 +1,6 @@
 public import MartletPeerWire
 
-extension PeerFact {
+extension PeerEvent {
     /// What people are told of it; nil if it is for metrics only.
     public var record: LogRecord? {
         switch self {

@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletDigests
+import MartletCryptography
 import Testing
 
 @Suite struct SHA256Tests {

@@ -6,7 +6,7 @@ public import MartletModel
 /// one of all nodes most groups are led by who came up first. Who leads a group that another should
 /// lead offers it; if that comes to nothing, or the group is back soon, it waits twice as long before
 /// it offers it again.
-public struct LeadershipReturns: Sendable {
+public struct PreferredLeaderBackoff: Sendable {
     private struct Offer {
         var madeAt: Tick
         var pause: UInt64
