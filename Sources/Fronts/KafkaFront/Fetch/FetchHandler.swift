@@ -175,6 +175,7 @@ final class FetchHandler: RequestHandler {
     /// Starts a pass, which ends before this returns unless a partition is on another shard.
     private func read(_ operation: FetchOperation) {
         let pass = plan(operation)
+        guard context.shard.readiness.mayAnswer else { return awaitReadiness(operation, pass) }
         operation.options.bytesMax = min(
             max(0, Int(operation.request.maxBytes)),
             context.metadata.limits.fetchBytes,
@@ -184,9 +185,7 @@ final class FetchHandler: RequestHandler {
                 client: operation.call.quotaClient
             )
         )
-        // A node that fell behind while the fetch waited may have missed the consumer's revocation.
-        operation.options.mayReturnRecords = context.shard.readiness.mayAnswer
-        if !operation.options.mayReturnRecords { hasDeferred = true }
+        operation.options.mayReturnRecords = true
         limitToAllowance(&operation.options)
         let options = operation.options
         operation.options.diskReads = nil
@@ -203,6 +202,25 @@ final class FetchHandler: RequestHandler {
         isRemote = true
         // A partition that advances while another shard is still reading must not be missed.
         if case .reading = operation.state { startWaiting(operation, pass) }
+    }
+
+    /// Holds a fetch until the node has caught up, and fails it with a retriable error at its deadline.
+    ///
+    /// The node may have missed the consumer's revocation, so it reveals neither records nor offsets.
+    private func awaitReadiness(_ operation: FetchOperation, _ pass: Pass) {
+        operation.options.diskReads = nil
+        guard isDue(operation) else {
+            hasDeferred = true
+            operation.state = .waiting
+            return startWaiting(operation, pass)
+        }
+        let results = pass.partitions.map { PartitionFetchResult($0, error: .notLeaderOrFollower) }
+        stopWaiting(operation, as: .finished)
+        respond(with: assemble(results, of: pass, for: operation, operation.options), to: operation)
+    }
+
+    private func isDue(_ operation: FetchOperation) -> Bool {
+        context.admission.isShuttingDown || operation.isExpired || now >= operation.deadline
     }
 
     private func limitToAllowance(_ options: inout FetchOptions) {
@@ -242,14 +260,13 @@ final class FetchHandler: RequestHandler {
         var options = options
         limitToAllowance(&options)
         let assembled = assemble(results, of: pass, for: operation, options)
-        let isStopping = context.admission.isShuttingDown
-        if !assembled.unconfirmed.isEmpty, !isStopping {
+        if !assembled.unconfirmed.isEmpty, !context.admission.isShuttingDown {
             startWaiting(operation, pass)
             confirm(assembled.unconfirmed, for: operation)
         } else if !assembled.diskReads.isEmpty {
             return readDisk(assembled, for: operation)
-        } else if isStopping || operation.isExpired || now >= operation.deadline
-            || options.diskReads != nil || assembled.satisfies(minBytes: operation.request.minBytes)
+        } else if isDue(operation) || options.diskReads != nil
+            || assembled.satisfies(minBytes: operation.request.minBytes)
         {
             stopWaiting(operation, as: .finished)
             return respond(with: assembled, to: operation)

@@ -38,7 +38,7 @@ struct FetchOptions: Sendable {
     /// The limit for the records of all partitions; the first batch is returned even if it is larger.
     var bytesMax = 0
 
-    /// False while the node catches up, or its response budget is used up.
+    /// False while the node's response budget is used up.
     var mayReturnRecords = true
 
     /// For each partition that had a linearizable read since the fetch arrived, whether it succeeded.
@@ -74,6 +74,14 @@ struct PartitionFetchResult: Sendable {
     var response: FetchResponse.Partition
     var content = Content.nothing
     var leader: LeaderHint?
+
+    /// A result without records or offsets.
+    init(_ fetch: PartitionFetch, error: KafkaErrorCode = .none) {
+        response = .init(index: fetch.wanted.index)
+        response.errorCode = error
+        response.highWatermark = -1
+        response.records = RecordsPayload()
+    }
 }
 
 /// Reads the partitions of one shard for fetches on any shard, and wakes those fetches when they advance.
@@ -95,9 +103,7 @@ final class PartitionReader: RequestHandler {
     func read(_ fetches: [PartitionFetch], _ options: FetchOptions) -> [PartitionFetchResult] {
         var usedBytes = 0
         return fetches.map { fetch in
-            var result = PartitionFetchResult(response: .init(index: fetch.wanted.index))
-            result.response.highWatermark = -1
-            result.response.records = RecordsPayload()
+            var result = PartitionFetchResult(fetch)
             if options.isolation == .readUncommitted { result.response.abortedTransactions = nil }
             guard !options.isIncremental || usedBytes == 0 || usedBytes < options.bytesMax else {
                 result.content = .skipped
