@@ -51,7 +51,7 @@ public struct Admission: Sendable {
             throw .authenticationRequired
         }
         if identity.tenant != .default, let tenancy, tenancy[identity.tenant]?.isSuspended != false,
-            !identity.isBackup
+            !identity.has(.fullAccess)
         {
             throw .tenantUnavailable
         }

@@ -136,12 +136,12 @@ public final class AuditQueue: Sendable {
     ///
     /// It passes soon, so it may also delay requests that turn out not to be audited.
     public func isOutrun(by identity: Identity) -> Bool {
-        !identity.isBackup && state.withLock { $0.unwritten.isOutrun(by: identity) }
+        !identity.has(.unmetered) && state.withLock { $0.unwritten.isOutrun(by: identity) }
     }
 
     /// Whether the caller may make no audited change now: it outruns the log, or its share is full.
     public func throttles(_ identity: Identity, isAdmin: Bool = false) -> Bool {
-        guard !identity.isBackup else { return false }
+        guard !identity.has(.unmetered) else { return false }
         return state.withLock {
             $0.unwritten.isOutrun(by: identity)
                 || $0.unwritten.isFull(for: identity, isAdmin: isAdmin)

@@ -46,7 +46,7 @@ extension TunnelMessage {
 struct TunnelHeader: Equatable {
     private static let isDelegate: UInt8 = 1
     private static let requiresPassword: UInt8 = 2
-    private static let isBackup: UInt8 = 4
+    private static let isJob: UInt8 = 4
 
     var caller: InternalCaller
     var listener: KafkaListener
@@ -55,7 +55,7 @@ struct TunnelHeader: Equatable {
         var writer = ByteWriter()
         writer.byte(
             (caller.identity.isDelegate ? Self.isDelegate : 0)
-                | (caller.identity.isBackup ? Self.isBackup : 0)
+                | (caller.identity.isJob ? Self.isJob : 0)
                 | (listener.requiresPassword ? Self.requiresPassword : 0)
         )
         writer.integer(caller.identity.tenant.number)
@@ -73,14 +73,14 @@ extension TunnelHeader {
         var reader = ByteReader(bytes)
         let flags = try reader.byte()
         // An unknown flag may restrict the caller, so it cannot be ignored.
-        guard flags & ~(Self.isDelegate | Self.requiresPassword | Self.isBackup) == 0 else {
+        guard flags & ~(Self.isDelegate | Self.requiresPassword | Self.isJob) == 0 else {
             throw .malformed("unknown tunnel flags")
         }
         let tenant = TenantID(try reader.integer())
         let user = try reader.lengthPrefixed().text
         var identity = Identity(tenant: tenant, user: user.isEmpty ? nil : user)
         identity.isDelegate = flags & Self.isDelegate != 0
-        identity.isBackup = flags & Self.isBackup != 0
+        if flags & Self.isJob != 0 { identity = .job(named: identity.user, in: tenant) }
         let host = try reader.lengthPrefixed().text
         listener = KafkaListener(
             name: try reader.lengthPrefixed().text,

@@ -27,10 +27,8 @@ public struct Identity: Sendable, Hashable {
     /// `user` then has the prefix `default/`, which is how the audit log shows it.
     public var isDelegate = false
 
-    /// Whether the caller is a node's backup or restore job; no login or certificate yields this.
-    ///
-    /// It may do everything in its tenant, even in a suspended one, and quotas do not count it.
-    public var isBackup = false
+    /// Empty for every client; only ``job(named:in:)`` grants any.
+    var rights: JobRights = []
 
     /// Whether the caller is a service, such as the schema registry, that has authorized `user` itself.
     ///
@@ -52,7 +50,7 @@ public struct Identity: Sendable, Hashable {
     public static func == (left: Identity, right: Identity) -> Bool {
         left.tenant == right.tenant && left.name == right.name
             && left.isDelegate == right.isDelegate
-            && left.isBackup == right.isBackup && left.isService == right.isService
+            && left.rights == right.rights && left.isService == right.isService
     }
 
     public func hash(into hasher: inout Hasher) {
@@ -60,26 +58,10 @@ public struct Identity: Sendable, Hashable {
         hasher.combine(name)
     }
 
-    /// The identity under which a node backs up or restores a tenant.
-    public static func backup(in tenant: TenantID) -> Identity {
-        var identity = Identity(tenant: tenant, user: "martlet:backup")
-        identity.isBackup = true
-        return identity
-    }
-
-    /// The identity under which a node follows and maintains a tenant's system keyspaces.
-    ///
-    /// Like a backup, it is neither limited nor billed.
-    public static func maintenance(in tenant: TenantID) -> Identity {
-        var identity = backup(in: tenant)
-        identity.user = "martlet:services"
-        return identity
-    }
-
     /// The identity under which a service uses a system keyspace for this caller.
     public var service: Identity {
         var identity = self
-        identity.isService = !isAnonymous && !isBackup
+        identity.isService = !isAnonymous && !isJob
         return identity
     }
 

@@ -47,7 +47,7 @@ public struct Permissions: Sendable {
         let rules = named.filter { $0.applies(from: address) }
         allowRules = rules.filter(\.isAllowed)
         denyRules = rules.filter { !$0.isAllowed }
-        if identity.isBackup, tenant != nil {
+        if identity.has(.fullAccess), tenant != nil {
             standing = .admin
         } else if tenant?.isSuspended != false || tenancy.revokes(identity)
             || tenancy.requiresAuthentication && identity.isAnonymous

@@ -99,6 +99,6 @@ extension MetadataImage {
                 else { return .revoked }
             }
         }
-        return tenant.isSuspended && !identity.isBackup ? .suspended : nil
+        return tenant.isSuspended && !identity.has(.fullAccess) ? .suspended : nil
     }
 }

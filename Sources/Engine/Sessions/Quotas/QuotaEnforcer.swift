@@ -427,7 +427,7 @@ public final class QuotaEnforcer {
 
     private func resolve(_ identity: Identity) -> Caller {
         if callers.count >= Self.callersMax { forgetCallers() }
-        if identity.isBackup || identity.isDelegate {
+        if identity.has(.unmetered) || identity.isDelegate {
             // A tenant is neither throttled nor billed for its backups, or for a cluster admin's work.
             let accounts = [(account: ledger.account(of: identity), quotas: Quotas())]
             let caller = Caller(identity, Meter(), shedder.load(of: identity.tenant), accounts)

@@ -43,6 +43,9 @@ final class AccessControl {
         return currentTenancy.requiresAuthentication
     }
 
+    /// Whether the cluster's rules decide for this caller, rather than only a keyspace's own users.
+    func governs(_ identity: Identity?) -> Bool { isRequired || identity?.has(.fullAccess) == true }
+
     var tenancy: Tenancy {
         refresh()
         return currentTenancy
@@ -85,7 +88,7 @@ final class AccessControl {
     private func evaluate(_ key: Key) -> Grant? {
         let caller = key.caller
         var grant = Grant(failure: failure(of: caller))
-        if !caller.identity.isBackup {
+        if !caller.identity.has(.unmetered) {
             grant.storageLimit = currentTenancy[caller.identity.tenant]?.quotas[.storageBytes]
         }
         if grant.failure == nil, caller.isClusterIdentity {

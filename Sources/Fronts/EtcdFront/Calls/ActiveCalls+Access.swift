@@ -15,7 +15,7 @@ extension ActiveCalls {
         let (caller, policy) = (call.caller, call.method.policy)
         guard policy != .open else { return nil }
         if call.isProvisional, context.gate.isReplacingMetadata { return ErrorMapping.noLeader }
-        guard caller.isChecked == context.access.isRequired || caller.identity.isBackup else {
+        guard caller.isChecked == context.access.governs(caller.identity) else {
             return ErrorMapping.securityChanged
         }
         guard caller.isChecked else { return nil }
@@ -160,7 +160,7 @@ extension ActiveCalls {
 
     /// Whether the call must not be served yet, because the node may have missed the caller's revocation.
     func awaitsMetadata(_ call: Call) -> Bool {
-        !context.shard.readiness.mayAnswer && !call.caller.identity.isBackup
+        !context.shard.readiness.mayAnswer && !call.caller.identity.has(.fullAccess)
     }
 
     /// Whether a call that a cut-off replica admitted would now see old changes under old permissions.
@@ -172,7 +172,7 @@ extension ActiveCalls {
     private func isClusterAdmin(_ call: Call) -> Bool {
         let caller = call.caller
         guard caller.identity.tenant == .default else { return false }
-        guard context.access.isRequired || caller.identity.isBackup else {
+        guard context.access.governs(caller.identity) else {
             let isOpen = context.shard.keyspace(.defaultKeyspace)?.isGuarded == false
             return !caller.isChecked && (isOpen || hasRootRole(call))
         }

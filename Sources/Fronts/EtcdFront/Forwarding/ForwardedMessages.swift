@@ -253,7 +253,7 @@ extension ByteReader {
             }
         let tenant = TenantID(try integer())
         var identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
-        identity.isBackup = kind == .backup
+        if kind == .backup { identity = .job(named: identity.user, in: tenant) }
         identity.isService = kind == .service
         return Caller(identity: identity, credential: credential, host: try lengthPrefixed().text)
     }
@@ -272,7 +272,7 @@ extension ByteWriter {
         case .password(let fingerprint): (kind, value) = (.password, fingerprint)
         case .bearer(let expiry):
             kind =
-                caller.identity.isBackup ? .backup : caller.identity.isService ? .service : .bearer
+                caller.identity.isJob ? .backup : caller.identity.isService ? .service : .bearer
             value = UInt64(bitPattern: expiry)
         }
         byte(kind.rawValue)

@@ -77,12 +77,12 @@ final class ImportHandler: CallHandler {
         if request.mirror != nil { return .mirrorImport }
         let level = context.shard.controlPlane.cluster.commonLevel
         if level >= .recovery {
-            if identity == .replacement { return .replaceKeyspace }
+            if identity.has(.replace) { return .replaceKeyspace }
             if case .abort = request.step, request.id != 0 || keyspace.isBeingReplaced {
                 return .replaceKeyspace
             }
         }
-        return identity.isBackup && level >= .fencing ? .restoreKeyspace : .importKeyspace
+        return identity.has(.restore) && level >= .fencing ? .restoreKeyspace : .importKeyspace
     }
 
     private func check(
@@ -96,7 +96,7 @@ final class ImportHandler: CallHandler {
         if request.mirror != nil { try keyspace.authorizeAll(by: call.login) }
         guard
             request.mirror != nil || keyspace.isUntouched || keyspace.hasFinishedImport(request.id)
-                || identity == .replacement
+                || identity.has(.replace)
         else {
             try keyspace.authorizeAll(by: call.login)
             if case .abort = request.step, keyspace.isBeingReplaced { return }
@@ -118,9 +118,11 @@ final class ImportHandler: CallHandler {
             (isStaged ? keyspace.importedByteCount : keyspace.byteCount)
             + Keyspace.cost(of: request)
         // A keyspace may have been backed up above its quota, which must still protect the node's memory.
-        let counted = identity.isBackup ? size / 2 : size
+        let counted = identity.has(.restore) ? size / 2 : size
         if let quota = context.shard.quotaBytes, counted > quota { throw .noSpace }
-        guard !identity.isBackup, let owner, let limit = owner.quotas[.storageBytes] else { return }
+        guard !identity.has(.unmetered), let owner, let limit = owner.quotas[.storageBytes] else {
+            return
+        }
         let isFull = context.quotas.isStorageExceeded(for: Identity(tenant: owner.id, user: nil))
         if isFull || size > limit { throw .noSpace }
     }

@@ -187,7 +187,7 @@ final class OperationsHandler: CallHandler {
             call,
             changing: "\(subject) (\(request.isPaused ? "pause" : "resume") deletion)"
         )
-        let reason = call.request.identity.isBackup ? "restore" : "operator"
+        let reason = call.request.identity.has(.restore) ? "restore" : "operator"
         propose(
             call,
             request.isPaused

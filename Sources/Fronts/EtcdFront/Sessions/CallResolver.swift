@@ -67,7 +67,7 @@ final class CallResolver {
             return nil
         }
         guard query.qualifiedKeyspace == nil else { return nil }
-        guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
+        guard context.access.governs(metadata.assertedIdentity) else {
             if policy != .open, isOfNamedTenant(metadata.token) || isOIDC(metadata.token) {
                 return nil
             }
@@ -184,7 +184,7 @@ final class CallResolver {
         _ completion: @escaping Completion
     ) {
         // In an open cluster a keyspace may still have users of its own, whom a backup does not know.
-        guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
+        guard context.access.governs(metadata.assertedIdentity) else {
             guard isOfNamedTenant(metadata.token) else {
                 return resolveUnchecked(query, completion)
             }

@@ -78,9 +78,9 @@ final class ClientConnection: FlushableSession {
 
     private let messageBytesMax: Int
 
-    init(_ front: EtcdFront, isBackup: Bool = false) {
+    init(_ front: EtcdFront, isUnmetered: Bool = false) {
         messageBytesMax =
-            isBackup
+            isUnmetered
             ? RequestLimits.restoredMessageBytes : front.context.settings.limits.messageBytes
         self.front = front
         context = front.context

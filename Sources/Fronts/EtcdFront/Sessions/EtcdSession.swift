@@ -74,7 +74,7 @@ public final class EtcdSession: ProtocolSession {
         self.front = front
         context = front.context
         registry = front.connections
-        connection = ClientConnection(front, isBackup: identity?.isBackup == true)
+        connection = ClientConnection(front, isUnmetered: identity?.has(.unmetered) == true)
         http =
             former?.http
             ?? HTTP2Connection(

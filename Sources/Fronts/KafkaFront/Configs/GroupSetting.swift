@@ -133,7 +133,7 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
         let cluster = authorizer.context.metadata.clusterSettings
         // A backup's values were accepted under the bounds of their time, which older nodes cannot change.
         let level = authorizer.context.shard.metadata?.level ?? .first
-        let isRestore = authorizer.call.scope.identity.isBackup && level >= .isolation
+        let isRestore = authorizer.call.scope.identity.has(.restore) && level >= .isolation
         var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? definitions.map(\.rawValue) : []
         for (name, operation) in try alteration.operations() {

@@ -42,7 +42,8 @@ struct GroupOffsetHandler: CoordinatorHandler {
         )
         var commit = CommitOffsetsRequest(identity: identity, commits: commits)
         commit.reportsMissingGroup = call.version >= 9
-        commit.isRestore = call.scope.identity.isBackup && commits.allSatisfy(isReadableByAllNodes)
+        commit.isRestore =
+            call.scope.identity.has(.restore) && commits.allSatisfy(isReadableByAllNodes)
         let error = coordinators.submit(.commitOffsets(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }

@@ -149,7 +149,9 @@ struct OffsetHandler: RequestHandler {
                 }
                 search.find(query, in: replica) {
                     let found = ListOffsetsResponse.Partition(index: wanted.index, $0, for: query)
-                    guard call.scope.identity.isBackup else { return results.set(found, at: slot) }
+                    guard call.scope.identity.has(.snapshot) else {
+                        return results.set(found, at: slot)
+                    }
                     confirm(found, of: replica) { results.set($0, at: slot) }
                 }
             } catch {

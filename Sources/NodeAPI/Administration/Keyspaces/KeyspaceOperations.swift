@@ -39,7 +39,7 @@ extension DropKeyspaceRequest: AdminOperation {
         let stored = try context.storedName(ofKeyspace: name, for: .delete)
         // A restore drops only what it has staged.
         let record =
-            context.authority.identity.isBackup ? nil : context.trashRecord(.keyspace, stored)
+            context.authority.identity.has(.restore) ? nil : context.trashRecord(.keyspace, stored)
         return Plan(record ?? .keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
     }
 }

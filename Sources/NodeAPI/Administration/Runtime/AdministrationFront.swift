@@ -21,7 +21,7 @@ public final class AdministrationFront: ProtocolFront {
 
         func authority() throws -> CallAuthority {
             let tenancy = environment.shard.metadata?.tenancy ?? Tenancy()
-            if tenancy.requiresAuthentication || identity.isBackup || topics != nil {
+            if tenancy.requiresAuthentication || identity.has(.fullAccess) || topics != nil {
                 return CallAuthority(Permissions(of: identity, from: host, in: tenancy), host: host)
             }
             // Everyone is an admin of a cluster that has neither kind of authentication.

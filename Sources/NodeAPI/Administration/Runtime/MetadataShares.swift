@@ -19,7 +19,7 @@ final class MetadataShares {
     /// Nil if no share applies: to cluster admins and restores, and in a cluster with one tenant.
     init?(of authority: CallAuthority, on shard: Shard) {
         let identity = authority.identity
-        guard !authority.isClusterAdmin, !identity.isBackup, !identity.isDelegate,
+        guard !authority.isClusterAdmin, !identity.has(.unmetered), !identity.isDelegate,
             let image = shard.metadata, image.tenancy.tenants.count > 1,
             let tenant = image.tenancy[identity.tenant]
         else { return nil }

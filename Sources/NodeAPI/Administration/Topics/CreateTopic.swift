@@ -30,7 +30,7 @@ public struct CreateTopic: TopicOperation {
         let tenant = try context.ownTenant()
         let validator = TopicSettingValidator(
             context: context,
-            isRestore: context.authority.identity.isBackup
+            isRestore: context.authority.identity.has(.restore)
         )
         let valid = try validSettings(validator)
         if let error = context.topics?.rejection(ofName: name, in: tenant) { throw error }

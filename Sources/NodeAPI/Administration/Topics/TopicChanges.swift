@@ -27,7 +27,8 @@ public struct DeleteTopic: TopicOperation {
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let topic = try context.topic(name, for: .delete)
         // A restore removes the topics that it has staged.
-        guard context.clusterSettings.allowsTopicDeletion || context.authority.identity.isBackup
+        guard
+            context.clusterSettings.allowsTopicDeletion || context.authority.identity.has(.restore)
         else {
             throw AdminError(
                 .topicDeletionDisabled,
@@ -35,7 +36,7 @@ public struct DeleteTopic: TopicOperation {
             )
         }
         let isStaged =
-            context.authority.identity.isBackup
+            context.authority.identity.has(.restore)
             && topic.setting(TopicSettingDefinition.importSource.name)?.hasPrefix("backup:") == true
         let record = isStaged ? nil : context.trashRecord(.topic, topic.name)
         return Plan(record ?? .topicDropped(topic.name), "topic \(topic.name)") { _, _ in }
