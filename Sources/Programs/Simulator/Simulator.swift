@@ -29,50 +29,10 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "Tell the story of each run.")
     var verbose = false
 
-    @Flag(help: "Simulate the core alone: no clients, no watchers, more nodes.")
-    var core = false
+    @Flag var mode = SimulationMode.keys
 
-    @Flag(help: "The core alone, with changes of who belongs to the cluster.")
-    var membership = false
-
-    @Flag(help: "With topics, coordinators and Kafka's clients.")
-    var streams = false
-
-    @Flag(help: "With topics that are tiered to a faulty object store.")
-    var tiering = false
-
-    @Flag(help: "With a share group and its dead-letter topic.")
-    var queues = false
-
-    @Flag(help: "With topics, damage in the flushed files of all nodes, and one node lost.")
-    var damage = false
-
-    @Flag(help: "With users of a keyspace, whose clients must log in.")
-    var access = false
-
-    @Flag(help: "Without faults and under load: leases must expire on time.")
-    var leases = false
-
-    @Flag(help: "With Lock and Campaign calls that are abandoned and retried on other nodes.")
-    var locks = false
-
-    @Flag(help: "With topics, while nodes are replaced in overlapping steps over slow transfers.")
-    var replacements = false
-
-    @Flag(help: "With topics, node replacements and authentication on both ports.")
-    var combined = false
-
-    @Flag(help: "With up to 15 nodes that join, leave, are drained and lose racks.")
-    var placement = false
-
-    @Flag(help: "With tenants whose access changes while they use both ports.")
-    var tenants = false
-
-    @Flag(help: "With topics, on encrypted disks whose keys are rotated.")
-    var encryption = false
-
-    @Flag(help: "With the cache's partitions moving between nodes.")
-    var cache = false
+    @Flag(help: "Print the names of the modes instead.")
+    var listModes = false
 
     @Flag(help: "Measure the placement planner on 100 nodes and 200,000 partitions instead.")
     var plannerBenchmark = false
@@ -102,26 +62,15 @@ struct Simulator: AsyncParsableCommand {
     var traces = false
 
     mutating func run() async throws {
+        if listModes {
+            return print(SimulationMode.allCases.map(\.rawValue).joined(separator: "\n"))
+        }
         if plannerBenchmark { return PlannerBenchmark.run() }
         var campaign = Campaign()
         campaign.isVerbose = verbose
         campaign.repeatEvery = once ? 0 : twice
         if let jobs { campaign.jobs = max(1, jobs) }
-        if core { campaign.options = { SimulationOptions(coreSeed: $0) } }
-        if membership { campaign.options = { SimulationOptions(membershipSeed: $0) } }
-        if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
-        if queues { campaign.options = { SimulationOptions(queuesSeed: $0) } }
-        if damage { campaign.options = { SimulationOptions(damageSeed: $0) } }
-        if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
-        if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
-        if tenants { campaign.options = { SimulationOptions(tenantsSeed: $0) } }
-        if encryption { campaign.options = { SimulationOptions(encryptionSeed: $0) } }
-        if cache { campaign.options = { SimulationOptions(cacheSeed: $0) } }
-        if locks { campaign.options = { SimulationOptions(locksSeed: $0) } }
-        if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
-        if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
-        if combined { campaign.options = { SimulationOptions(combinedSeed: $0) } }
-        if placement { campaign.options = { SimulationOptions(placementSeed: $0) } }
+        campaign.options = { [mode] in mode.options(seed: $0) }
         guard !mutants, mutant == nil else {
             throw ValidationError(
                 "This build has no mutants: use the one that `make mutants` builds."

@@ -50,7 +50,10 @@ public final class ClusterSimulation {
         let registrations = RegistrationWorkload(cluster)
         let disruptor = MembershipDisruptor(host, transfers: transfers)
         tiering = TieringCheck(cluster, monitor: monitors.streams)
-        workloads = [
+        host.features = context.options.features.map { [host, clientNetwork] in
+            $0.init(host, network: clientNetwork)
+        }
+        let standard: [any Workload] = [
             clientNetwork, ProvisioningWorkload(clientNetwork, monitors: monitors), clients,
             WatchWorkload(clientNetwork, monitors: monitors), AccessWorkload(clientNetwork),
             StreamWorkload(clientNetwork, monitor: monitors.streams),
@@ -63,6 +66,7 @@ public final class ClusterSimulation {
             TenantsWorkload(clientNetwork), CacheWorkload(cluster, network: network),
             DamageSweep(host),
         ]
+        workloads = standard + host.features
         faults = FaultInjector(
             host: host,
             transfers: transfers,
@@ -105,6 +109,7 @@ public final class ClusterSimulation {
         host.network.markLinkFaults()
         host.shutDown()
         clientNetwork.shutDown()
+        context.unwindTasks()
         context.discardEvents()
         return SimulationReport(
             seed: context.options.seed,

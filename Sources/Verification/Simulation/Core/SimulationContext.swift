@@ -37,6 +37,9 @@ final class SimulationContext {
     private(set) var trace: Trace
     /// The first violation, which ends the run.
     private(set) var violation: Violation?
+    /// Runs the async code of clients and operators, which never crash and have a true clock.
+    private(set) lazy var tasks = makeScheduler(on: nil)
+    private var schedulers: [TaskScheduler] = []
     private var queue = EventQueue<Event>()
     private var markCounts = [Int](repeating: 0, count: CoverageProbe.allCases.count)
 
@@ -45,6 +48,24 @@ final class SimulationContext {
         trace = Trace(narrate: narrate)
         faultRandom = SeededGenerator(seed: options.seed, subsystem: "faults")
         delayRandom = SeededGenerator(seed: options.seed, subsystem: "delays")
+    }
+
+    /// The time of day, which begins after the timestamp that all simulated records have.
+    var wallMilliseconds: Int64 { 1_000_000 + Int64(now / 1_000_000) }
+
+    func makeScheduler(on node: SimulatedNode?) -> TaskScheduler {
+        let scheduler = TaskScheduler(self, on: node, number: schedulers.count)
+        schedulers.append(scheduler)
+        return scheduler
+    }
+
+    /// Frees the tasks of all processes, crashed or not; what they do meanwhile is not judged.
+    func unwindTasks() {
+        let verdict = violation
+        let leaked = schedulers.reduce(0) { $0 + $1.unwind() }
+        violation = verdict
+        guard leaked > 0 else { return }
+        verify { throw Violation(.orderlyStop, "\(leaked) tasks do not end when cancelled") }
     }
 
     /// Schedules an action.
@@ -65,7 +86,11 @@ final class SimulationContext {
                 let delay = node.resumesInOrder ? 0 : delayRandom.below(1_000_000)
                 queue.schedule(event, at: node.pausedUntil + UInt64(delay))
             } else {
-                verify(event.action)
+                if !options.features.isEmpty, let tasks = event.node?.process?.tasks {
+                    tasks.enter { verify(event.action) }
+                } else {
+                    verify(event.action)
+                }
                 afterEachEvent()
             }
         }

@@ -52,9 +52,12 @@ final class GroupCatalog: SimulationComponent {
     /// Whether `RaftMonitor` follows the group.
     ///
     /// Once a disk has lost data it follows only the fixed groups: a node cannot report what it lost
-    /// of a group that it does not know yet. The groups of tenants are not cataloged.
+    /// of a group that it does not know yet. The groups of tenants and features are not cataloged.
     func isFollowed(_ group: GroupID) -> Bool {
         guard group > .lastReserved else { return true }
+        if !options.features.isEmpty, !createdKeyspaces.contains(group), !isStream(group) {
+            return false
+        }
         return !hasLostData && !options.hasTenants && !droppedKeyspaces.contains(group)
             && (!coordinators.contains(group) || activeCoordinators.contains(group))
     }

@@ -10,6 +10,7 @@ final class NodeHost: SimulationComponent {
     let network: PeerNetwork
     let monitors: Monitors
     let budget: FaultBudget
+    var features: [any SimulatedFeature] = []
     private var nodeObservers: [any NodeObserver] = []
     private(set) var turnObservers: [any TurnObserver] = []
 
@@ -37,9 +38,10 @@ final class NodeHost: SimulationComponent {
     /// Breaks the reference cycles through observers and processes at the end of a run.
     func shutDown() {
         observe(with: [])
+        features = []
         for process in cluster.nodes.compactMap({ $0.process.take() }) {
             process.terminate()
-            for shard in process.shards { shard.discardSessions() }
+            for shard in process.shards { process.tasks.enter(shard.discardSessions) }
         }
     }
 
@@ -57,7 +59,7 @@ final class NodeHost: SimulationComponent {
             if losesPower { volume.disk.losePower() } else { volume.disk.restart() }
         }
         network.closeConnections(to: node, silently: losesPower)
-        for observer in nodeObservers { observer.nodeStopped(node) }
+        process.tasks.enter { for observer in nodeObservers { observer.nodeStopped(node) } }
     }
 
     /// Crashes a running node and schedules its restart.
@@ -127,9 +129,14 @@ final class NodeHost: SimulationComponent {
         considerUpgrade(node)
         if node.starts > 1, node.keys?.considerRotation() == true { mark(.keyRotated) }
         node.mayStop = node.volumes.contains { $0.disk.faults.mayFail }
+        let tasks = context.makeScheduler(on: node)
+        try tasks.enter { () throws(Violation) in try launch(node, tasks: tasks) }
+    }
+
+    private func launch(_ node: SimulatedNode, tasks: TaskScheduler) throws(Violation) {
         let process: NodeProcess
         do throws(ShardRecovery.Failure) {
-            process = try NodeProcess(node, host: self, options: settings(for: node))
+            process = try NodeProcess(node, host: self, tasks: tasks, options: settings(for: node))
         } catch {
             return try retryStart(node, after: error)
         }

@@ -8,6 +8,7 @@ internal import MartletSessions
 /// One run of a node's process, from recovery to its crash.
 final class NodeProcess {
     let runtime: NodeRuntime
+    let tasks: TaskScheduler
     /// Indexed by shard.
     let shards: [ShardHost]
     private var connectedPeers: [NodeID] = []
@@ -16,6 +17,7 @@ final class NodeProcess {
     init(
         _ node: SimulatedNode,
         host: NodeHost,
+        tasks: TaskScheduler,
         options: SimulationOptions
     ) throws(ShardRecovery.Failure) {
         let resources = NodeResources(options.shard, shardCount: node.volumes.count)
@@ -28,9 +30,11 @@ final class NodeProcess {
             Self.settings(of: node, in: host.cluster),
             shardCount: recoveries.count,
             fronts: SimulatedFronts.factories(options, store: host.context.storeRequests)
+                + host.features.flatMap { $0.fronts(of: node) }
         ) { [wakeUps = host.context.wakeUps, index = node.index] in
             wakeUps.add(node: index, shard: $0)
         }
+        self.tasks = tasks
         self.runtime = runtime
         shards = recoveries.map { ShardHost($0, of: node, in: runtime, host: host) }
     }
@@ -53,8 +57,9 @@ final class NodeProcess {
     func start() { for shard in shards { shard.start() } }
 
     func terminate() {
-        runtime.close()
-        for shard in shards { shard.terminate() }
+        tasks.freeze()
+        tasks.enter(runtime.close)
+        for shard in shards { shard.terminate(in: tasks) }
     }
 
     /// Tells the runtime which peers have connected or disconnected since the last call.

@@ -29,6 +29,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     private let workers: SimulatedWorkers
     /// Nil only during initialization, because its environment refers to this object.
     private var runtime: ShardRuntime?
+    private var submitted: [(ShardRuntime) -> Void] = []
     private var isDrainScheduled = false
 
     init(_ recovery: ShardRecovery, of node: SimulatedNode, in process: NodeRuntime, host: NodeHost)
@@ -66,10 +67,11 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 
     func start() { run(after: 1_000) { self.tick() } }
 
-    func terminate() {
+    func terminate(in tasks: TaskScheduler) {
         isAlive = false
+        submitted = []
         // The crash may have happened within a turn, which must not be reentered.
-        schedule(after: 0) { self.discardSessions() }
+        schedule(after: 0) { tasks.enter(self.discardSessions) }
     }
 
     func discardSessions() {
@@ -107,6 +109,15 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     }
 
     func front<Front: ProtocolFront>(_ type: Front.Type) -> Front? { runtime?.front(type) }
+
+    /// Runs work from another thread on the shard's, in the order of the calls.
+    func execute(_ work: @escaping (ShardRuntime) -> Void) {
+        guard isAlive else { return }
+        submitted.append(work)
+        run(after: context.delayRandom.between(UInt64(1_000)...100_000)) { [self] in
+            if let runtime { submitted.removeFirst()(runtime) }
+        }
+    }
 
     func startTimer(nanoseconds: UInt64) {
         let lateness = context.delayRandom.between(UInt64(1_000)...100_000)
@@ -166,8 +177,7 @@ private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, Wall
 
     var now: Instant { host.node.clock.reading(at: host.now) }
 
-    /// Virtual time begins after the timestamp that all simulated records have.
-    var milliseconds: Int64 { 1_000_000 + Int64(host.now / 1_000_000) }
+    var milliseconds: Int64 { host.context.wallMilliseconds }
 
     func next() -> UInt64 { random.next() }
 

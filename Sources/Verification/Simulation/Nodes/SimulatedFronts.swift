@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletCoordinators
 internal import MartletEtcdFront
 internal import MartletHTTP2Wire
@@ -18,6 +19,7 @@ enum SimulatedFronts {
         var factories = [etcd(options)]
         if options.servesKafka { factories.append(kafka(options, store)) }
         if options.hasCache { factories.append { SimulatedCacheFront($0) } }
+        if !options.features.isEmpty { factories.append { AdministrationFront($0) } }
         return factories
     }
 

@@ -56,6 +56,8 @@ public struct SimulationOptions: Sendable {
     var hasTenants = false
     /// Whether `CacheWorkload` runs.
     var hasCache = false
+    /// The features whose async code runs on the nodes.
+    var features: [any SimulatedFeature.Type] = []
     /// Whether the nodes encrypt their disks.
     var encrypts = false
     /// The number of racks that the nodes are spread over; zero: they name none.

@@ -1,0 +1,62 @@
+/// A family of runs, which the Simulator selects by the flag of the same name.
+public enum SimulationMode: String, CaseIterable, Sendable {
+    case keys
+    case core
+    case membership
+    case streams
+    case queues
+    case damage
+    case tiering
+    case access
+    case tenants
+    case encryption
+    case cache
+    case locks
+    case leases
+    case replacements
+    case combined
+    case placement
+
+    public func options(seed: UInt64) -> SimulationOptions {
+        switch self {
+        case .keys: SimulationOptions(seed: seed)
+        case .core: SimulationOptions(coreSeed: seed)
+        case .membership: SimulationOptions(membershipSeed: seed)
+        case .streams: SimulationOptions(streamsSeed: seed)
+        case .queues: SimulationOptions(queuesSeed: seed)
+        case .damage: SimulationOptions(damageSeed: seed)
+        case .tiering: SimulationOptions(tieringSeed: seed)
+        case .access: SimulationOptions(accessSeed: seed)
+        case .tenants: SimulationOptions(tenantsSeed: seed)
+        case .encryption: SimulationOptions(encryptionSeed: seed)
+        case .cache: SimulationOptions(cacheSeed: seed)
+        case .locks: SimulationOptions(locksSeed: seed)
+        case .leases: SimulationOptions(leaseSeed: seed)
+        case .replacements: SimulationOptions(replacementSeed: seed)
+        case .combined: SimulationOptions(combinedSeed: seed)
+        case .placement: SimulationOptions(placementSeed: seed)
+        }
+    }
+
+    public var summary: String {
+        switch self {
+        case .keys: "With etcd's clients."
+        case .core: "Simulate the core alone: no clients, no watchers, more nodes."
+        case .membership: "The core alone, with membership changes."
+        case .streams: "With topics, coordinators and Kafka's clients."
+        case .queues: "With a share group and its dead-letter topic."
+        case .damage: "With topics, damage in the flushed files of all nodes, and one node lost."
+        case .tiering: "With topics that are tiered to a faulty object store."
+        case .access: "With users of a keyspace, whose clients must log in."
+        case .tenants: "With tenants whose access changes while they use both ports."
+        case .encryption: "With topics, on encrypted disks whose keys are rotated."
+        case .cache: "With the cache's partitions moving between nodes."
+        case .locks: "With Lock and Campaign calls that are abandoned and retried on other nodes."
+        case .leases: "Without faults and under load: leases must expire on time."
+        case .replacements:
+            "With topics, while nodes are replaced in overlapping steps over slow transfers."
+        case .combined: "With topics, node replacements and authentication on both ports."
+        case .placement: "With up to 15 nodes that join, leave, are drained and lose racks."
+        }
+    }
+}
