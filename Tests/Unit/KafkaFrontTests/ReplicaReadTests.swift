@@ -7,6 +7,8 @@ import MartletModel
 import MartletStreams
 import Testing
 
+@testable import MartletReplication
+
 /// Whom consumers read from: the leader, even one that has just been elected, or a replica in their own rack
 /// (KIP-392).
 @Suite(.shards(1, 3)) struct ReplicaReadTests {
@@ -91,6 +93,24 @@ import Testing
         #expect(here.errorCode == .none)
         #expect(here.records?.isEmpty == false)
         #expect(here.highWatermark == 1)
+    }
+
+    @Test func aFetchThatExpiresWhileTheNodeCatchesUpFailsAndRevealsNoOffsets() throws {
+        let client = Client(leader)
+        var waiting = request(offset: 1)
+        waiting.maxWaitMs = 300
+        let correlation = try client.send(waiting, version: 11)
+        cluster.settle()
+        let control = try #require(leader.shard.engine.replicas[.control])
+        leader.shard.engine.readiness.didFallBehind(control)
+        control.catchUp.mayBeDeposed = true
+        control.catchUp.target = (LogIndex(1_000_000), .zero)
+        cluster.pass(milliseconds: 500)
+        try #require(leader.shard.readiness == .catchingUp)
+        let response: FetchResponse? = try client.answer(version: 11, correlation: correlation)
+        let partition = try #require(response?.topics.first?.partitions.first)
+        #expect(partition.errorCode == .notLeaderOrFollower)
+        #expect(partition.highWatermark == -1)
     }
 
     @Test func othersReadFromTheLeader() throws {
