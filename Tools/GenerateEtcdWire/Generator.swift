@@ -97,9 +97,9 @@ struct Generator {
                 ("\(codecFolder)/\(chapter.name)Codecs.swift", codec.source(of: chapter))
             )
         }
-        outputs.append(
-            ("\(codecFolder)/EtcdMethod.swift", MethodEmitter(services: schema.services).source)
-        )
+        let methods = MethodEmitter(services: schema.services)
+        outputs.append(("\(codecFolder)/EtcdMethod.swift", methods.source))
+        outputs.append(("\(codecFolder)/EtcdRequests.swift", methods.requestSource))
         outputs.append(
             ("\(codecFolder)/ProtoFile+Files.swift", DescriptorEmitter(schema: schema).source)
         )

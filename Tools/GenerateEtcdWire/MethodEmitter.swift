@@ -3,6 +3,8 @@ struct MethodEmitter {
     private struct Method {
         var caseName: String
         var path: String
+        var request: String
+        var response: String
         var streamsRequests: Bool
         var streamsResponses: Bool
     }
@@ -17,6 +19,8 @@ struct MethodEmitter {
                 Method(
                     caseName: Self.caseName(service, method.name),
                     path: "/\(service.package).\(service.name)/\(method.name)",
+                    request: method.request,
+                    response: method.response,
                     streamsRequests: method.streamsRequests,
                     streamsResponses: method.streamsResponses
                 )
@@ -58,6 +62,21 @@ struct MethodEmitter {
             lines.add("")
             lines.comment(["Whether a client may be sent several responses on one stream."])
             flag("streamsResponses", of: methods.filter(\.streamsResponses), into: &lines)
+        }
+        return lines.text
+    }
+
+    /// The conformances to `EtcdRequest`; a request that several methods take belongs to the first.
+    var requestSource: String {
+        var lines = Lines(imports: ["public import MartletKeyspaceModel"])
+        var seen: Set<String> = []
+        for method in methods where !method.path.hasPrefix("/grpc.") {
+            guard seen.insert(method.request).inserted else { continue }
+            lines.add("")
+            lines.block("extension \(method.request): EtcdRequest") { lines in
+                lines.add("public typealias Response = \(method.response)")
+                lines.add("public static var method: EtcdMethod { .\(method.caseName) }")
+            }
         }
         return lines.text
     }

@@ -21,6 +21,7 @@ public final class EtcdBudgets: Sendable {
     let unresolvedCalls = SharedBudget(limit: Limits.metadataWaitersMax)
 
     let connections = SharedBudget(limit: Limits.connectionsMax)
+    let directCalls = SharedBudget(limit: Limits.directCallsMax)
     let recipes = SharedBudget(limit: Limits.recipesMax)
     let tokens = SharedBudget(limit: Limits.tokensMax)
 

@@ -16,7 +16,7 @@ public import MartletTelemetry
 // Otherwise `CallInput` and `CallOutput` messages connect the two halves. If the node has no replica of
 // the keyspace, the executing half is a `CallForwarder`, which relays the call to a node that has one.
 //
-//   Sessions/    HTTP/2 and HTTP/1 sessions, and the routing of their calls
+//   Sessions/    HTTP/2, HTTP/1 and direct sessions, and the routing of their calls
 //   Calls/       the executing half: admission, dispatch, deadlines and flow control
 //   Handlers/    one handler per API family
 //   Forwarding/  calls and health checks for keyspaces on other nodes
@@ -125,7 +125,10 @@ public final class EtcdFront: ProtocolFront {
         flush()
     }
 
-    public func close() { context.discardCallbacks() }
+    public func close() {
+        for connection in connections.all where connection.isDirect { connection.evict() }
+        context.discardCallbacks()
+    }
 
     public func finishShutdown() {
         forwarding.inbound.finishShutdown()

@@ -3,6 +3,12 @@ public enum Limits {
     /// Connections of one node; each costs a socket and some kilobytes.
     public static let connectionsMax = 20_000
 
+    /// The node's own open calls; they are counted apart, so that clients cannot crowd them out.
+    static let directCallsMax = 20_000
+
+    /// The bytes of a direct stream that may wait for its reader before the stream pauses.
+    static let directWindowBytes = 1 << 20
+
     /// How long a connection may take to say whether it speaks HTTP/2 or HTTP/1: longer than any
     /// client and network need, and short beside what it takes to fill all places.
     public static let silenceNanosecondsMax: UInt64 = 30_000_000_000

@@ -43,8 +43,9 @@ public struct ClusterFacts: Sendable {
     }
 
     /// Reads the conditions of the tenant that the caller administers.
-    public static func readTenant(from client: EtcdClient) async throws(ClientError) -> ClusterFacts
-    {
+    public static func readTenant(
+        from client: any KeyspaceAPI
+    ) async throws(ClientError) -> ClusterFacts {
         let answers = try await client.reports([.conditions])
         let members = answers.map { Member(id: $0.id, name: $0.name) }
         var facts = ClusterFacts(MemberListResponse(members: members))
@@ -57,10 +58,10 @@ public struct ClusterFacts: Sendable {
     /// - Throws: `ClientError` if the caller is not a cluster admin or the node does not answer at all.
     ///   Later failures only leave facts out.
     public static func read(
-        from client: EtcdClient,
+        from client: any KeyspaceAPI,
         withTraffic: Bool = true
     ) async throws(ClientError) -> ClusterFacts {
-        var facts = ClusterFacts(try await client.call(.memberList, MemberListRequest()))
+        var facts = ClusterFacts(try await client.call(MemberListRequest()))
         do throws(ClientError) {
             facts.health = try await client.health()
             await facts.readReports(from: client, withTraffic: withTraffic)
@@ -72,7 +73,7 @@ public struct ClusterFacts: Sendable {
     }
 
     /// Reads what follows `health`; a failure only leaves facts out.
-    public mutating func readReports(from client: EtcdClient, withTraffic: Bool) async {
+    public mutating func readReports(from client: any KeyspaceAPI, withTraffic: Bool) async {
         do throws(ClientError) {
             upgrade = try? await client.upgradeStatus()
             answers = try await client.reports(Self.sections)
@@ -118,7 +119,7 @@ public struct ClusterFacts: Sendable {
 extension ClientError {
     /// Reports need a leader only on a node that cannot tell by itself who may see them.
     public var reasonForNoReport: String? {
-        guard case .refused(_, "etcdserver: no leader") = self else { return nil }
+        guard reason == .noLeader else { return nil }
         return "its data is damaged or still empty, and no leader has sent it a copy"
     }
 }

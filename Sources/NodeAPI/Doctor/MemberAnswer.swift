@@ -41,17 +41,14 @@ public struct MemberAnswer: Sendable {
     }
 }
 
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Asks every member for a report, through the connected node; this needs no quorum.
     ///
     /// - Parameter sections: What the reports include. A tenant's admin may ask only for its traffic and conditions.
     /// - Returns: One answer per member, sorted by name.
     /// - Throws: `ClientError.refused` unless the caller administers the cluster or its tenant.
     public func reports(_ sections: [ReportSection]) async throws(ClientError) -> [MemberAnswer] {
-        let response: CollectReportsResponse = try await call(
-            .collectReports,
-            CollectReportsRequest(sections: sections.map(\.rawValue))
-        )
+        let response = try await call(CollectReportsRequest(sections: sections.map(\.rawValue)))
         return response.reports.map(MemberAnswer.init).sorted {
             ($0.name, $0.id) < ($1.name, $1.id)
         }

@@ -126,7 +126,7 @@ extension Traffic.Order {
     }
 }
 
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Measures the cluster's traffic for a second.
     ///
     /// - Parameter historyMs: How far back the result's history reaches, if the nodes remember that much.

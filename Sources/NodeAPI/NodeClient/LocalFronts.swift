@@ -16,6 +16,13 @@ public protocol LocalFronts: Sendable {
         on home: ShardRuntime
     ) -> (any ProtocolSession)?
 
+    /// Starts a call to a keyspace or the cluster; `output` may be called before this returns.
+    func start(
+        _ request: DirectRequest,
+        on home: ShardRuntime,
+        output: @escaping (DirectOutput) -> Void
+    ) -> any DirectCall
+
     func summarize(
         _ keyspaces: [(record: KeyspaceRecord, name: String)],
         on home: ShardRuntime,

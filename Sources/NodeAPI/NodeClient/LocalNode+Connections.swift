@@ -2,7 +2,6 @@ public import MartletModel
 internal import MartletGroups
 internal import MartletNodeRuntime
 public import MartletSessions
-internal import NIOCore
 
 extension LocalNode {
     /// Sends the query to each node, and returns the answers of those that gave one.
@@ -11,8 +10,7 @@ extension LocalNode {
         at nodes: [NodeID]
     ) async -> [NodeID: ConnectionList] {
         let (answers, sink) = AsyncStream.makeStream(of: (NodeID, ConnectionList?).self)
-        loop.execute {
-            let runtime = home()
+        execute { runtime in
             for node in nodes {
                 var query = query
                 if node != runtime.shard.node { query.spared = 0 }

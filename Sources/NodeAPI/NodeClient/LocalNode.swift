@@ -1,31 +1,40 @@
 internal import MartletAdministration
 internal import MartletClientCore
 public import MartletController
+internal import MartletEnvironment
 internal import MartletGroups
 public import MartletKeyspaceModel
 public import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
 public import NIOCore
+internal import Synchronization
 
 /// A running node, as asynchronous code in the same process sees it.
 public struct LocalNode: Sendable {
-    /// The home shard's event loop.
-    let loop: any EventLoop
-
-    /// Returns the home shard; it may be called only on `loop`.
-    let home: @Sendable () -> ShardRuntime
+    public typealias Job = @Sendable (_ home: ShardRuntime) -> Void
 
     let fronts: any LocalFronts
+    let execute: @Sendable (@escaping Job) -> Void
+
+    /// `execute` must run its jobs on the home shard, in order and after it has returned.
+    public init(fronts: any LocalFronts, execute: @escaping @Sendable (@escaping Job) -> Void) {
+        self.fronts = fronts
+        self.execute = execute
+    }
+
+    /// What `InternalTransport` needs.
+    var wire: (loop: any EventLoop, home: @Sendable () -> ShardRuntime)?
+    var loop: any EventLoop { wire.unsafelyUnwrapped.loop }
+    var home: @Sendable () -> ShardRuntime { wire.unsafelyUnwrapped.home }
 
     public init(
         loop: any EventLoop,
         fronts: any LocalFronts,
         home: @escaping @Sendable () -> ShardRuntime
     ) {
-        self.loop = loop
-        self.fronts = fronts
-        self.home = home
+        self.init(fronts: fronts) { job in loop.execute { job(home()) } }
+        wire = (loop, home)
     }
 
     /// The metadata with every change that was acknowledged before the call.
@@ -56,29 +65,38 @@ public struct LocalNode: Sendable {
     ) async throws -> Value {
         try Task.checkCancellation()
         let (results, continuation) = AsyncStream.makeStream(of: Result<Value, any Error>.self)
-        loop.execute { body(home()) { continuation.yield($0) } }
+        execute { body($0) { continuation.yield($0) } }
         for await result in results { return try result.get() }
         throw CancellationError()
     }
 
+    /// Runs `body` even if the task is cancelled; it throws `CancellationError` if the shard has stopped.
+    func withHomeShard<Value: Sendable>(
+        _ body: @escaping @Sendable (ShardRuntime) throws -> Value
+    ) async throws -> Value {
+        try await withCheckedThrowingContinuation { continuation in
+            let reply = PendingReply(continuation)
+            execute { home in reply.resume(with: Result { try body(home) }) }
+        }
+    }
+
     /// The cluster's metadata as this node has applied it, which may be old; nil until it has any.
     public func metadata() async -> MetadataImage? {
-        try? await loop.submit { home().shard.metadata }.get()
+        try? await withHomeShard { $0.shard.metadata }
     }
 
     /// The metadata, once it may decide responses to clients; nil if the node is not ready within `limit`.
     public func servingMetadata(within limit: Duration = .seconds(6)) async -> MetadataImage? {
-        let deadline = ContinuousClock.now + limit
+        let deadline = Runtime.now + limit
         while true {
-            let state = try? await loop.submit {
-                let runtime = home()
+            let state = try? await withHomeShard { runtime in
                 runtime.noteTime()
                 return (runtime.shard.readiness, runtime.shard.metadata)
-            }.get()
+            }
             guard let (readiness, image) = state else { return nil }
             if readiness.mayAnswer { return image }
-            guard readiness.isPending, ContinuousClock.now < deadline,
-                (try? await Task.sleep(for: .milliseconds(25))) != nil
+            guard readiness.isPending, Runtime.now < deadline,
+                (try? await Runtime.sleep(for: .milliseconds(25))) != nil
             else { return nil }
         }
     }
@@ -89,8 +107,7 @@ public struct LocalNode: Sendable {
     public func readinessEpoch(of group: GroupID) async throws -> UInt64? {
         try Task.checkCancellation()
         let (epochs, sink) = AsyncStream.makeStream(of: UInt64?.self)
-        loop.execute {
-            let runtime = home()
+        execute { runtime in
             runtime.noteTime()
             let node = runtime.shard.readiness
             let homeCount = runtime.shard.engine.readiness.changeCount
@@ -110,5 +127,20 @@ public struct LocalNode: Sendable {
     /// Returns a client for a caller that has been authenticated, or for an anonymous one.
     public func client(as identity: Identity, from peer: SessionPeer) -> NodeClient {
         NodeClient(node: self, caller: InternalCaller(identity: identity, host: peer.host))
+    }
+}
+
+/// Fails its continuation if it is released unanswered, as when a stopped shard drops its jobs.
+private final class PendingReply<Value: Sendable>: Sendable {
+    private let continuation: Mutex<CheckedContinuation<Value, any Error>?>
+
+    init(_ continuation: CheckedContinuation<Value, any Error>) {
+        self.continuation = Mutex(continuation)
+    }
+
+    deinit { resume(with: .failure(CancellationError())) }
+
+    func resume(with result: Result<Value, any Error>) {
+        continuation.withLock { $0.take() }?.resume(with: result)
     }
 }

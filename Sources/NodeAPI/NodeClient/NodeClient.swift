@@ -1,6 +1,7 @@
 public import MartletAdministration
 public import MartletClientCore
 public import MartletController
+internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletNodeRuntime
@@ -48,6 +49,27 @@ public struct NodeClient: Sendable {
                 )
             }
         }
+    }
+
+    /// The operations on one of the caller's keyspaces, wherever its replicas are; nil selects the default.
+    ///
+    /// `timeout` applies to each call, and not to streams. It throws `LoginError` if the caller's login
+    /// has ended; each call checks that again.
+    public func keyspace(
+        _ name: String? = nil,
+        timeout: Duration = .seconds(10)
+    ) async throws -> any KeyspaceAPI {
+        if caller.identity.proof != nil,
+            let rejection = await node.metadata()?.rejection(of: caller.identity)
+        {
+            throw rejection
+        }
+        return NodeKeyspace(client: self, name: name, timeout: timeout)
+    }
+
+    /// The operations on members, tenants and diagnostics, which select no keyspace.
+    public func cluster(timeout: Duration = .seconds(10)) async throws -> any KeyspaceAPI {
+        try await keyspace(nil, timeout: timeout)
     }
 
     /// Runs `body` with a connection to this node's etcd front; nil selects the caller's default keyspace.

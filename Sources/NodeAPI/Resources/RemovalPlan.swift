@@ -4,7 +4,7 @@ internal import MartletDiagnosticReports
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Asks the cluster what the removal of a member would lose; the cluster checks again when it removes.
     public func removalPlan(of member: UInt64, action: String) async throws(ClientError) -> LossPlan
     {
@@ -13,10 +13,7 @@ extension EtcdClient {
             effects: ["the removed node stops, and its data directory cannot be used again"]
         )
         do throws(ClientError) {
-            let response: PlanRemovalResponse = try await call(
-                .planRemoval,
-                PlanRemovalRequest(id: member)
-            )
+            let response = try await call(PlanRemovalRequest(id: member))
             for risk in response.risks {
                 plan.add(risk.isUnknown ? .unknown : .loss, risk.name, risk.finding, fix: risk.fix)
             }
@@ -38,7 +35,7 @@ extension EtcdClient {
         let response: CollectReportsResponse
         do throws(ClientError) {
             let request = CollectReportsRequest(sections: [ReportSection.settings.rawValue])
-            response = try await call(.collectReports, request)
+            response = try await call(request)
         } catch {
             // etcd has no object stores, and nor has a release without diagnostic reports.
             if error.isUnimplemented { return false }

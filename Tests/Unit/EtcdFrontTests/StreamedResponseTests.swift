@@ -30,9 +30,9 @@ import Testing
     ) throws -> [ByteSlice] {
         var answer = answer
         var messages: [ByteSlice] = []
-        while answer.refill() {
+        while answer.refill(isFramed: true) {
             let before = messages.count
-            while let framed = answer.takeReady() {
+            while case .framed(let framed)? = answer.takeReady() {
                 var reader = GRPCMessageReader(limit: .max)
                 try framed.withUnsafeBytes {
                     try reader.receive($0) { messages.append(ByteSlice(copying: $0)) }

@@ -42,6 +42,9 @@ final class Call: Sendable {
 
     /// See `CallHead.wasCutOff`.
     let wasCutOff: Bool
+
+    /// See `CallHead.isDirect`.
+    let isDirect: Bool
     let request: RequestContext
     let role: Role
 
@@ -63,6 +66,7 @@ final class Call: Sendable {
         caller = head.caller
         isProvisional = head.isProvisional
         wasCutOff = head.wasCutOff
+        isDirect = head.isDirect
         self.request = request
         self.role = role
         self.holder = holder
@@ -195,7 +199,8 @@ final class ActiveCalls {
             group: call.group,
             arrivedAt: arrivedAt,
             caller: call.caller,
-            isProvisional: call.isProvisional
+            isProvisional: call.isProvisional,
+            isDirect: call.isDirect
         )
         entries[call.id]?.call = Call(
             id: call.id,
@@ -284,6 +289,10 @@ final class ActiveCalls {
         guard requireRoom(call) else { return }
         meter(call, response.encodedLength)
         switch remove(call.id, .ok) {
+        case let origin? where call.isDirect:
+            // It shares the keyspace's memory, and its caller takes it at once.
+            post(.value(ResponseValue(response, byteCount: 0)), to: origin)
+            end(origin, .ok)
         case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
         case let origin?: finish(with: .reply(response.encoded), origin)
         case nil: return
@@ -312,6 +321,10 @@ final class ActiveCalls {
         guard isPaced || requireRoom(call) else { return }
         meter(call, response.encodedLength + tail.count)
         switch entries[call.id]?.origin {
+        case let origin? where call.isDirect:
+            precondition(tail.isEmpty, "a direct call takes whole responses")
+            let value = ResponseValue(response, byteCount: response.encodedLength)
+            stream(.value(value), call, to: origin)
         case .local(let connection, let id):
             connection.sendMessage(id) {
                 response.encode(into: &$0)

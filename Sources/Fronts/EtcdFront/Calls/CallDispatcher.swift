@@ -363,7 +363,7 @@ final class CallDispatcher {
     private func needsValueCheck(_ call: Call, _ byteCount: Int) -> Bool {
         guard byteCount > SystemValueCheck.allowance, call.group != .defaultKeyspace,
             call.role == .local || call.role == .forwarding,
-            !inProcessCalls.contains(call.id)
+            !inProcessCalls.contains(call.id), !call.isDirect
         else { return false }
         let name = context.shard.metadata?.keyspace(of: call.group)?.name
         return name.map { KeyspaceName.isSystem(TenantName.localName(of: $0)) } ?? true

@@ -52,6 +52,9 @@ struct CallHead: Sendable {
 
     /// The client's connection to this node, if the caller may be one of the keyspace's own users.
     var connection: TrackedConnection?
+
+    /// Whether this node itself makes the call, and takes its responses as values.
+    var isDirect = false
 }
 
 /// The request headers that only some calls need; a session looks them up on demand.
@@ -155,6 +158,9 @@ enum CallOutput: Equatable, Sendable {
 
     /// The only message of a successful unary call.
     case reply(ByteSlice)
+
+    /// A response to a direct call, which never leaves its node.
+    case value(ResponseValue)
     case end(GRPCStatus)
 
     /// The bytes that the message takes from the call's window and from the response budget.
@@ -162,6 +168,7 @@ enum CallOutput: Equatable, Sendable {
         switch self {
         case .message(let bytes, let tail): Limits.hopOverheadBytes + bytes.count + tail.count
         case .body(let bytes, _), .reply(let bytes): Limits.hopOverheadBytes + bytes.count
+        case .value(let response): Limits.hopOverheadBytes + response.byteCount
         case .headers, .end: 0
         }
     }
@@ -169,7 +176,22 @@ enum CallOutput: Equatable, Sendable {
     var isLast: Bool {
         switch self {
         case .reply, .end: true
-        case .headers, .message, .body: false
+        case .headers, .message, .body, .value: false
         }
     }
+}
+
+/// A response that is not encoded; a class, so that `CallOutput` stays small.
+final class ResponseValue: Equatable, Sendable {
+    let message: any WireMessage
+
+    /// What it counts for in flow control.
+    let byteCount: Int
+
+    init(_ message: some WireMessage, byteCount: Int) {
+        self.message = message
+        self.byteCount = byteCount
+    }
+
+    static func == (left: ResponseValue, right: ResponseValue) -> Bool { left === right }
 }

@@ -1,5 +1,6 @@
 internal import MartletAccess
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
 // Errors of a cluster that requires authentication, and of quotas.
@@ -16,7 +17,8 @@ extension ErrorMapping {
     /// The session and the executing half disagree on the requirement; clients retry on `Unavailable`.
     static let securityChanged = GRPCStatus(
         .unavailable,
-        "martlet: the cluster's authentication requirement has just changed; retry the request"
+        "martlet: the cluster's authentication requirement has just changed; retry the request",
+        reason: .unavailable
     )
 
     /// Unlike `noLeader`, it does not promise that the call had no effect.
@@ -29,16 +31,22 @@ extension ErrorMapping {
     /// The request had no effect.
     static let notCaughtUp = GRPCStatus(
         .unavailable,
-        "martlet: the node has not caught up with the cluster; retry, or use another node"
+        "martlet: the node has not caught up with the cluster; retry, or use another node",
+        reason: .unavailable
     )
 
     static let issuerUnavailable = GRPCStatus(
         .unavailable,
-        "martlet: cannot get the keys of the token's issuer; retry the request"
+        "martlet: cannot get the keys of the token's issuer; retry the request",
+        reason: .unavailable
     )
 
     /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.
-    static let throttled = GRPCStatus(.resourceExhausted, tooManyRequests.message)
+    static let throttled = GRPCStatus(
+        .resourceExhausted,
+        tooManyRequests.message,
+        reason: .throttled
+    )
 
     /// The error for a caller whose credential does not identify anyone.
     static func rejection(of caller: Caller) -> GRPCStatus {

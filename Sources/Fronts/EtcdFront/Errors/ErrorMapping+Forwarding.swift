@@ -1,3 +1,4 @@
+internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
 // These are all `Unavailable`, on which etcd's clients resume their watches and lease renewals.
@@ -15,6 +16,7 @@ extension ErrorMapping {
 
     static let noReplicaAvailable = GRPCStatus(
         .unavailable,
-        "martlet: no node with a replica of the keyspace is available; see martlet cluster health"
+        "martlet: no node with a replica of the keyspace is available; see martlet cluster health",
+        reason: .unavailable
     )
 }

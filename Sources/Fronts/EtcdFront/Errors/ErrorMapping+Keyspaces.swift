@@ -1,3 +1,4 @@
+internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import MartletKeyspace
 
@@ -8,7 +9,8 @@ extension ErrorMapping {
             GRPCStatus(
                 .failedPrecondition,
                 "martlet: an import into this keyspace has not finished; wait for it, run it again, "
-                    + "or discard it with martlet keyspace abort-import NAME"
+                    + "or discard it with martlet keyspace abort-import NAME",
+                reason: .importInProgress
             )
         case .notEmpty:
             GRPCStatus(

@@ -1,3 +1,4 @@
+internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -9,7 +10,8 @@ extension ErrorMapping {
         GRPCStatus(
             .failedPrecondition,
             "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged(to: Limits.lostGroupsNamedMax)); "
-                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME"
+                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME",
+            reason: .removalLosesData
         )
     }
 
@@ -21,14 +23,16 @@ extension ErrorMapping {
             "martlet: refusing to remove the member: "
                 + risks.map(\.finding).joined(separator: ", and ") + "; "
                 + Set(risks.map(\.fix)).sorted().joined(separator: "; ")
-                + "; or accept that: martlet cluster remove \(member.hex)\(flags)"
+                + "; or accept that: martlet cluster remove \(member.hex)\(flags)",
+            reason: .needsAcceptance
         )
     }
 
     static let handoverNeedsUpgrade = GRPCStatus(
         .failedPrecondition,
         "martlet: the member holds partitions, and some nodes are too old to hand them over safely; "
-            + "upgrade all nodes first, or risk the partitions with martlet cluster remove --force NAME"
+            + "upgrade all nodes first, or risk the partitions with martlet cluster remove --force NAME",
+        reason: .removalLosesData
     )
 
     static let removalCancelled = GRPCStatus(

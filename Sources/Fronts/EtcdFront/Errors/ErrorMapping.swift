@@ -1,5 +1,6 @@
 internal import MartletAccess
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletHTTP2Wire
 internal import MartletKeyspace
@@ -12,17 +13,24 @@ enum ErrorMapping {
         case .keyNotFound: invalid("key not found")
         case .valueProvided: invalid("value is provided")
         case .leaseProvided: invalid("lease is provided")
-        case .tooManyOperations: invalid("too many operations in txn request")
+        case .tooManyOperations:
+            invalid("too many operations in txn request", reason: .tooManyOperations)
         case .duplicateKey: invalid("duplicate key given in txn request")
         case .invalidSortOption: invalid("invalid sort option")
-        case .requestTooLarge: invalid("request is too large")
+        case .requestTooLarge: invalid("request is too large", reason: .requestTooLarge)
         case .compacted:
-            outOfRange("mvcc: required revision has been compacted")
+            outOfRange("mvcc: required revision has been compacted", reason: .compacted)
         case .futureRevision:
             outOfRange("mvcc: required revision is a future revision")
         case .leaseTTLTooLarge: outOfRange("too large lease TTL")
-        case .leaseNotFound: GRPCStatus(.notFound, "etcdserver: requested lease not found")
-        case .leaseExists: GRPCStatus(.failedPrecondition, "etcdserver: lease already exists")
+        case .leaseNotFound:
+            GRPCStatus(.notFound, "etcdserver: requested lease not found", reason: .leaseNotFound)
+        case .leaseExists:
+            GRPCStatus(
+                .failedPrecondition,
+                "etcdserver: lease already exists",
+                reason: .leaseExists
+            )
         case .noSpace: noSpace
         case .corrupt: corrupt
         case .readOnly:
@@ -40,7 +48,7 @@ enum ErrorMapping {
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
         switch refusal {
-        case .notLoggedIn, .userNameEmpty: invalid("user name is empty")
+        case .notLoggedIn, .userNameEmpty: invalid("user name is empty", reason: .loginRequired)
         case .loginEnded: GRPCStatus(.unauthenticated, "etcdserver: invalid auth token")
         case .permissionDenied: GRPCStatus(.permissionDenied, "etcdserver: permission denied")
         case .rootUserMissing: failed("root user does not exist")
@@ -69,9 +77,15 @@ enum ErrorMapping {
         "etcdserver: the user's permissions changed; create the watch again"
     )
 
-    static let authenticationOff = failed("authentication is not enabled")
+    static let authenticationOff = failed(
+        "authentication is not enabled",
+        reason: .authenticationDisabled
+    )
 
-    static let authenticationFailed = invalid("authentication failed, invalid user ID or password")
+    static let authenticationFailed = invalid(
+        "authentication failed, invalid user ID or password",
+        reason: .authenticationFailed
+    )
 
     static func status(of refusal: Refusal) -> GRPCStatus {
         switch refusal {
@@ -82,7 +96,7 @@ enum ErrorMapping {
         case .storageFull: noSpace
         case .malformedCommand, .unknownProducer:
             GRPCStatus(.internalError, "etcdserver: cannot decode the command")
-        case .commandTooLarge: invalid("request is too large")
+        case .commandTooLarge: invalid("request is too large", reason: .requestTooLarge)
         case .unknownGroup: keyspaceGone
         case .notLeader: GRPCStatus(.failedPrecondition, "etcdserver: not leader")
         case .notVoter:
@@ -98,7 +112,10 @@ enum ErrorMapping {
                 "martlet: some nodes run a version that does not support this: upgrade all nodes first"
             )
         case .learnerNotReady:
-            failed("can only promote a learner member which is in sync with leader")
+            failed(
+                "can only promote a learner member which is in sync with leader",
+                reason: .learnerNotReady
+            )
         }
     }
 
@@ -107,7 +124,7 @@ enum ErrorMapping {
         case .memberNotFound: GRPCStatus(.notFound, "etcdserver: member not found")
         case .memberExists: failed("member ID already exist")
         case .peerURLTaken: failed("Peer URLs already exists")
-        case .notLearner: failed("can only promote a learner member")
+        case .notLearner: failed("can only promote a learner member", reason: .notLearner)
         case .tooManyLearners: failed("too many learner members in cluster")
         case .lastVoter: notEnoughStarted
         case .removalLosesData(let groups): removalLoses(groups)
@@ -151,7 +168,11 @@ enum ErrorMapping {
         "etcdserver: re-configuration failed due to not enough started members"
     )
 
-    static let unhealthy = GRPCStatus(.unavailable, "etcdserver: unhealthy cluster")
+    static let unhealthy = GRPCStatus(
+        .unavailable,
+        "etcdserver: unhealthy cluster",
+        reason: .unhealthyCluster
+    )
 
     /// Ours alone: etcd has one group, which changes with the members.
     ///
@@ -160,20 +181,22 @@ enum ErrorMapping {
         GRPCStatus(
             .unavailable,
             "etcdserver: the member is promoted, but its vote does not count in \(groups) "
-                + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on"
+                + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on",
+            reason: .promotionIncomplete
         )
     }
 
     static let learner = failed("rpc not supported for learner")
 
-    static let noLeader = GRPCStatus(.unavailable, "etcdserver: no leader")
+    static let noLeader = GRPCStatus(.unavailable, "etcdserver: no leader", reason: .noLeader)
 
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
     static let damaged = GRPCStatus(
         .unavailable,
         "etcdserver: the keyspace is halted: this node's replica is damaged, and there is no "
             + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
-            + "(docs/operations/damaged-data.md)"
+            + "(docs/operations/damaged-data.md)",
+        reason: .unavailable
     )
 
     /// Nobody joins a keyspace without a leader, and a member votes in all of them.
@@ -194,7 +217,8 @@ enum ErrorMapping {
 
     private static let noSpace = GRPCStatus(
         .resourceExhausted,
-        "etcdserver: mvcc: database space exceeded"
+        "etcdserver: mvcc: database space exceeded",
+        reason: .noSpace
     )
 
     private static let corrupt = GRPCStatus(.dataLoss, "etcdserver: corrupt cluster")
@@ -204,6 +228,9 @@ enum ErrorMapping {
         .unavailable,
         "etcdserver: the client is too slow to read its stream"
     )
+
+    /// The node has closed, or needed the memory of a direct stream whose reader had stalled.
+    static let directCallDropped = GRPCStatus(.unavailable, "the connection was lost")
 
     /// No release is one that this cluster could go back to.
     static func downgrade(isVersion: Bool) -> GRPCStatus {
@@ -232,17 +259,21 @@ enum ErrorMapping {
     static let stopped = GRPCStatus(.unavailable, "etcdserver: server stopped")
 
     /// Unknown, not ResourceExhausted: etcd's table maps it to an error without a code of its own.
-    static let tooManyRequests = GRPCStatus(.unknown, "etcdserver: too many requests")
+    static let tooManyRequests = GRPCStatus(
+        .unknown,
+        "etcdserver: too many requests",
+        reason: .throttled
+    )
 
-    private static func invalid(_ text: String) -> GRPCStatus {
-        GRPCStatus(.invalidArgument, "etcdserver: \(text)")
+    private static func invalid(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
+        GRPCStatus(.invalidArgument, "etcdserver: \(text)", reason: reason)
     }
 
-    private static func failed(_ text: String) -> GRPCStatus {
-        GRPCStatus(.failedPrecondition, "etcdserver: \(text)")
+    private static func failed(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
+        GRPCStatus(.failedPrecondition, "etcdserver: \(text)", reason: reason)
     }
 
-    private static func outOfRange(_ text: String) -> GRPCStatus {
-        GRPCStatus(.outOfRange, "etcdserver: \(text)")
+    private static func outOfRange(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
+        GRPCStatus(.outOfRange, "etcdserver: \(text)", reason: reason)
     }
 }

@@ -1,14 +1,40 @@
 internal import MartletBytes
+internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {
-    var code: GRPCStatusCode
-    var message: String
+    let code: GRPCStatusCode
 
-    init(_ code: GRPCStatusCode, _ message: String = "") {
+    /// What a direct caller acts on; `EtcdStatus` must derive the same from the code and message.
+    let reason: FailureReason
+    let message: String
+
+    init(_ code: GRPCStatusCode, _ message: String = "", reason: FailureReason? = nil) {
         self.code = code
+        self.reason = reason ?? FailureReason(code: Int(code.rawValue))
         self.message = message
+    }
+
+    /// A status from another node, which sends no reason.
+    init(_ code: GRPCStatusCode, received message: String) {
+        let reason = EtcdStatus(code: Int(code.rawValue), message: message).reason
+        self.init(code, message, reason: reason)
+    }
+
+    init(_ error: GRPCFramingError) {
+        let reason: FailureReason? = if case .tooLarge = error { .messageTooLarge } else { nil }
+        self.init(error.status, error.message, reason: reason)
+    }
+
+    static func == (left: GRPCStatus, right: GRPCStatus) -> Bool {
+        left.code == right.code && left.message == right.message
+    }
+}
+
+extension EtcdStatus {
+    init(_ status: GRPCStatus) {
+        self.init(status.reason, code: Int(status.code.rawValue), message: status.message)
     }
 }
 
@@ -23,7 +49,8 @@ extension GRPCStatus {
         GRPCStatus(
             .resourceExhausted,
             "trying to send message larger than max (\(count) vs. \(limit)); "
-                + "read it in parts with a limit, or by RangeStream"
+                + "read it in parts with a limit, or by RangeStream",
+            reason: .messageTooLarge
         )
     }
 
@@ -51,7 +78,8 @@ extension GRPCStatus {
     static func inflated(beyond limit: Int) -> GRPCStatus {
         GRPCStatus(
             .resourceExhausted,
-            "grpc: received message after decompression larger than max \(limit)"
+            "grpc: received message after decompression larger than max \(limit)",
+            reason: .messageTooLarge
         )
     }
 

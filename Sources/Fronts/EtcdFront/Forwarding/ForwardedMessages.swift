@@ -183,7 +183,7 @@ extension ForwardedResponse {
         case .reply: content = .output(.reply(try reader.slice(reader.remaining)))
         case .end:
             let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
-            content = .output(.end(GRPCStatus(code, try reader.lengthPrefixed().text)))
+            content = .output(.end(GRPCStatus(code, received: try reader.lengthPrefixed().text)))
         case .tokenAccepted: content = .tokenAccepted
         case .moving: content = .moving
         case .handoff: content = .handoff(try Resumption(from: &reader))
@@ -208,6 +208,7 @@ extension ForwardedResponse {
         case .output(.reply(let message)):
             writer.byte(Kind.reply.rawValue)
             writer.slice(message)
+        case .output(.value): preconditionFailure("a forwarded call is not direct on its holder")
         case .output(.end(let status)):
             writer.byte(Kind.end.rawValue)
             writer.byte(UInt8(clamping: status.code.rawValue))

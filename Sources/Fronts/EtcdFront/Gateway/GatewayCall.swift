@@ -65,7 +65,7 @@ struct GatewayCall {
         for message in messages {
             guard message.count <= limit else {
                 let error = GRPCFramingError.tooLarge(length: message.count, limit: limit)
-                return connection.fail(call, GRPCStatus(error.status, error.message))
+                return connection.fail(call, GRPCStatus(error))
             }
             message.withUnsafeBytes { connection.receive(message: $0, for: call) }
         }

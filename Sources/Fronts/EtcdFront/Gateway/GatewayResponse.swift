@@ -90,7 +90,7 @@ final class GatewayResponse {
     }
 
     private func finish(_ error: GRPCFramingError) -> Bool {
-        finish(GRPCStatus(error.status, error.message))
+        finish(GRPCStatus(error))
         return false
     }
 

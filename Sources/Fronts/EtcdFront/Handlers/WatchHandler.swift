@@ -269,7 +269,7 @@ final class WatchHandler: CallHandler {
 
     /// Sends one message; events that several watches receive are encoded only once.
     private func send(_ call: Call, _ response: WatchResponse) {
-        guard let events = sharedEvents.bytes(of: response.events) else {
+        guard !call.isDirect, let events = sharedEvents.bytes(of: response.events) else {
             return calls.send(call, response, isPaced: !response.events.isEmpty)
         }
         var head = response

@@ -138,6 +138,7 @@ extension GRPCStatus {
     ///
     /// What gRPC itself says, of bytes that are no message, stays as it is.
     static func ofRecipe(_ status: GRPCStatus) -> GRPCStatus {
-        status.message.hasPrefix("etcdserver: ") ? GRPCStatus(.unknown, status.message) : status
+        status.message.hasPrefix("etcdserver: ")
+            ? GRPCStatus(.unknown, status.message, reason: status.reason) : status
     }
 }

@@ -9,7 +9,8 @@ internal import MartletSessions
 
 /// Sends responses that may be large, producing their bytes only as fast as the client reads.
 ///
-/// Work that would block the shard runs on a worker, on a copy-on-write copy of the keyspace.
+/// Work that would block the shard runs on a worker, on a copy-on-write copy of the keyspace. A direct call
+/// has the same limits, but gets each response whole and as a value.
 final class ResponseWriter {
     /// A response that waits for its call to become writable.
     private enum Paused {
@@ -22,6 +23,7 @@ final class ResponseWriter {
         /// A page of usual size, already encoded.
         case page(ByteSlice)
         case long(LongRange)
+        case whole(RangeResponse)
     }
 
     private let calls: ActiveCalls
@@ -37,6 +39,7 @@ final class ResponseWriter {
         let length = response.encodedLength
         guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
         if let status = Self.sizeError(length) { return calls.fail(call, status) }
+        if call.isDirect { return calls.reply(call, response) }
         begin(call, LargeResponse(response))
     }
 
@@ -49,6 +52,7 @@ final class ResponseWriter {
         if let status = Self.sizeError(length, limit: encodedBytesMax(call)) {
             return calls.fail(call, status)
         }
+        if call.isDirect { return calls.reply(call, response) }
         calls.offload(call, as: .continuation) {
             .success(response.encoded)
         } then: { [unowned self] in
@@ -68,6 +72,7 @@ final class ResponseWriter {
             case .failure(let status): return calls.fail(call, status)
             }
         }
+        if call.isDirect { return calls.offload(call, make) { [unowned self] in reply(call, $0) } }
         let limit = encodedBytesMax(call)
         calls.offload(call) {
             make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
@@ -85,9 +90,10 @@ final class ResponseWriter {
     func reply(_ call: Call, longRange request: RangeRequest, in keyspace: Keyspace) {
         let header = calls.header(call, revision: keyspace.revision.number)
         calls.offload(call) {
-            Self.read(request, in: keyspace, header)
+            Self.read(request, in: keyspace, header, isWhole: call.isDirect)
         } then: { [unowned self] result in
             switch result {
+            case .whole(let response): reply(call, range: response)
             case .page(let encoded): begin(call, encoded: encoded)
             case .long(let range):
                 calls.sendHeaders(call)
@@ -174,9 +180,15 @@ final class ResponseWriter {
     private static func read(
         _ request: RangeRequest,
         in keyspace: Keyspace,
-        _ header: ResponseHeader
+        _ header: ResponseHeader,
+        isWhole: Bool
     ) -> Result<RangeResult, GRPCStatus> {
         do throws(KeyspaceError) {
+            if isWhole {
+                var response = try keyspace.range(request)
+                response.header = header
+                return .success(.whole(response))
+            }
             if var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax) {
                 page.header = header
                 if page.encodedLength <= Limits.pageBytesMax {
@@ -209,20 +221,21 @@ final class ResponseWriter {
     private func refill(_ call: Call, _ response: StreamedResponse, as standing: JobAdmission) {
         calls.offload(call, as: standing) {
             var response = response
-            return .success(response.refill() ? response : nil)
+            return .success(response.refill(isFramed: !call.isDirect) ? response : nil)
         } then: { [unowned self] (response: StreamedResponse?) in
             guard let response else { return calls.end(call, .ok) }
-            if hold(response.ready.reduce(0) { $0 + $1.count }, for: call) { pump(call, response) }
+            if hold(response.batchBytes, for: call) { pump(call, response) }
         }
     }
 
     private func pump(_ call: Call, _ response: StreamedResponse) {
         var response = response
         while calls.isWritable(call) {
-            guard let message = response.takeReady() else {
-                return refill(call, response, as: .continuation)
+            switch response.takeReady() {
+            case .framed(let bytes): _ = calls.sendBody(call, bytes, beginsMessage: true)
+            case .value(let message): calls.send(call, message, isPaced: true)
+            case nil: return refill(call, response, as: .continuation)
             }
-            guard calls.sendBody(call, message, beginsMessage: true) else { return }
         }
         pause(call, .stream(response))
     }

@@ -9,10 +9,17 @@ internal import MartletKeyspaceModel
 ///
 /// Whatever its length, it costs the copy of a keyspace, which is shared, and one batch.
 struct StreamedResponse: Sendable {
-    private var source: Source
+    enum Message: Sendable {
+        /// Encoded, with gRPC's prefix.
+        case framed(ByteSlice)
+        case value(any WireMessage)
+    }
 
-    /// Messages with gRPC's prefix, to be sent.
-    private(set) var ready: ArraySlice<ByteSlice> = []
+    private var source: Source
+    private var ready: ArraySlice<Message> = []
+
+    /// The size of the latest batch.
+    private(set) var batchBytes = 0
 
     private enum Source: Sendable {
         case snapshot(SnapshotStream)
@@ -23,17 +30,25 @@ struct StreamedResponse: Sendable {
 
     init(_ range: RangeStream) { source = .range(range) }
 
-    mutating func takeReady() -> ByteSlice? { ready.popFirst() }
+    mutating func takeReady() -> Message? { ready.popFirst() }
 
     /// Makes the next batch; false at the end.
-    mutating func refill() -> Bool {
+    mutating func refill(isFramed: Bool) -> Bool {
+        let batch: [any WireMessage]
         switch source {
         case .snapshot(var stream):
-            ready = stream.batch()[...]
+            batch = stream.batch()
             source = .snapshot(stream)
         case .range(var stream):
-            ready = stream.batch()[...]
+            batch = stream.batch()
             source = .range(stream)
+        }
+        ready = batch.map { isFramed ? .framed(Self.framed($0)) : .value($0) }[...]
+        batchBytes = ready.reduce(0) { sum, message in
+            switch message {
+            case .framed(let bytes): sum + bytes.count
+            case .value(let value): sum + value.encodedLength
+            }
         }
         return !ready.isEmpty
     }
@@ -56,9 +71,9 @@ struct SnapshotStream: Sendable {
     init(_ keyspace: Keyspace) { self.keyspace = keyspace }
 
     /// The first batch also goes through all of the keyspace, to know its length.
-    mutating func batch() -> [ByteSlice] {
+    mutating func batch() -> [any WireMessage] {
         var writer = file ?? KeyspaceFileWriter(keyspace)
-        var messages: [ByteSlice] = []
+        var messages: [any WireMessage] = []
         var byteCount = 0
         while byteCount < Limits.streamBacklogBytes {
             guard let block = writer.next(Limits.snapshotBlockBytes) else { break }
@@ -68,7 +83,7 @@ struct SnapshotStream: Sendable {
                 blob: block,
                 version: ServerVersion.storage
             )
-            messages.append(StreamedResponse.framed(response))
+            messages.append(response)
         }
         file = writer
         return messages
@@ -94,7 +109,7 @@ struct RangeStream: Sendable {
         self.header = header
     }
 
-    mutating func batch() -> [ByteSlice] {
+    mutating func batch() -> [any WireMessage] {
         guard !isEnded else { return [] }
         var response = RangeResponse()
         isEnded = !fill(&response.kvs)
@@ -105,7 +120,7 @@ struct RangeStream: Sendable {
         }
         let length = response.encodedLength
         if length < Limits.streamedBytesMax / 2 { keys = min(keys * 2, Limits.streamedKeysMax) }
-        return [StreamedResponse.framed(RangeStreamResponse(rangeResponse: response))]
+        return [RangeStreamResponse(rangeResponse: response)]
     }
 
     /// Takes keys until the page is full; whether some may be left.

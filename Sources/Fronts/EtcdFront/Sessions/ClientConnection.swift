@@ -78,9 +78,13 @@ final class ClientConnection: FlushableSession {
 
     private let messageBytesMax: Int
 
-    init(_ front: EtcdFront, isUnmetered: Bool = false) {
+    /// Whether this carries one call of the node itself, for a `DirectSession`.
+    let isDirect: Bool
+
+    init(_ front: EtcdFront, isUnmetered: Bool = false, directCallOf identity: Identity? = nil) {
+        isDirect = identity != nil
         messageBytesMax =
-            isUnmetered
+            isUnmetered || identity?.has(.restore) == true
             ? RequestLimits.restoredMessageBytes : front.context.settings.limits.messageBytes
         self.front = front
         context = front.context
@@ -235,7 +239,7 @@ extension ClientConnection {
         switch GRPCMessageReader.whole(bytes, limit: messageBytesMax) {
         case .message(let message): receive(message: message, for: call)
         case .severalParts: fail(call, .notOneMessage)
-        case .malformed(let error): fail(call, GRPCStatus(error.status, error.message))
+        case .malformed(let error): fail(call, GRPCStatus(error))
         }
     }
 
@@ -246,6 +250,14 @@ extension ClientConnection {
         guard !entry.isRequestComplete else { return }
         if !entry.method.streamsRequests { entries[call]?.isRequestComplete = true }
         forward(message, of: call, entry.route)
+    }
+
+    /// Delivers a request that has no framing, within the limit of one that has.
+    func receive(request: ByteSlice, for call: SlotID) {
+        guard request.count <= messageBytesMax else {
+            return fail(call, GRPCStatus(.tooLarge(length: request.count, limit: messageBytesMax)))
+        }
+        request.withUnsafeBytes { receive(message: $0, for: call) }
     }
 
     /// The client sends no more on this call.
@@ -341,7 +353,7 @@ extension ClientConnection {
             return end(call, ErrorMapping.kafkaUsersInKeyspace)
         }
         // Administration needs no permit, so that an admin can always raise the quota.
-        if entry.method.policy.selectsKeyspace, !metadata.isInProcess,
+        if entry.method.policy.selectsKeyspace, !metadata.isInProcess, !isDirect,
             !permits.acquire(for: caller.identity, by: call, from: context.quotas)
         {
             return end(call, ErrorMapping.throttled)
@@ -352,11 +364,11 @@ extension ClientConnection {
                 of: caller,
                 entry.method.policy,
                 openCalls: entries.count,
-                isInProcess: metadata.isInProcess
+                isInProcess: metadata.isInProcess || isDirect
             )
         else { return end(call, ErrorMapping.tooManyRequests) }
         entries[call]?.holder = holder
-        if case .tenant(let tenant) = holder, !metadata.isInProcess,
+        if case .tenant(let tenant) = holder, !metadata.isInProcess, !isDirect,
             entry.method == .put || entry.method == .txn || entry.method == .deleteRange
         {
             entries[call]?.writer = tenant
@@ -370,7 +382,8 @@ extension ClientConnection {
             isProvisional: !context.gate.wasCurrent,
             span: tracer.span(of: call),
             holder: holder,
-            connection: caller.isClusterIdentity ? nil : recorder.tracked
+            connection: caller.isClusterIdentity ? nil : recorder.tracked,
+            isDirect: isDirect
         )
         affinity.noteCall(on: target == context.router.shard ? nil : target)
         guard target == context.router.shard else {
@@ -451,7 +464,7 @@ extension ClientConnection {
                 }
             }
         } catch {
-            return fail(call, GRPCStatus(error.status, error.message))
+            return fail(call, GRPCStatus(error))
         }
         guard entries.contains(call) else { return }
         bufferedBytes += reader.bufferedBytes
@@ -518,6 +531,11 @@ extension ClientConnection {
             }
         case .body(let bytes, let beginsMessage):
             sendBody(call, bytes, beginsMessage: beginsMessage)
+        case .value(let response):
+            guard let method = entries[call]?.method else { return }
+            context.counters.noteSent(method)
+            (transport as? DirectSession)?.deliver(response)
+            countQueuedBytes()
         }
         entries[call]?.uncreditedBytes += output.cost
         sendCredit(call)

@@ -16,7 +16,9 @@ final class ConnectionRegistry {
     private(set) lazy var pacer = ResponsePacer(self)
 
     private let budgets: EtcdBudgets
-    private var table = SessionTable<ClientConnection>(capacity: Limits.connectionsMax)
+    private var table = SessionTable<ClientConnection>(
+        capacity: Limits.connectionsMax + Limits.directCallsMax
+    )
     private let flushList = FlushList<ClientConnection>()
     private var lastSerial: UInt32 = 0
 
@@ -35,9 +37,9 @@ final class ConnectionRegistry {
     /// The bytes of incomplete requests on this shard.
     var requestBytes: Int { requests.localBytes }
 
-    /// Adds a connection; nil if the node has `Limits.connectionsMax`.
+    /// Adds a connection; nil if the node has too many of its kind.
     func insert(_ connection: ClientConnection) -> ConnectionID? {
-        guard budgets.connections.reserve(for: .soleTenant) else { return nil }
+        guard budget(of: connection).reserve(for: .soleTenant) else { return nil }
         guard let number = table.insert(connection) else {
             preconditionFailure("a shard has more connections than its node")
         }
@@ -46,8 +48,12 @@ final class ConnectionRegistry {
     }
 
     func remove(_ id: ConnectionID) {
+        if let connection = table[id.number] { budget(of: connection).add(-1, for: .soleTenant) }
         table.remove(id.number)
-        budgets.connections.add(-1, for: .soleTenant)
+    }
+
+    private func budget(of connection: ClientConnection) -> SharedBudget {
+        connection.isDirect ? budgets.directCalls : budgets.connections
     }
 
     /// Handles a message from a call that executes on another shard.

@@ -57,7 +57,7 @@ public struct DebugBundle: Sendable {
     /// Collects the rest; whatever fails becomes an omission.
     ///
     /// The large sections have calls of their own, so that they cannot take the timeline with them.
-    public mutating func complete(from client: EtcdClient) async {
+    public mutating func complete(from client: any KeyspaceAPI) async {
         if let answers = await read([.events, .slowRequests, .settings], from: client) {
             add(answers, "events, slow requests and settings") {
                 ["settings.json": Self.json($0.settings)]
@@ -98,7 +98,7 @@ public struct DebugBundle: Sendable {
 
     private mutating func read(
         _ sections: [ReportSection],
-        from client: EtcdClient
+        from client: any KeyspaceAPI
     ) async -> [MemberAnswer]? {
         do throws(ClientError) {
             return try await client.reports(sections)

@@ -6,11 +6,4 @@ extension Error {
         guard case .refused(_, let message)? = self as? ClientError else { return false }
         return message.firstRange(of: text) != nil
     }
-
-    /// Whether a request has more bytes or operations than an etcd server admits.
-    public var isOversizedRequest: Bool {
-        ["request is too large", "too many operations", "larger than max"].contains(
-            where: isEtcdRejection
-        )
-    }
 }

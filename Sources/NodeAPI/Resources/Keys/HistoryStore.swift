@@ -1,7 +1,9 @@
 internal import MartletBytes
 public import MartletClientCore
+internal import MartletEnvironment
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
+internal import MartletResilience
 
 /// What a revert needs of a keyspace, with its caller's permissions.
 public protocol HistoryStore {
@@ -50,43 +52,56 @@ public enum CommitOutcome: Sendable {
     case tooLarge
 }
 
+extension KeyspaceAPI {
+    public var history: KeyspaceHistory { KeyspaceHistory(keyspace: self) }
+}
+
 extension EtcdClient: HistoryStore {
+    public func read(_ request: HistoryRequest) async throws -> HistoryResponse {
+        try await history.read(request)
+    }
+
+    public func commit(_ request: TxnRequest) async throws -> CommitOutcome {
+        try await history.commit(request)
+    }
+}
+
+/// Reads and reverts a keyspace's history, and waits while a quota throttles its caller.
+public struct KeyspaceHistory: HistoryStore, Sendable {
     /// How often, and after how long, a request is repeated that a quota has rejected.
     private static let throttledAttemptsMax = 40
     private static let retryDelay = Duration.milliseconds(250)
 
+    let keyspace: any KeyspaceAPI
+
     public func read(_ request: HistoryRequest) async throws -> HistoryResponse {
-        let response: HistoryResponse = try await callWithinQuota(.readHistory, request)
+        let response = try await callWithinQuota(request)
         guard response.dated?.undatedThrough == response.revision else { return response }
         // A leader dates the first writes of its term one tick later.
-        try await Task.sleep(for: Self.retryDelay)
-        return try await callWithinQuota(.readHistory, request)
+        try await Runtime.sleep(for: Self.retryDelay)
+        return try await callWithinQuota(request)
     }
 
     public func commit(_ request: TxnRequest) async throws -> CommitOutcome {
         do {
-            let response: TxnResponse = try await callWithinQuota(.txn, request)
+            let response = try await callWithinQuota(request)
             return response.succeeded
                 ? .committed(revision: response.header?.revision ?? 0) : .outdated
         } catch {
-            if error.isEtcdRejection("requested lease not found") { return .outdated }
+            if error.failureReason == .leaseNotFound { return .outdated }
             guard error.isOversizedRequest else { throw error }
             return .tooLarge
         }
     }
 
-    private func callWithinQuota<Response: WireMessage>(
-        _ method: EtcdMethod,
-        _ request: some WireMessage
-    ) async throws -> Response {
-        for _ in 1..<Self.throttledAttemptsMax {
-            do {
-                return try await call(method, request)
-            } catch {
-                guard error.isEtcdRejection("etcdserver: too many requests") else { throw error }
-                try await Task.sleep(for: Self.retryDelay)
-            }
-        }
-        return try await call(method, request)
+    private func callWithinQuota<Request: EtcdRequest>(
+        _ request: Request
+    ) async throws -> Request.Response {
+        try await Retry.run(
+            attempts: Self.throttledAttemptsMax,
+            backoff: .constant(Self.retryDelay),
+            while: { (error: any Error) in error.failureReason == .throttled },
+            { try await keyspace.call(request) }
+        )
     }
 }

@@ -1,3 +1,5 @@
+public import MartletEtcdWire
+
 /// Why a call to the etcd API failed.
 public enum ClientError: Error, Sendable, Equatable {
     /// No endpoint accepted a connection, so no request was sent. One entry per endpoint.
@@ -22,10 +24,31 @@ public enum ClientError: Error, Sendable, Equatable {
 }
 
 extension ClientError {
-    /// Whether the server does not have the method, and so answered with gRPC's Unimplemented.
-    public var isUnimplemented: Bool {
-        if case .refused(12, _) = self { true } else { false }
+    /// An error that reads as if a server had sent it.
+    public init(_ reason: FailureReason, _ message: String) {
+        self.init(EtcdStatus(reason, code: reason.code, message: message))
     }
+
+    public init(_ status: EtcdStatus) { self = .refused(code: status.code, status.message) }
+
+    /// Nil unless the server answered.
+    public var status: EtcdStatus? {
+        guard case .refused(let code, let message) = self else { return nil }
+        return EtcdStatus(code: code, message: message)
+    }
+
+    public var reason: FailureReason {
+        switch self {
+        case .refused(let code, let message): EtcdStatus(code: code, message: message).reason
+        case .connectionFailed, .unreachable: .unavailable
+        case .connectionLost, .invalidResponse: .outcomeUnknown
+        case .timedOut: .timedOut
+        case .cancelled: .cancelled
+        }
+    }
+
+    /// Whether the server does not have the method, and so answered with gRPC's Unimplemented.
+    public var isUnimplemented: Bool { reason == .unimplemented }
 
     /// Whether the node or its quorum was unavailable, so that a read may succeed if it is repeated.
     public var isTransient: Bool {
@@ -49,5 +72,15 @@ extension ClientError: CustomStringConvertible {
         case .cancelled: "the request was cancelled"
         case .invalidResponse(let reason): "invalid response: \(reason)"
         }
+    }
+}
+
+extension Error {
+    /// Nil unless this is a `ClientError`.
+    public var failureReason: FailureReason? { (self as? ClientError)?.reason }
+
+    /// Whether a request has more bytes or operations than the server admits.
+    public var isOversizedRequest: Bool {
+        [.requestTooLarge, .tooManyOperations, .messageTooLarge].contains(failureReason)
     }
 }

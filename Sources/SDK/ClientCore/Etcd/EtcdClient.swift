@@ -1,12 +1,12 @@
 public import MartletEtcdWire
 public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletKeyspaceModel
 internal import NIOCore
 
 /// One connection to a node's etcd port, which calls and streams share.
 ///
 /// It neither reconnects nor retries; `CoordinationClient` adds that.
-public struct EtcdClient: Sendable {
+public struct EtcdClient: KeyspaceAPI {
     private let channel: any Channel
     private let session: NIOLoopBound<ClientSession>
     private let timeoutSeconds: Int64
@@ -122,9 +122,7 @@ public struct EtcdClient: Sendable {
             )
             return ByteSlice(response.token)
         } catch {
-            guard case .refused(_, "etcdserver: authentication is not enabled") = error else {
-                throw error
-            }
+            guard error.reason == .authenticationDisabled else { throw error }
             return nil
         }
     }
@@ -155,6 +153,22 @@ public struct EtcdClient: Sendable {
         }
         if let response { return response }
         throw Task.isCancelled ? .cancelled : .invalidResponse("the response has no message")
+    }
+
+    @discardableResult
+    public func call<Request: EtcdRequest>(
+        _ request: Request,
+        options: CallOptions
+    ) async throws(ClientError) -> Request.Response {
+        try await call(Request.method, request, options: options)
+    }
+
+    public func stream<Request: EtcdRequest>(
+        _ request: Request,
+        followedBy second: Request?,
+        _ receive: (Request.Response) async throws -> Void
+    ) async throws {
+        try await stream(Request.method, request, followedBy: second, receive)
     }
 
     /// One request, and answers until `receive` throws or the server ends the stream.
@@ -188,15 +202,13 @@ public struct EtcdClient: Sendable {
         }
     }
 
-    /// Starts a stream that never holds up other calls; see `ClientSession.Kind.resumableStream`.
-    func openStream(
-        _ method: EtcdMethod,
-        _ request: some WireMessage,
+    public func openWatch(
+        _ request: WatchRequest,
         options: CallOptions,
         idleInterval: Duration
-    ) -> EtcdStream {
+    ) -> any WatchResponses {
         let kind = ClientSession.Kind.resumableStream(idleInterval: idleInterval)
-        return EtcdStream(session, start(method, request.encoded, kind, options))
+        return EtcdStream(session, start(.watch, request.encoded, kind, options))
     }
 
     private func start(

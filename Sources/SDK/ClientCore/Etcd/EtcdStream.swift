@@ -1,20 +1,11 @@
 internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 internal import NIOCore
 
-/// The responses of a streaming call, which is cancelled when this object is released.
-final class EtcdStream {
-    enum Item<Response> {
-        case message(Response)
-
-        /// Nothing has arrived for the idle interval.
-        case idle
-
-        /// The stream was cancelled because too many of its messages were waiting.
-        case overflow
-    }
-
+/// A watch stream on a connection; see `ClientSession.Kind.resumableStream`.
+final class EtcdStream: WatchResponses {
     private let session: NIOLoopBound<ClientSession>
     private var answers: AsyncStream<ClientSession.Answer>.Iterator
     private var id: StreamID?
@@ -24,13 +15,9 @@ final class EtcdStream {
         self.answers = answers.makeAsyncIterator()
     }
 
-    /// Returns the next item, or nil if the server has ended the stream or the task is cancelled.
-    func next<Response: WireMessage>(
-        _: Response.Type,
-        isolation: isolated (any Actor)? = #isolation
-    ) async throws(ClientError) -> Item<Response>? {
+    func next() async throws(ClientError) -> StreamItem<WatchResponse>? {
         var iterator = answers
-        let answer = await iterator.next(isolation: isolation)
+        let answer = await iterator.next(isolation: #isolation)
         answers = iterator
         switch answer {
         case .message(let bytes, let stream):
@@ -45,8 +32,7 @@ final class EtcdStream {
         }
     }
 
-    /// Sends another request; does nothing before the first item.
-    func send(_ request: some WireMessage) {
+    func send(_ request: WatchRequest) {
         guard let id else { return }
         let (session, message) = (session, request.encoded)
         session.eventLoop.execute { session.value.send(message, on: id) }

@@ -25,7 +25,7 @@ public struct EtcdWatch {
 
     private var request: WatchCreateRequest
     private let idleInterval: Duration
-    private var stream: EtcdStream?
+    private var stream: (any WatchResponses)?
     private var clusterID: UInt64 = 0
 
     /// Creates a watch, which `next` opens.
@@ -53,20 +53,19 @@ public struct EtcdWatch {
     ///
     /// After an error, the watch is disconnected and keeps its position.
     public mutating func next(
-        on client: EtcdClient,
+        on client: any KeyspaceAPI,
         options: CallOptions = CallOptions()
     ) async throws(ClientError) -> Update {
         while true {
             let open =
                 stream
-                ?? client.openStream(
-                    .watch,
+                ?? client.openWatch(
                     WatchRequest(requestUnion: .createRequest(request)),
                     options: options,
                     idleInterval: idleInterval
                 )
             stream = nil
-            switch try await open.next(WatchResponse.self) {
+            switch try await open.next() {
             case .message(let response):
                 let update = try receive(response)
                 if !response.canceled { stream = open }
@@ -83,11 +82,14 @@ public struct EtcdWatch {
     /// Advances the position, and returns what is new in the response.
     mutating func receive(_ response: WatchResponse) throws(ClientError) -> Update? {
         guard response.compactRevision <= 0 else { return .compacted(response.compactRevision) }
-        guard !response.canceled else { throw Self.error(of: response.cancelReason) }
+        if let error = response.cancellation { throw error }
         let header = response.header ?? ResponseHeader()
         guard !response.created else {
             guard clusterID == 0 || clusterID == header.clusterID else {
-                throw .refused(code: 9, "the watch cannot continue in a different cluster")
+                throw ClientError(
+                    .failedPrecondition,
+                    "the watch cannot continue in a different cluster"
+                )
             }
             clusterID = header.clusterID
             if request.startRevision == 0 { advance(to: header.revision) }
@@ -111,11 +113,18 @@ public struct EtcdWatch {
         // and omit the revision's deletions.
         request.startRevision = reached
     }
+}
 
-    /// Recovers the gRPC status from a reason such as `rpc error: code = Unknown desc = message`.
-    private static func error(of reason: String) -> ClientError {
-        guard let match = reason.wholeMatch(of: /rpc error: code = (\w+) desc = (.*)/) else {
-            return .refused(code: 9, "the server cancelled the watch: \(reason)")
+extension WatchResponse {
+    /// The error with which the server has cancelled the watch; nil if it has not.
+    ///
+    /// The protocol has only text for it, such as `rpc error: code = Unknown desc = message`.
+    public var cancellation: ClientError? {
+        guard canceled else { return nil }
+        guard let match = cancelReason.wholeMatch(of: /rpc error: code = (\w+) desc = (.*)/) else {
+            let reason = EtcdStatus(code: 9, message: cancelReason).reason
+            let message = "the server cancelled the watch: \(cancelReason)"
+            return ClientError(EtcdStatus(reason, code: 9, message: message))
         }
         let codes: [Substring: Int] = [
             "InvalidArgument": 3, "PermissionDenied": 7, "ResourceExhausted": 8, "Unavailable": 14,

@@ -32,6 +32,14 @@ struct HomeFronts: LocalFronts {
         )
     }
 
+    func start(
+        _ request: DirectRequest,
+        on home: ShardRuntime,
+        output: @escaping (DirectOutput) -> Void
+    ) -> any DirectCall {
+        home.front(EtcdFront.self).start(request, output: output)
+    }
+
     func summarize(
         _ keyspaces: [(record: KeyspaceRecord, name: String)],
         on home: ShardRuntime,

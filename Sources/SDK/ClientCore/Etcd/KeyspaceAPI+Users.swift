@@ -4,10 +4,10 @@ internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
 // The Users service. A cluster admin names another tenant's user as `acme/alice`.
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Lists the users that the caller administers, by name.
     public func users() async throws(ClientError) -> [UserSummary] {
-        let response: ListUsersResponse = try await call(.listUsers, ListUsersRequest())
+        let response = try await call(ListUsersRequest())
         return response.users
     }
 
@@ -24,11 +24,11 @@ extension EtcdClient {
             iterations: iterations,
             isNew: isNew
         )
-        let _: SetUserResponse = try await call(.setUser, request)
+        try await call(request)
     }
 
     public func deleteUser(_ name: String) async throws(ClientError) {
-        let _: DeleteUserResponse = try await call(.deleteUser, DeleteUserRequest(name: name))
+        try await call(DeleteUserRequest(name: name))
     }
 }
 

@@ -2,13 +2,13 @@ internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
 // Martlet's calls for operators. A server that predates one rejects it: see `ClientError.isUnimplemented`.
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Reads the health of all groups as the connected node sees it, which needs no quorum.
     ///
     /// - Returns: The unhealthy groups, the placement violations, and which members are safe to stop.
     /// - Throws: `ClientError.refused` unless the caller administers the cluster.
     public func health() async throws(ClientError) -> DescribeHealthResponse {
-        try await call(.describeHealth, DescribeHealthRequest())
+        try await call(DescribeHealthRequest())
     }
 
     /// Reads the moves in progress, and runs the planner without changing anything.
@@ -17,7 +17,7 @@ extension EtcdClient {
     /// - Returns: Exact counts and bounded lists.
     /// - Throws: `ClientError.refused` if the cluster's feature level has no balancer.
     public func moves(includePlanned: Bool = false) async throws(ClientError) -> ListMovesResponse {
-        try await call(.listMoves, ListMovesRequest(includePlanned: includePlanned))
+        try await call(ListMovesRequest(includePlanned: includePlanned))
     }
 
     /// Pauses or resumes automatic rebalancing; moves in progress finish either way.
@@ -25,10 +25,7 @@ extension EtcdClient {
     /// - Parameter isEnabled: The new value of the cluster setting `auto.rebalance.enable`.
     /// - Throws: `ClientError.refused` if the cluster's feature level has no balancer.
     public func setRebalancing(isEnabled: Bool) async throws(ClientError) {
-        let _: SetRebalancingResponse = try await call(
-            .setRebalancing,
-            SetRebalancingRequest(isEnabled: isEnabled)
-        )
+        try await call(SetRebalancingRequest(isEnabled: isEnabled))
     }
 
     /// Starts or ends a member's drain, without waiting for replicas to move.
@@ -38,10 +35,7 @@ extension EtcdClient {
     ///   - member: The member's ID.
     /// - Throws: `ClientError.refused` if there is no such member.
     public func setDrained(_ isDrained: Bool, member: UInt64) async throws(ClientError) {
-        let _: DrainNodeResponse = try await call(
-            .drainNode,
-            DrainNodeRequest(id: member, isDrained: isDrained)
-        )
+        try await call(DrainNodeRequest(id: member, isDrained: isDrained))
     }
 
     /// Reads the progress of a member's drain.
@@ -50,7 +44,7 @@ extension EtcdClient {
     /// - Returns: How many of its replicas are moving, are planned to move, and have to stay.
     /// - Throws: `ClientError.refused` if there is no such member.
     public func drainStatus(of member: UInt64) async throws(ClientError) -> DescribeDrainResponse {
-        try await call(.describeDrain, DescribeDrainRequest(id: member))
+        try await call(DescribeDrainRequest(id: member))
     }
 
     /// Reads the feature levels as the connected node sees them.
@@ -58,7 +52,7 @@ extension EtcdClient {
     /// - Returns: The level in effect, and the levels of each member.
     /// - Throws: `ClientError.refused` if a login is required.
     public func upgradeStatus() async throws(ClientError) -> DescribeUpgradeResponse {
-        try await call(.describeUpgrade, DescribeUpgradeRequest())
+        try await call(DescribeUpgradeRequest())
     }
 
     /// Lets the nodes that hold their feature level raise it, which cannot be undone.
@@ -67,22 +61,19 @@ extension EtcdClient {
     /// - Returns: The level that the cluster is rising to; `upgradeStatus` shows when it is in effect.
     /// - Throws: `ClientError.refused` if a member is down or runs an older version.
     public func finalizeUpgrade(isDryRun: Bool = false) async throws(ClientError) -> Int64 {
-        let response: FinalizeUpgradeResponse = try await call(
-            .finalizeUpgrade,
-            FinalizeUpgradeRequest(isDryRun: isDryRun)
-        )
+        let response = try await call(FinalizeUpgradeRequest(isDryRun: isDryRun))
         return response.level
     }
 
     /// Lists the keyspaces that the caller may describe, by name.
     public func keyspaces() async throws(ClientError) -> [KeyspaceSummary] {
-        let response: ListKeyspacesResponse = try await call(.listKeyspaces, ListKeyspacesRequest())
+        let response = try await call(ListKeyspacesRequest())
         return response.keyspaces
     }
 
     /// Deletes a keyspace with all its keys.
     public func dropKeyspace(_ name: String) async throws(ClientError) {
-        let _: DropKeyspaceResponse = try await call(.dropKeyspace, DropKeyspaceRequest(name: name))
+        try await call(DropKeyspaceRequest(name: name))
     }
 
     /// Creates an empty keyspace.
@@ -99,9 +90,9 @@ extension EtcdClient {
         let response: CreateKeyspaceResponse
         if let policy {
             let request = CreatePlacedKeyspaceRequest(name: name, policy: policy)
-            response = try await call(.createPlacedKeyspace, request)
+            response = try await call(request)
         } else {
-            response = try await call(.createKeyspace, CreateKeyspaceRequest(name: name))
+            response = try await call(CreateKeyspaceRequest(name: name))
         }
         return response.keyspace ?? KeyspaceSummary(name: name)
     }
@@ -132,7 +123,7 @@ extension EtcdClient {
             setRegions: regions != nil,
             setLeaderRegion: leaderRegion != nil
         )
-        let response: SetKeyspacePolicyResponse = try await call(.setKeyspacePolicy, request)
+        let response = try await call(request)
         return response.policy ?? KeyspacePolicy()
     }
 }

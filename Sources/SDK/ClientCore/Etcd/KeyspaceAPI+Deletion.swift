@@ -1,13 +1,13 @@
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Reads where automatic deletion is paused.
     ///
     /// - Returns: The cluster's identity, its pause and those of its topics.
     /// - Throws: `ClientError.refused` unless the caller administers the cluster.
     public func deletionStatus() async throws(ClientError) -> DescribeDeletionResponse {
-        try await call(.describeDeletion, DescribeDeletionRequest())
+        try await call(DescribeDeletionRequest())
     }
 
     /// Pauses or resumes retention, compaction, and the expiry of tiered objects and backups.
@@ -18,6 +18,6 @@ extension EtcdClient {
     /// - Throws: `ClientError.refused` if there is no such topic, or a node is too old to pause.
     public func setDeletion(isPaused: Bool, topic: String? = nil) async throws(ClientError) {
         let request = SetDeletionRequest(isPaused: isPaused, topic: topic ?? "")
-        let _: SetDeletionResponse = try await call(.setDeletion, request)
+        try await call(request)
     }
 }

@@ -3,10 +3,10 @@ public import MartletKeyspaceModel
 
 // The Tenants service. A nil tenant stands for the caller's own. Every call throws
 // `ClientError.refused` unless the caller administers the cluster or, where noted, the tenant.
-extension EtcdClient {
+extension KeyspaceAPI {
     /// Reads whether the cluster requires authentication, and who administers it.
     public func securityStatus() async throws(ClientError) -> DescribeSecurityResponse {
-        try await call(.describeSecurity, DescribeSecurityRequest())
+        try await call(DescribeSecurityRequest())
     }
 
     /// Requires authentication on every listener, or stops requiring it.
@@ -31,7 +31,7 @@ extension EtcdClient {
             user: login?.name ?? "",
             password: login?.password ?? ""
         )
-        return try await call(.setSecurity, request)
+        return try await call(request)
     }
 
     /// Creates a tenant with an empty keyspace `default`.
@@ -50,20 +50,19 @@ extension EtcdClient {
         quotas: [QuotaLimit] = []
     ) async throws(ClientError) -> TenantSummary {
         try await tenant(
-            .createTenant,
             CreateTenantRequest(name: name, admins: admins, regions: regions, quotas: quotas)
         )
     }
 
     /// Lists the tenants by name; a tenant's admin gets only its own.
     public func tenants() async throws(ClientError) -> [TenantSummary] {
-        let response: ListTenantsResponse = try await call(.listTenants, ListTenantsRequest())
+        let response = try await call(ListTenantsRequest())
         return response.tenants
     }
 
     /// Reads a tenant with its per-user quotas, which its admins may do too.
     public func describeTenant(_ name: String?) async throws(ClientError) -> TenantSummary {
-        try await tenant(.describeTenant, DescribeTenantRequest(name: name ?? ""))
+        try await tenant(DescribeTenantRequest(name: name ?? ""))
     }
 
     /// Replaces a tenant's admins or regions; nil keeps a list.
@@ -73,7 +72,7 @@ extension EtcdClient {
         regions: [String]? = nil
     ) async throws(ClientError) -> TenantSummary {
         let request = UpdateTenantRequest(name, admins: admins, regions: regions)
-        return try await tenant(.updateTenant, request)
+        return try await tenant(request)
     }
 
     /// Suspends or resumes a tenant; a suspended tenant keeps its data, but its clients are rejected.
@@ -81,12 +80,12 @@ extension EtcdClient {
         _ isSuspended: Bool,
         tenant name: String
     ) async throws(ClientError) -> TenantSummary {
-        try await tenant(.suspendTenant, SuspendTenantRequest(name: name, isSuspended: isSuspended))
+        try await tenant(SuspendTenantRequest(name: name, isSuspended: isSuspended))
     }
 
     /// Deletes a tenant with its keyspaces, topics and users, and returns its last state.
     public func deleteTenant(_ name: String) async throws(ClientError) -> TenantSummary {
-        try await tenant(.deleteTenant, DeleteTenantRequest(name: name))
+        try await tenant(DeleteTenantRequest(name: name))
     }
 
     /// Adds ACLs to a tenant, which its admins may do too, and returns those that are new.
@@ -94,12 +93,12 @@ extension EtcdClient {
         _ acls: [TenantACL],
         tenant: String? = nil
     ) async throws(ClientError) -> ACLsResponse {
-        try await call(.addACLs, AddACLsRequest(tenant: tenant ?? "", acls: acls))
+        try await call(AddACLsRequest(tenant: tenant ?? "", acls: acls))
     }
 
     /// Lists a tenant's ACLs, which its admins may do too.
     public func acls(tenant: String? = nil) async throws(ClientError) -> ACLsResponse {
-        try await call(.listACLs, ListACLsRequest(tenant: tenant ?? ""))
+        try await call(ListACLsRequest(tenant: tenant ?? ""))
     }
 
     /// Removes exactly these ACLs, which a tenant's admins may do too, and returns those that existed.
@@ -107,7 +106,7 @@ extension EtcdClient {
         _ acls: [TenantACL],
         tenant: String? = nil
     ) async throws(ClientError) -> ACLsResponse {
-        try await call(.removeACLs, RemoveACLsRequest(tenant: tenant ?? "", acls: acls))
+        try await call(RemoveACLsRequest(tenant: tenant ?? "", acls: acls))
     }
 
     /// Sets and removes quotas, and keeps the others.
@@ -127,7 +126,6 @@ extension EtcdClient {
         user: String? = nil
     ) async throws(ClientError) -> TenantSummary {
         try await self.tenant(
-            .setQuotas,
             SetQuotasRequest(
                 tenant: tenant ?? "",
                 user: user ?? "",
@@ -137,11 +135,10 @@ extension EtcdClient {
         )
     }
 
-    private func tenant(
-        _ method: EtcdMethod,
-        _ request: some WireMessage
-    ) async throws(ClientError) -> TenantSummary {
-        let response: TenantResponse = try await call(method, request)
+    private func tenant<Request: EtcdRequest>(
+        _ request: Request
+    ) async throws(ClientError) -> TenantSummary where Request.Response == TenantResponse {
+        let response = try await call(request)
         guard let tenant = response.tenant else { throw .invalidResponse("the tenant is missing") }
         return tenant
     }
