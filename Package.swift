@@ -71,17 +71,21 @@ struct ExternalPackage {
     var name: String { String(repository.drop { $0 != "/" }.dropFirst().prefix { $0 != "." }) }
 }
 
+/// A C library, with its names in pkg-config, Debian and Homebrew; Tools/libraries reads these rows.
+struct SystemLibrary {
+    let pkgConfig: String
+    let apt: [String]
+    var brew: [String] = []
+}
+
 /// The target in Sources/LAYER/NAME; Tests/Tidy checks every `import` against it.
 struct Module {
     let name: String
-
-    /// Whether it consists of a system library's headers.
-    var isSystemLibrary = false
     var uses: [String] = []
     var products: [ExternalProduct] = []
 
-    /// System libraries; Tools/build makes the linker take their archives.
-    var links: [String] = []
+    /// If there are any, the module consists of their headers.
+    var libraries: [SystemLibrary] = []
 
     /// Files and folders that are not compiled.
     var excludes: [String] = []
@@ -216,16 +220,28 @@ modules[.core] = [
 ]
 
 modules[.wire] = [
-    Module(name: "CCodecs", isSystemLibrary: true),
-    Module(name: "CExpat", isSystemLibrary: true),
-    Module(name: "CYAML", isSystemLibrary: true),
+    Module(
+        name: "CCodecs",
+        libraries: [
+            SystemLibrary(pkgConfig: "liblz4", apt: ["liblz4-dev"], brew: ["lz4"]),
+            SystemLibrary(pkgConfig: "libzstd", apt: ["libzstd-dev"], brew: ["zstd"]),
+            SystemLibrary(pkgConfig: "snappy", apt: ["libsnappy-dev"], brew: ["snappy"]),
+            SystemLibrary(pkgConfig: "zlib", apt: ["zlib1g-dev"]),
+        ]
+    ),
+    Module(
+        name: "CServerLibraries",
+        libraries: [
+            SystemLibrary(pkgConfig: "expat", apt: ["libexpat1-dev"]),
+            SystemLibrary(pkgConfig: "lua5.1", apt: ["liblua5.1-0-dev"]),
+            SystemLibrary(pkgConfig: "yaml-0.1", apt: ["libyaml-dev"]),
+        ]
+    ),
     Module(
         name: "Compression",
         uses: ["Bytes", "CCodecs", "Records"],
-        links: ["lz4", "snappy", "z", "zstd"],
         tests: Tests(uses: ["Streams"], excludes: ["Vectors"])
     ),
-    Module(name: "DNSWire", uses: ["Bytes"]),
     Module(name: "DiagnosticReports", uses: ["Bytes", "JSON"]),
     Module(name: "EtcdWire", uses: ["Bytes", "JSON", "KeyspaceModel"], tests: Tests()),
     Module(
@@ -242,16 +258,12 @@ modules[.wire] = [
     Module(name: "RESPWire", uses: ["Bytes"], tests: Tests()),
     Module(name: "SASLWire", uses: ["Bytes", "Cryptography"], tests: Tests()),
     Module(name: "TraceWire", uses: ["Bytes", "JSON", "Model"], tests: Tests()),
-    Module(name: "XDSWire", uses: ["Bytes", "EtcdWire"]),
-    Module(name: "XML", uses: ["Bytes", "CExpat"], links: ["expat"]),
-    Module(name: "YAML", uses: ["CYAML", "JSON"], links: ["yaml"], tests: Tests()),
+    Module(name: "YAML", uses: ["CServerLibraries", "JSON"], tests: Tests()),
 ]
 
 modules[.platform] = [
-    Module(name: "Bcrypt", uses: ["Bytes", "Cryptography", "KeyspaceModel"], tests: Tests()),
     Module(name: "CCrash"),
     Module(name: "CPosix"),
-    Module(name: "CResolver"),
     Module(name: "Files", tests: Tests()),
     Module(
         name: "GRPCServer",
@@ -264,11 +276,16 @@ modules[.platform] = [
         uses: ["Bytes", "Sockets", "UserInput"],
         products: [.asyncHTTPClient, .nioCore, .nioHTTP1, .nioSSL]
     ),
-    Module(name: "PKI", products: [.crypto, .cryptoExtras, .swiftASN1, .x509]),
+    Module(
+        name: "PKI",
+        uses: ["Files", "UserInput"],
+        products: [.crypto, .cryptoExtras, .nioSSL, .swiftASN1, .x509]
+    ),
     Module(
         name: "S3Storage",
         uses: [
-            "Bytes", "Cryptography", "JSON", "ObjectStorage", "OutboundHTTP", "UserInput", "XML",
+            "Bytes", "CServerLibraries", "Cryptography", "JSON", "ObjectStorage", "OutboundHTTP",
+            "UserInput",
         ],
         products: [.crypto, .nioHTTP1, .nioSSL],
         tests: Tests(products: [.nioCore, .nioPosix], excludes: ["Vectors"])
@@ -290,18 +307,23 @@ modules[.platform] = [
 ]
 
 modules[.sdk] = [
-    Module(name: "CPCRE2", isSystemLibrary: true),
-    Module(name: "CProtobuf"),
-    Module(name: "CSQLite"),
+    Module(
+        name: "CQueryLibraries",
+        libraries: [
+            SystemLibrary(pkgConfig: "libpcre2-8", apt: ["libpcre2-dev"]),
+            SystemLibrary(pkgConfig: "protobuf", apt: ["libprotobuf-dev", "libprotoc-dev"]),
+            SystemLibrary(pkgConfig: "sqlite3", apt: ["libsqlite3-dev"]),
+        ]
+    ),
+    Module(name: "CQueryShims", uses: ["CQueryLibraries"]),
     Module(
         name: "Client",
         uses: [
-            "Bytes", "ClientCore", "Compression", "EtcdWire", "FlagModel", "JSON", "KafkaWire",
-            "KeyspaceModel", "Model", "Records", "Resilience", "ServiceModel", "Sockets",
+            "Bytes", "ClientCore", "Compression", "Coordination", "FlagModel", "JSON", "KafkaWire",
+            "Model", "Records", "Resilience", "ServiceModel",
         ],
         products: [
-            .coreMetrics, .dequeModule, .logging, .nioCore, .nioPosix, .nioSSL, .serviceLifecycle,
-            .tracing,
+            .coreMetrics, .dequeModule, .logging, .nioCore, .nioPosix, .serviceLifecycle, .tracing,
         ],
         tests: Tests(uses: ["Testing"], products: [.inMemoryTracing])
     ),
@@ -314,23 +336,32 @@ modules[.sdk] = [
         products: [.dequeModule, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
         tests: Tests(uses: ["Streams"], products: [.nioEmbedded])
     ),
+    Module(
+        name: "Coordination",
+        uses: [
+            "Bytes", "ClientCore", "EtcdWire", "JSON", "KeyspaceModel", "Resilience", "Sockets",
+        ],
+        products: [.coreMetrics, .logging, .nioSSL, .serviceLifecycle, .tracing]
+    ),
     Module(name: "FlagModel", uses: ["JSON"], tests: Tests()),
     Module(
         name: "Query",
         uses: [
-            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "JSON", "KafkaWire",
-            "KeyspaceModel", "Model", "Records", "SchemaDecoding", "Schemas",
+            "Bytes", "CQueryShims", "Client", "ClientCore", "Compression", "JSON", "KafkaWire",
+            "KeyspaceModel", "Model", "Records", "Schemas",
         ],
         products: [.nioPosix],
-        links: ["sqlite3"],
         tests: Tests()
     ),
-    Module(name: "Resilience", products: [.coreMetrics, .logging], tests: Tests()),
-    Module(name: "SchemaDecoding", uses: ["Client", "JSON", "Schemas"]),
+    Module(
+        name: "Resilience",
+        uses: ["Environment"],
+        products: [.coreMetrics, .logging],
+        tests: Tests()
+    ),
     Module(
         name: "Schemas",
-        uses: ["Bytes", "CPCRE2", "CProtobuf", "JSON"],
-        links: ["pcre2-8", "protobuf"],
+        uses: ["Bytes", "CQueryLibraries", "CQueryShims", "JSON"],
         tests: Tests()
     ),
     Module(name: "ServiceModel", uses: ["Bytes"]),
@@ -461,11 +492,10 @@ modules[.nodeAPI] = [
     Module(
         name: "Administration",
         uses: [
-            "Bytes", "CPCRE2", "Controller", "Coordinators", "Cryptography", "Environment",
+            "Bytes", "CQueryLibraries", "Controller", "Coordinators", "Cryptography", "Environment",
             "EtcdWire", "Groups", "JSON", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "RaftCore", "Sessions", "Streams", "Tiering", "UserInput",
-        ],
-        links: ["pcre2-8"]
+        ]
     ),
     Module(
         name: "Diagnostics",
@@ -506,8 +536,8 @@ modules[.nodeAPI] = [
     Module(
         name: "NodeClient",
         uses: [
-            "Administration", "ClientCore", "Controller", "Groups", "KafkaWire", "KeyspaceModel",
-            "Model", "NodeRuntime", "Sessions",
+            "Administration", "Bytes", "ClientCore", "Controller", "Environment", "EtcdWire",
+            "Groups", "KafkaWire", "KeyspaceModel", "Model", "NodeRuntime", "Sessions",
         ],
         products: [.nioCore]
     ),
@@ -537,8 +567,8 @@ modules[.nodeAPI] = [
     Module(
         name: "Resources",
         uses: [
-            "Bytes", "ClientCore", "Controller", "DiagnosticReports", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "UserInput",
+            "Bytes", "ClientCore", "Controller", "DiagnosticReports", "Environment", "EtcdWire",
+            "KafkaWire", "KeyspaceModel", "Resilience", "UserInput",
         ],
         tests: Tests(uses: ["Checkers", "Keyspace"])
     ),
@@ -571,7 +601,7 @@ modules[.features] = [
             "ServiceModel", "Sessions", "Streams", "Telemetry", "UserInput",
         ]
     ),
-    Module(name: "CLua"),
+    Module(name: "CLua", uses: ["CServerLibraries"]),
     Module(
         name: "CacheCluster",
         uses: ["Bytes", "CacheStore", "Controller", "Environment", "Groups", "Model", "Sessions"]
@@ -580,7 +610,6 @@ modules[.features] = [
         name: "CacheScripts",
         uses: ["Bytes", "CLua", "Controller", "Model", "RESPWire"],
         products: [.crypto],
-        links: ["lua5.1"],
         tests: Tests()
     ),
     Module(
@@ -591,8 +620,8 @@ modules[.features] = [
     Module(
         name: "Discovery",
         uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "HTTPFront",
-            "JSON", "KeyspaceModel", "Model", "NodeClient", "Resources", "ServiceModel", "Sessions",
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTPFront", "JSON",
+            "KeyspaceModel", "Model", "NodeClient", "Resources", "ServiceModel", "Sessions",
             "Sockets", "SystemKeyspaces", "Telemetry",
         ],
         products: [.dequeModule, .httpTypes, .hummingbird, .nioCore, .nioPosix],
@@ -600,7 +629,7 @@ modules[.features] = [
     ),
     Module(
         name: "EtcdSnapshot",
-        uses: ["Bcrypt", "Bytes", "Cryptography", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
+        uses: ["Bytes", "Cryptography", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
         tests: Tests()
     ),
     Module(
@@ -669,10 +698,9 @@ modules[.fronts] = [
     Module(
         name: "EtcdFront",
         uses: [
-            "Access", "Administration", "Bcrypt", "Bytes", "Compression", "Controller",
-            "Cryptography", "Environment", "EtcdWire", "Groups", "HTTP2Wire", "Keyspace",
-            "KeyspaceModel", "Model", "RaftCore", "Records", "Sessions", "Telemetry", "TraceWire",
-            "UserInput",
+            "Access", "Administration", "Bytes", "Compression", "Controller", "Cryptography",
+            "Environment", "EtcdWire", "Groups", "HTTP2Wire", "Keyspace", "KeyspaceModel", "Model",
+            "RaftCore", "Records", "Sessions", "Telemetry", "TraceWire", "UserInput",
         ],
         products: [.dequeModule],
         tests: Tests(uses: ["EtcdHTTP", "NodeRuntime"], products: [.nioCore, .nioEmbedded])
@@ -709,7 +737,7 @@ modules[.fronts] = [
     ),
     Module(
         name: "XDSProtocol",
-        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
+        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel"],
         products: [.nioCore],
         tests: Tests()
     ),
@@ -719,7 +747,7 @@ modules[.server] = [
     Module(
         name: "Node",
         uses: [
-            "APIKit", "AdminAPI", "Administration", "Backup", "BackupService", "Bytes", "CResolver",
+            "APIKit", "AdminAPI", "Administration", "Backup", "BackupService", "Bytes", "CPosix",
             "CacheFront", "CacheStore", "ClientCore", "ClusterMetrics", "Controller",
             "Coordinators", "DiagnosticReports", "Diagnostics", "Discovery", "Encryption",
             "Environment", "EtcdFront", "EtcdHTTP", "EtcdWire", "FeatureFlags", "Files", "Groups",
@@ -749,11 +777,11 @@ modules[.verification] = [
     Module(
         name: "Simulation",
         uses: [
-            "Access", "Bytes", "CacheCluster", "CacheStore", "Checkers", "Controller",
-            "CoordinatorService", "Coordinators", "Cryptography", "Encryption", "Environment",
-            "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaFront", "KafkaWire",
-            "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire", "RaftCore", "Segments",
-            "Sessions", "Streams", "Tiering",
+            "Access", "Administration", "Bytes", "CacheCluster", "CacheStore", "Checkers",
+            "Controller", "CoordinatorService", "Coordinators", "Cryptography", "Encryption",
+            "Environment", "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaFront",
+            "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire",
+            "RaftCore", "Segments", "Sessions", "Streams", "Tiering",
         ],
         products: [.dequeModule, .heapModule],
         tests: Tests()
@@ -801,9 +829,9 @@ modules[.cli] = [
     Module(
         name: "CLISupport",
         uses: [
-            "AdminClient", "Bytes", "Client", "ClientCore", "Controller", "EtcdFront", "Files",
-            "JSON", "KafkaWire", "KeyspaceModel", "Node", "PKI", "Resilience", "Resources",
-            "Sockets", "UserInput", "YAML",
+            "AdminClient", "Bytes", "Client", "ClientCore", "Controller", "Files", "JSON",
+            "KafkaWire", "KeyspaceModel", "PKI", "Resilience", "Resources", "Sockets", "UserInput",
+            "YAML",
         ],
         products: [.argumentParser, .nioSSL]
     ),
@@ -837,7 +865,7 @@ modules[.cli] = [
     Module(
         name: "StorageCommands",
         uses: [
-            "AdminClient", "Backup", "BackupService", "Bcrypt", "Bytes", "CLISupport", "ClientCore",
+            "AdminClient", "Backup", "BackupService", "Bytes", "CLISupport", "ClientCore",
             "Controller", "Cryptography", "Encryption", "Environment", "EtcdSnapshot", "EtcdWire",
             "Files", "Groups", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "Node",
             "NodeSettings", "ObjectStorage", "RaftCore", "Resources", "Segments", "Streams",
@@ -848,9 +876,9 @@ modules[.cli] = [
     Module(
         name: "StreamCommands",
         uses: [
-            "Bytes", "CLISupport", "Client", "ClientCore", "Controller", "EtcdFront", "EtcdWire",
-            "JSON", "KafkaWire", "KeyspaceModel", "Mirroring", "Model", "NodeSettings", "Query",
-            "Resources", "SchemaDecoding", "Schemas", "Streams", "UserInput",
+            "Bytes", "CLISupport", "Client", "ClientCore", "Controller", "EtcdWire", "JSON",
+            "KafkaWire", "KeyspaceModel", "Mirroring", "Model", "NodeSettings", "Query",
+            "Resources", "Schemas", "Streams", "UserInput",
         ],
         products: [.argumentParser, .httpTypes, .hummingbird, .nioCore]
     ),
@@ -898,7 +926,7 @@ modules[.programs] = [
 ]
 
 /// The library products.
-let sdk = ["Client", "Query", "Resilience", "Testing"]
+let sdk = ["Client", "Coordination", "Query", "Resilience", "Testing"]
 
 func fail(_ message: String) -> Never {
     print("error: \(message)")
@@ -976,14 +1004,6 @@ extension Target {
         swiftSettings = plainSettings + (isPlain ? [] : features.map { .enableUpcomingFeature($0) })
         return self
     }
-
-    func linking(_ names: [String]) -> Target {
-        let needsCxx = names.contains { ["snappy", "protobuf"].contains($0) }
-        linkerSettings =
-            names.map { .linkedLibrary($0) }
-            + (needsCxx ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
-        return self
-    }
 }
 
 let used = closure(of: isDependency ? sdk : all.map(\.module.name))
@@ -997,15 +1017,21 @@ var tests: [String: Target] = [:]
 for (module, layer) in all where used.contains(module.name) {
     let name = targetName(of: module.name)
     let path = "Sources/\(layer.rawValue)/\(module.name)"
-    if module.isSystemLibrary {
-        targets.append(.systemLibrary(name: name, path: path))
+    if !module.libraries.isEmpty {
+        let libraries = module.libraries
+        targets.append(
+            .systemLibrary(
+                name: name,
+                path: path,
+                pkgConfig: libraries.map(\.pkgConfig).joined(separator: " "),
+                providers: [.apt(libraries.flatMap(\.apt)), .brew(libraries.flatMap(\.brew))]
+            )
+        )
     } else {
         let target: Target =
             layer == .programs ? .executableTarget(name: name) : .target(name: name)
         target.exclude = module.excludes
-        targets.append(
-            target.at(path, uses: module.uses, products: module.products).linking(module.links)
-        )
+        targets.append(target.at(path, uses: module.uses, products: module.products))
     }
     if layer == .programs { products.append(.executable(name: module.name, targets: [name])) }
     if let needs = module.tests {
@@ -1062,7 +1088,8 @@ if !isDependency {
     // Only `Tools/build address` can link libFuzzer, and it names the library.
     if let libFuzzer = Context.environment["MARTLET_FUZZ"] {
         let fuzz = Target.executableTarget(name: "Fuzz")
-            .at("Tests/Fuzz/Program", uses: ["Bytes"]).linking([libFuzzer, "stdc++"])
+            .at("Tests/Fuzz/Program", uses: ["Bytes"])
+        fuzz.linkerSettings = [.linkedLibrary(libFuzzer), .linkedLibrary("stdc++")]
         fuzz.dependencies += ["MartletFuzzTargets", "MartletLiveFuzzTargets"]
         fuzz.swiftSettings?.append(.enableExperimentalFeature("Extern"))
         targets.append(fuzz)

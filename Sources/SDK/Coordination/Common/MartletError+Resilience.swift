@@ -1,0 +1,26 @@
+public import MartletResilience
+
+extension MartletError: ClassifiedError {
+    /// Converts a resilience policy's own error, and returns any other error as it is.
+    package static func wrapping(_ error: any Error) -> any Error {
+        guard let error = error as? ResilienceError else { return error }
+        let (code, reason): (Code, String) =
+            switch error.code {
+            case .deadlineExceeded: (.timedOut, "the call's deadline has passed")
+            case .attemptTimedOut: (.timedOut, "the last attempt timed out")
+            case .circuitOpen: (.unavailable, error.description)
+            case .bulkheadFull, .rateLimited, .concurrencyLimited:
+                (.resourceExhausted, error.description)
+            }
+        let detail = (error.underlying as? MartletError).map { ": " + $0.message } ?? ""
+        var wrapped = MartletError(
+            code,
+            reason + detail,
+            isRetryable: true,
+            isOutcomeUnknown: error.isOutcomeUnknown,
+            cause: error
+        )
+        wrapped.wasSent = error.wasSent
+        return wrapped
+    }
+}
