@@ -12,8 +12,10 @@ struct JSONRuleTests {
             "JSONDecoder", "JSONSerialization", "JWTPayload", "jwksJSON", ".decode(as:",
         ]
         // These decode an application's types, and must do so with `decodeScreened`.
-        let screening = ["Common/Codec.swift", "Services/Flags/FlagSubscription.swift"].map {
-            "Sources/SDK/Client/" + $0
+        let screening = [
+            "Coordination/Common/Codec.swift", "Client/Services/Flags/FlagSubscription.swift",
+        ].map {
+            "Sources/SDK/" + $0
         }
         let files = SourceFile.sources.filter { $0.module != "JSON" }
         let screened = files.filter { screening.contains($0.path) }

@@ -28,7 +28,7 @@ struct Generator {
     static let modelFolder = "Sources/Base/KeyspaceModel/Generated"
     static let codecFolder = "Sources/Wire/EtcdWire/Generated"
     static let providerFolder = "Sources/Programs/TerraformProvider/Generated"
-    static let xdsFolder = "Sources/Wire/XDSWire/Generated"
+    static let xdsFolder = "Sources/Fronts/XDSProtocol/Wire/Generated"
 
     static func main() {
         do {

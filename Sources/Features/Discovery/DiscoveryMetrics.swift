@@ -1,4 +1,3 @@
-internal import MartletDNSWire
 internal import MartletTelemetry
 internal import Synchronization
 

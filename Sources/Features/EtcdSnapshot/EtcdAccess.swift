@@ -1,5 +1,5 @@
-internal import MartletBcrypt
 internal import MartletBytes
+internal import MartletCryptography
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
@@ -13,7 +13,9 @@ public struct EtcdAccess: Sendable {
 
     /// The users whose password hashes Martlet does not check, so that they need new passwords.
     public var usersWithUnusablePasswords: [String] {
-        users.filter { $0.credential.map { BcryptHash($0) == nil } == true }.map(\.name)
+        users.filter { $0.credential.map { BcryptHash(text: $0.storedKey) == nil } == true }.map(
+            \.name
+        )
     }
 
     /// Empty if etcd has no users and no roles.

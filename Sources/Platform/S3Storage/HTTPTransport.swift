@@ -2,7 +2,6 @@ internal import MartletBytes
 internal import MartletObjectStorage
 internal import MartletOutboundHTTP
 internal import MartletUserInput
-internal import MartletXML
 internal import NIOHTTP1
 
 extension OutboundResponse {

@@ -1,7 +1,6 @@
 internal import FoundationEssentials
 internal import MartletObjectStorage
 internal import MartletUserInput
-internal import MartletXML
 
 /// A ListObjectsV2 response.
 struct ObjectListing {

@@ -3,7 +3,6 @@ internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletObjectStorage
 internal import MartletOutboundHTTP
-internal import MartletXML
 internal import NIOHTTP1
 
 /// One S3 API call.

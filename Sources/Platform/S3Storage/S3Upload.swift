@@ -1,7 +1,6 @@
 internal import MartletBytes
 internal import MartletObjectStorage
 internal import MartletOutboundHTTP
-internal import MartletXML
 internal import NIOHTTP1
 internal import Synchronization
 

@@ -1,6 +1,5 @@
 internal import MartletObjectStorage
 internal import MartletOutboundHTTP
-internal import MartletXML
 internal import NIOHTTP1
 
 /// An error response from S3 or STS.

@@ -1,6 +1,5 @@
 internal import FoundationEssentials
 internal import MartletObjectStorage
-internal import MartletXML
 internal import NIOHTTP1
 
 /// Finds and aborts the multipart uploads that began before a cutoff.

@@ -1,6 +1,5 @@
 internal import FoundationEssentials
 internal import MartletUserInput
-internal import MartletXML
 
 extension XMLTree {
     var date: Date? { Date(iso8601: text.trimmed) }

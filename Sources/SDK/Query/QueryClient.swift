@@ -1,7 +1,6 @@
 public import MartletClient
 internal import MartletClientCore
 internal import MartletKeyspaceModel
-internal import MartletSchemaDecoding
 internal import MartletSchemas
 
 /// Runs SQL queries over topics and keys in this process, with an embedded SQLite.

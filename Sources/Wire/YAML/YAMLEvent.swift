@@ -1,4 +1,4 @@
-internal import MartletCYAML
+internal import MartletCServerLibraries
 
 /// One of libyaml's parser events, copied out of C memory.
 struct YAMLEvent {

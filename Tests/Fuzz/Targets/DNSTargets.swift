@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletDNSWire
+import MartletDiscovery
 
 /// The queries that anyone can send to a DNS listener.
 extension FuzzTarget {

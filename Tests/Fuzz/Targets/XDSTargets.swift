@@ -2,7 +2,6 @@ import MartletBytes
 import MartletEtcdWire
 import MartletServiceModel
 import MartletXDSProtocol
-import MartletXDSWire
 
 /// A discovery request, and the session that it starts.
 extension FuzzTarget {

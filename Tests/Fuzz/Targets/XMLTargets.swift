@@ -1,5 +1,5 @@
 import MartletBytes
-import MartletXML
+import MartletS3Storage
 
 /// The responses of an S3 server.
 extension FuzzTarget {

@@ -1,5 +1,4 @@
 import MartletBytes
-import MartletDNSWire
 import MartletKeyspaceModel
 import MartletServiceModel
 import Testing

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletController
 import MartletEtcdWire
 import MartletHTTP2Wire
 import MartletKeyspace

@@ -1,6 +1,5 @@
 import MartletBytes
 import MartletObjectStorage
-import MartletXML
 import NIOHTTP1
 import Testing
 

@@ -1,6 +1,5 @@
 import MartletEtcdWire
 import MartletServiceModel
-import MartletXDSWire
 import Testing
 
 @testable import MartletXDSProtocol

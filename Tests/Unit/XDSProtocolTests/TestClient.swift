@@ -1,7 +1,6 @@
 import MartletBytes
 import MartletEtcdWire
 import MartletServiceModel
-import MartletXDSWire
 
 @testable import MartletXDSProtocol
 

@@ -2,7 +2,6 @@ package import ArgumentParser
 package import MartletClientCore
 package import MartletUserInput
 import MartletController
-import MartletEtcdFront
 
 /// The connection options of commands that use the etcd port.
 package struct EtcdOptions: ParsableArguments {

@@ -1,5 +1,5 @@
-import MartletNode
 package import ArgumentParser
+import MartletPKI
 package import MartletUserInput
 import FoundationEssentials
 import MartletSockets

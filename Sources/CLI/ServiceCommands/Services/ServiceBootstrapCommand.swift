@@ -202,7 +202,7 @@ struct ServiceBootstrapCommand: ParsableCommand {
     }
 
     private static func server(_ text: String, flag: String) throws(CLIError) -> Bootstrap.Server {
-        guard !text.contains("/"), let address = Address(text) else {
+        guard !text.contains("/"), let address = MartletUserInput.Address(text) else {
             throw CLIError(
                 failure: "'\(text)' is not an address",
                 cause: "\(flag) takes HOST:PORT with a port from 1 to 65535",

@@ -1,8 +1,8 @@
 import MartletBackup
-import MartletBcrypt
 import MartletBytes
 import MartletCLISupport
 import MartletClientCore
+import MartletCryptography
 import MartletEnvironment
 import MartletEtcdSnapshot
 import MartletGroups

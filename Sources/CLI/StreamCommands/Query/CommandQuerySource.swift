@@ -2,12 +2,11 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClient
 import MartletClientCore
-import MartletEtcdFront
+import MartletController
 import MartletKafkaWire
 import MartletKeyspaceModel
 import MartletUserInput
 import MartletQuery
-import MartletSchemaDecoding
 import MartletSchemas
 
 /// The connection options of `martlet query`, which may use the Kafka, etcd and HTTP ports.

@@ -2,8 +2,8 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClient
 import MartletClientCore
+import MartletQuery
 import MartletUserInput
-import MartletSchemaDecoding
 
 /// The registry's address, for commands that read from another port and decode by schema.
 struct RegistryOptions: ParsableArguments {

@@ -2,7 +2,7 @@ import MartletBytes
 import MartletCLISupport
 import MartletJSON
 import MartletModel
-import MartletSchemaDecoding
+import MartletQuery
 import MartletSchemas
 import MartletStreams
 

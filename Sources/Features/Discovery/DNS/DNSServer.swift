@@ -1,6 +1,5 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletDNSWire
 internal import MartletHTTPFront
 public import NIOCore
 internal import NIOPosix

@@ -1,4 +1,3 @@
-internal import MartletDNSWire
 internal import MartletServiceModel
 
 /// Answers DNS queries for the services whose policies publish them.

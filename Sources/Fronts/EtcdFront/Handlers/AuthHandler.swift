@@ -1,5 +1,4 @@
 internal import MartletAccess
-internal import MartletBcrypt
 internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
@@ -286,8 +285,11 @@ final class AuthHandler: CallHandler {
         let password = ByteSlice(request.password)
         let login = Login(user?.login ?? 0)
         // Where users were imported from etcd, an unknown user's decoy is one of their bcrypt hashes.
-        let own = user?.credential.flatMap(BcryptHash.init)
-        let decoy = user?.credential == nil ? access.firstCredential(BcryptHash.init) : nil
+        func hash(of credential: UserCredential) -> BcryptHash? {
+            BcryptHash(mechanism: credential.mechanism, storedKey: credential.storedKey)
+        }
+        let own = user?.credential.flatMap(hash)
+        let decoy = user?.credential == nil ? access.firstCredential(hash) : nil
         calls.hash(call) {
             guard let hash = own ?? decoy else {
                 return .success(credential.accepts(password: password))

@@ -13,13 +13,13 @@ struct SocketEndpoint: Sendable, Hashable {
         let isBracketed = host.hasPrefix("[") && host.hasSuffix("]")
         let address = isBracketed ? String(host.dropFirst().dropLast()) : host
         guard isBracketed == address.contains(":"), !address.contains("\0"),
-            (try? SocketAddress(ipAddress: address, port: port)) != nil
+            (try? NIOCore.SocketAddress(ipAddress: address, port: port)) != nil
         else { return nil }
         self.address = address
         self.port = port
     }
 
     static func isIPAddress(_ host: String) -> Bool {
-        (try? SocketAddress(ipAddress: host, port: 0)) != nil
+        (try? NIOCore.SocketAddress(ipAddress: host, port: 0)) != nil
     }
 }

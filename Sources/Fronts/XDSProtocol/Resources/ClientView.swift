@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 /// The part of a tenant's catalogue that one client may see, as xDS resources.
 ///

@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 extension Cluster {
     private static let eds: Int64 = 3

@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 extension ClusterLoadAssignment {
     private static let healthy: Int64 = 1

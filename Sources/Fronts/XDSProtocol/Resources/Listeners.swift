@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 extension Listener {
     private static let inbound: Int64 = 1

@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 // Envoy gets its certificate by SDS. gRPC does not support SDS, and reads it from files.
 

@@ -1,5 +1,3 @@
-internal import MartletXDSWire
-
 /// The kinds of resources that a client can subscribe to.
 public enum ResourceType: String, Sendable, CaseIterable {
     case listener, route, cluster, endpoint, secret

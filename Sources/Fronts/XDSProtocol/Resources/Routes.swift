@@ -1,5 +1,4 @@
 internal import MartletServiceModel
-internal import MartletXDSWire
 
 extension RouteConfiguration {
     /// The routes of one service, whatever host the requests name.

@@ -1,5 +1,3 @@
-internal import MartletXDSWire
-
 // Shorthands for the values that several resources contain.
 
 extension ProtoDuration {

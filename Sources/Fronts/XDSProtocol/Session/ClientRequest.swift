@@ -1,6 +1,5 @@
 public import MartletBytes
 internal import MartletEtcdWire
-internal import MartletXDSWire
 
 /// A request that ends its stream with INVALID_ARGUMENT.
 public struct InvalidRequest: Error, Equatable {

@@ -1,6 +1,5 @@
 public import MartletBytes
 internal import MartletEtcdWire
-internal import MartletXDSWire
 
 /// The state of one aggregated discovery stream, in xDS's state-of-the-world variant.
 ///

@@ -1,5 +1,3 @@
-internal import MartletXDSWire
-
 /// What a client has asked for of one resource type, and what it has been sent.
 struct Subscription {
     let type: ResourceType

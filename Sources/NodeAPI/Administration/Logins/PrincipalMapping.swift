@@ -1,4 +1,4 @@
-internal import MartletCPCRE2
+internal import MartletCQueryLibraries
 
 /// Kafka's `ssl.principal.mapping.rules` (KIP-371), which derive a user from a certificate's subject.
 ///

@@ -3,7 +3,6 @@ internal import MartletBytes
 internal import MartletOutboundHTTP
 internal import MartletUserInput
 internal import MartletObjectStorage
-internal import MartletXML
 internal import NIOHTTP1
 
 /// Exchanges an OIDC token for temporary credentials with STS's AssumeRoleWithWebIdentity.

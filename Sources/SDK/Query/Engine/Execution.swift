@@ -1,4 +1,4 @@
-internal import MartletCSQLite
+internal import MartletCQueryShims
 
 /// Prepares and runs one query, on the query's thread.
 struct Execution {

@@ -1,4 +1,4 @@
-internal import MartletCSQLite
+internal import MartletCQueryShims
 
 /// Opens the connection in which a query runs: it can only read the tables that it is given.
 enum Sandbox {

@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletCSQLite
+internal import MartletCQueryShims
 
 /// An error that SQLite reported.
 struct SQLiteError: Error, Equatable {

@@ -1,4 +1,4 @@
-internal import MartletCSQLite
+internal import MartletCQueryShims
 
 /// A prepared statement, which keeps its connection open.
 final class Statement {

@@ -1,4 +1,4 @@
-internal import MartletCSQLite
+internal import MartletCQueryShims
 
 /// Makes a `VirtualTable` available to SQLite as an eponymous virtual table.
 final class TableModule {

@@ -1,4 +1,4 @@
-internal import MartletCPCRE2
+internal import MartletCQueryLibraries
 
 /// Evaluates JSON Schema's regular expressions with PCRE2, which can limit backtracking.
 enum RegularExpression {

@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletCProtobuf
+internal import MartletCQueryShims
 
 /// The operations of Google's libprotobuf, on serialized `FileDescriptorProto`s.
 enum LibProtobuf {

@@ -1,5 +1,5 @@
 internal import Dispatch
-internal import MartletCResolver
+internal import MartletCPosix
 internal import MartletNodeSettings
 internal import MartletSockets
 internal import NIOCore

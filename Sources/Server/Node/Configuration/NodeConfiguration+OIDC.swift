@@ -1,5 +1,6 @@
 internal import MartletNodeSettings
 internal import MartletOIDC
+internal import MartletPKI
 internal import MartletTelemetry
 internal import NIOSSL
 

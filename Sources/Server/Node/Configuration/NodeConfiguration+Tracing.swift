@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletOTLP
+internal import MartletPKI
 internal import MartletSessions
 internal import MartletTelemetry
 internal import NIOSSL

@@ -3,6 +3,7 @@ internal import MartletBytes
 internal import MartletJSON
 internal import MartletNodeSettings
 internal import MartletOutboundHTTP
+internal import MartletPKI
 internal import NIOHTTP1
 internal import NIOSSL
 

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 public import MartletNodeSettings
 public import MartletObjectStorage
+internal import MartletPKI
 internal import MartletS3Storage
 internal import NIOSSL
 

@@ -2,6 +2,7 @@ import MartletTesting
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 @Suite(.sharedCluster) struct CancellationTests {
     @Test func aCancelledMemberSendsHeartbeatsUntilItsBodyEnds() async throws {

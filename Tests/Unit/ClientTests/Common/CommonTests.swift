@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 struct CommonTests {
     @Test func endpointsAreParsed() throws {

@@ -3,6 +3,7 @@ import MartletTesting
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 struct TwoClustersTests {
     /// Both clusters have the same ID, as after a founder was started on an empty directory.

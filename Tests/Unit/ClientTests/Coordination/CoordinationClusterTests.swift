@@ -2,6 +2,7 @@ import MartletTesting
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 struct CoordinationClusterTests {
     @Test(.ownCluster) func watchesAndLocksSurviveTheLossOfLeaders() async throws {

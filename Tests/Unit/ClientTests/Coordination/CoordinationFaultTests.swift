@@ -1,6 +1,7 @@
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 /// Faults between the client and a healthy server.
 @Suite(.sharedCluster) struct CoordinationFaultTests {

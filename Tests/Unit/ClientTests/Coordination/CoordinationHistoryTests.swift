@@ -4,6 +4,7 @@ import MartletKeyspaceModel
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 /// Tests that compact or change users, and so need a keyspace to themselves, or on etcd a run of their own.
 @Suite(.sharedCluster, .serialized) struct CoordinationHistoryTests {

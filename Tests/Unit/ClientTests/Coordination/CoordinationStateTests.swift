@@ -4,6 +4,7 @@ import MartletResilience
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 @testable import MartletClientCore
 
 /// The client's decisions, without a server.

@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import MartletClient
+@testable import MartletCoordination
 
 /// A loopback TCP proxy in front of the server under test, which can drop connections or fall silent.
 final class FaultyProxy: Sendable {

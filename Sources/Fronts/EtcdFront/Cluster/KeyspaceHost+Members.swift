@@ -2,28 +2,7 @@ internal import MartletController
 internal import MartletModel
 internal import MartletSessions
 
-/// An authority of the form `NAME.keyspace.DOMAIN[:PORT]`, which selects the keyspace `NAME`.
-public struct KeyspaceHost: Sendable, Equatable {
-    /// The first label in lower case; not necessarily a valid keyspace name.
-    public let keyspace: String
-
-    private let domain: String
-    private let port: Int?
-
-    private static let infix = ".keyspace."
-
-    /// Nil if the authority selects no keyspace; host names are case-insensitive (RFC 4343).
-    public init?(_ authority: String) {
-        let parsed = HostAndPort(authority)
-        let host = (parsed?.host ?? authority).lowercased()
-        guard let dot = host.firstIndex(of: "."), host[dot...].hasPrefix(Self.infix) else {
-            return nil
-        }
-        keyspace = String(host[..<dot])
-        domain = String(host[dot...].dropFirst(Self.infix.count))
-        port = parsed?.port
-    }
-
+extension KeyspaceHost {
     /// The members with client URLs that select this keyspace, as reported by the node `local`.
     ///
     /// Clients such as Patroni replace their endpoints with these URLs, and an advertised URL would
