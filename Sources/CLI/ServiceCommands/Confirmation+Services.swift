@@ -1,3 +1,4 @@
+import MartletAdminClient
 import MartletCLISupport
 import MartletClient
 import MartletResources

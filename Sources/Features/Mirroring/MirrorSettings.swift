@@ -50,6 +50,8 @@ public struct ClusterAddress: Sendable {
         /// How a Kafka port's password is proved.
         public var mechanism = BrokerSettings.PasswordMechanism.scramSHA256
 
+        private var localKeyspace: (@Sendable (String?) async throws -> any KeyspaceAPI)?
+
         /// `access` is called for each reconnection, so that it can read a renewed token.
         public init(_ endpoints: [Endpoint], access: @escaping @Sendable () throws -> ClientAccess)
         {
@@ -74,12 +76,19 @@ public struct ClusterAddress: Sendable {
             }
         }
 
+        /// An etcd port that is served without connections, as inside a node.
+        public init(keyspaces: @escaping @Sendable (String?) async throws -> any KeyspaceAPI) {
+            self.init([]) { ClientAccess() }
+            localKeyspace = keyspaces
+        }
+
         func withEtcd<Value>(
             keyspace: String? = nil,
-            _ body: (EtcdClient) async throws -> Value
+            _ body: (any KeyspaceAPI) async throws -> Value
         ) async throws -> Value {
+            if let localKeyspace { return try await body(localKeyspace(keyspace)) }
             // Otherwise at random, so that a member without a quorum is not chosen every time.
-            try await EtcdClient.withConnection(
+            return try await EtcdClient.withConnection(
                 to: isOrdered ? endpoints : endpoints.shuffled(),
                 keyspace: keyspace,
                 access(),

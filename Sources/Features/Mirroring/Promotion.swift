@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKafkaWire
 internal import MartletResources
 
@@ -57,7 +58,7 @@ public struct Promotion {
     /// A lease without keys is in no revision, so a copy that has caught up may still lack it.
     private func copyLatestLeases(
         of copy: MirrorReport.Copy,
-        to client: EtcdClient,
+        to client: any KeyspaceAPI,
         _ warn: (String) -> Void
     ) async throws {
         guard copy.state == .mirrored, copy.recordedAt == nil, let port = settings.source.etcd,
@@ -180,7 +181,7 @@ public struct Promotion {
 
     private static func promote(
         keyspace copy: MirrorReport.Copy,
-        on client: EtcdClient,
+        on client: any KeyspaceAPI,
         _ acceptsIncomplete: Bool,
         _ warn: (String) -> Void
     ) async throws -> MirrorReport.Copy {
@@ -222,7 +223,7 @@ public struct Promotion {
             do {
                 return try await body()
             } catch {
-                guard error.isFenced || error.isEtcdRejection("lease not found") else {
+                guard error.isFenced || error.failureReason == .leaseNotFound else {
                     throw error
                 }
             }

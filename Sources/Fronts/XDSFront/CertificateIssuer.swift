@@ -65,10 +65,12 @@ public struct CertificateIssuer: Sendable {
     }
 
     /// Returns the stored CA, which is created if there is none.
-    private static func authority(of tenant: String, with client: EtcdClient) async throws -> String
-    {
+    private static func authority(
+        of tenant: String,
+        with client: any KeyspaceAPI
+    ) async throws -> String {
         let read = RangeRequest(key: authorityKey)
-        let found: RangeResponse = try await client.call(.range, read)
+        let found = try await client.call(read)
         if let entry = found.kvs.first { return String(decoding: entry.value.array, as: UTF8.self) }
         let created = try CertificateAuthority.create(
             name: "Martlet services",
@@ -83,7 +85,7 @@ public struct CertificateIssuer: Sendable {
             success: [RequestOp(request: .requestPut(put)), get],
             failure: [get]
         )
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         guard case .responseRange(let stored)? = response.responses.last?.response,
             let entry = stored.kvs.first
         else { throw APIError(.internal, "the CA of tenant \(tenant) was not stored") }

@@ -3,6 +3,7 @@ public import MartletDiagnosticReports
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 /// What the checks examine; whatever could not be read is nil.
 public struct ClusterFacts: Sendable {
@@ -112,7 +113,7 @@ public struct ClusterFacts: Sendable {
 
     /// The members' names, sorted.
     func names(_ members: [Member]) -> String {
-        Format.list(members.map { name(of: $0.id) }.sorted())
+        members.map { name(of: $0.id) }.sorted().abridged(to: Format.namedMax)
     }
 }
 

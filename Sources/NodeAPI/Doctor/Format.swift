@@ -33,11 +33,8 @@ public enum Format {
         "\(number) \(noun)\(number == 1 ? "" : "s")"
     }
 
-    /// The first few items, and how many more there are.
-    public static func list(_ items: [String], separator: String = ", ") -> String {
-        let shown = items.prefix(5).joined(separator: separator)
-        return items.count > 5 ? "\(shown)\(separator)and \(items.count - 5) more" : shown
-    }
+    /// How many items of a list a finding names.
+    public static let namedMax = 5
 
     private static func whole(_ number: Double) -> UInt64 {
         number > 0 ? UInt64(min(number.rounded(), 1e19)) : 0

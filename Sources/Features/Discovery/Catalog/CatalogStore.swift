@@ -34,7 +34,7 @@ struct CatalogStore: Sendable {
         let (key, bytes) = (key(of: value.instance.id), try StoredJSON.encode(value))
         try await catalogs.keyspace.write(for: caller) { client in
             let grant = LeaseGrantRequest(ttl: Int64(ttlSeconds))
-            let lease: LeaseGrantResponse = try await client.call(.leaseGrant, grant)
+            let lease = try await client.call(grant)
             let put = PutRequest(key: key, value: bytes, lease: lease.id, prevKv: true)
             let old = try await Self.replace(put, seenAt: cached.revision, until: deadline, client)
             // If this fails, the lease has no key left and expires by itself.
@@ -114,7 +114,7 @@ struct CatalogStore: Sendable {
     func deletePolicy() async throws {
         let request = DeleteRangeRequest(key: CatalogKey.policy(service: service).bytes)
         let response: DeleteRangeResponse? = try await catalogs.keyspace.read(for: caller) {
-            try await $0.call(.deleteRange, request)
+            try await $0.call(request)
         }
         guard let response, response.deleted > 0 else {
             throw APIError(.notFound, "service \(service) has no policy")
@@ -133,8 +133,8 @@ struct CatalogStore: Sendable {
         CatalogKey.instance(service: service, id: id).bytes
     }
 
-    private func read(_ id: String, _ client: EtcdClient) async throws -> InstanceRecord? {
-        let response: RangeResponse = try await client.call(.range, RangeRequest(key: key(of: id)))
+    private func read(_ id: String, _ client: any KeyspaceAPI) async throws -> InstanceRecord? {
+        let response = try await client.call(RangeRequest(key: key(of: id)))
         return response.kvs.first.flatMap { InstanceRecord($0, id: id) }
     }
 
@@ -143,7 +143,7 @@ struct CatalogStore: Sendable {
         _ put: PutRequest,
         seenAt revision: Int64,
         until deadline: ContinuousClock.Instant,
-        _ client: EtcdClient
+        _ client: any KeyspaceAPI
     ) async throws -> KeyValue? {
         var revision = revision
         repeat {
@@ -155,7 +155,7 @@ struct CatalogStore: Sendable {
             )
             let write = RequestOp(request: .requestPut(put))
             let request = TxnRequest(compare: [isUnchanged], success: [write])
-            let response: TxnResponse = try await client.call(.txn, request)
+            let response = try await client.call(request)
             if case .responsePut(let result)? = response.responses.first?.response {
                 return result.prevKv
             }
@@ -172,32 +172,32 @@ struct CatalogStore: Sendable {
     private static func commit(
         _ put: PutRequest,
         ifAt expected: Int64?,
-        _ client: EtcdClient
+        _ client: any KeyspaceAPI
     ) async throws -> Int64? {
         let comparisons = expected.map {
             [Compare(result: .equal, target: .mod, key: put.key, targetUnion: .modRevision($0))]
         }
         let write = RequestOp(request: .requestPut(put))
         let request = TxnRequest(compare: comparisons ?? [], success: [write])
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         return response.succeeded ? response.header?.revision : nil
     }
 
-    private static func renew(_ record: InstanceRecord, _ client: EtcdClient) async throws -> Bool {
+    private static func renew(
+        _ record: InstanceRecord,
+        _ client: any KeyspaceAPI
+    ) async throws -> Bool {
         let request = LeaseKeepAliveRequest(id: record.lease)
-        let response: LeaseKeepAliveResponse = try await client.call(.leaseKeepAlive, request)
+        let response = try await client.call(request)
         return response.ttl > 0
     }
 
     /// A lease that has just expired counts as revoked.
-    private static func revoke(_ lease: Int64, _ client: EtcdClient) async throws {
+    private static func revoke(_ lease: Int64, _ client: any KeyspaceAPI) async throws {
         do throws(ClientError) {
-            let _: LeaseRevokeResponse = try await client.call(
-                .leaseRevoke,
-                LeaseRevokeRequest(id: lease)
-            )
+            try await client.call(LeaseRevokeRequest(id: lease))
         } catch {
-            guard case .refused(_, "etcdserver: requested lease not found") = error else {
+            guard error.reason == .leaseNotFound else {
                 throw error
             }
         }

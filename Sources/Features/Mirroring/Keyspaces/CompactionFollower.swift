@@ -7,8 +7,8 @@ internal import MartletKeyspaceModel
 ///
 /// The checkpoint's history maps the copy's revisions to the source's, so no other state is stored.
 struct CompactionFollower {
-    let source: EtcdClient
-    let target: EtcdClient
+    let source: any KeyspaceAPI
+    let target: any KeyspaceAPI
     let monitor: MirrorMonitor
     let name: String
     let keepsRevisions: Bool
@@ -35,10 +35,7 @@ struct CompactionFollower {
             if try await mayCompact(at: middle) { low = middle } else { high = middle - 1 }
         }
         do {
-            let _: CompactionResponse = try await target.call(
-                .compact,
-                CompactionRequest(revision: low, physical: true)
-            )
+            try await target.call(CompactionRequest(revision: low, physical: true))
             try await disarmSpaceAlarms()
         } catch {
             guard error.isCompaction else { throw error }
@@ -76,7 +73,7 @@ struct CompactionFollower {
                 memberID: raised.memberID,
                 alarm: .noSpace
             )
-            let _: AlarmResponse = try await target.call(.alarm, request)
+            try await target.call(request)
         }
     }
 }

@@ -61,7 +61,7 @@ struct HistoryCheck {
     ///
     /// - Throws: `MirrorError` if the histories have diverged, or if that is unknown and not accepted.
     static func run(
-        _ source: EtcdClient,
+        _ source: any KeyspaceAPI,
         at head: Int64,
         against target: KeyspaceTarget,
         acceptsUnknown: Bool

@@ -9,14 +9,14 @@ struct KeyCursor {
     private final class PendingPage {
         let task: Task<KeyPage, any Error>
 
-        init(_ request: RangeRequest, on client: EtcdClient) {
+        init(_ request: RangeRequest, on client: any KeyspaceAPI) {
             task = Task { KeyPage(try await client.range(request), for: request) }
         }
 
         deinit { task.cancel() }
     }
 
-    private let client: EtcdClient
+    private let client: any KeyspaceAPI
     private var pending: PendingPage?
     private var keys: [KeyValue] = []
     private var index = 0
@@ -31,7 +31,7 @@ struct KeyCursor {
     private(set) var lastPut: Int64 = 0
 
     /// Revision 0 is the latest.
-    init(client: EtcdClient, revision: Int64) {
+    init(client: any KeyspaceAPI, revision: Int64) {
         self.client = client
         pending = PendingPage(
             RangeRequest(key: .zeroKey, rangeEnd: .zeroKey, limit: 16, revision: revision),
@@ -56,7 +56,7 @@ struct KeyCursor {
     }
 
     /// A 64-bit FNV-1a hash of all keys, values and modification revisions.
-    static func digest(of client: EtcdClient, at revision: Int64) async throws -> String {
+    static func digest(of client: any KeyspaceAPI, at revision: Int64) async throws -> String {
         var cursor = KeyCursor(client: client, revision: revision)
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         while let pair = try await cursor.peek() {

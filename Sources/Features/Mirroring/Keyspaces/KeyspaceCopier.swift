@@ -2,7 +2,6 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
-internal import MartletResources
 
 /// Copies one keyspace until it is promoted.
 struct KeyspaceCopier: Sendable {
@@ -79,7 +78,7 @@ struct KeyspaceCopier: Sendable {
         }
     }
 
-    private func usableContent(_ client: EtcdClient) async throws -> KeyspaceTarget.Content {
+    private func usableContent(_ client: any KeyspaceAPI) async throws -> KeyspaceTarget.Content {
         let content = try await KeyspaceTarget.inspect(client)
         switch content {
         case .promoted: throw MirrorError.promoted
@@ -93,9 +92,9 @@ struct KeyspaceCopier: Sendable {
     }
 
     private func open(
-        _ client: EtcdClient,
+        _ client: any KeyspaceAPI,
         _ existing: KeyspaceDescription?,
-        from source: EtcdClient,
+        from source: any KeyspaceAPI,
         _ described: KeyspaceDescription
     ) async throws -> KeyspaceTarget {
         switch try await usableContent(client) {
@@ -146,14 +145,14 @@ struct KeyspaceCopier: Sendable {
     }
 
     private static func checkRevisionsCanBeKept(
-        from source: EtcdClient,
-        on target: EtcdClient,
+        from source: any KeyspaceAPI,
+        on target: any KeyspaceAPI,
         at revision: Int64
     ) async throws {
         do {
             try await target.updateMirror(MirrorUpdate())
         } catch {
-            guard case .refused(let code, _)? = error as? ClientError, [3, 6, 12].contains(code)
+            guard let code = (error as? ClientError)?.status?.code, [3, 6, 12].contains(code)
             else { throw error }
             throw MirrorError.blocked(
                 "--keep-revisions needs a target that runs this version of Martlet"
@@ -183,19 +182,13 @@ struct KeyspaceCopier: Sendable {
 
     /// Clusters that were founded with the same member names can share an ID, but not a random lease.
     private static func isSameKeyspace(
-        _ source: EtcdClient,
-        _ target: EtcdClient
+        _ source: any KeyspaceAPI,
+        _ target: any KeyspaceAPI
     ) async throws -> Bool {
         let id = Int64.random(in: 1..<Int64.max)
-        let _: LeaseGrantResponse = try await target.call(
-            .leaseGrant,
-            LeaseGrantRequest(ttl: 60, id: id)
-        )
-        let seen: LeaseTimeToLiveResponse = try await source.call(
-            .leaseTimeToLive,
-            LeaseTimeToLiveRequest(id: id)
-        )
-        let _: LeaseRevokeResponse = try await target.call(.leaseRevoke, LeaseRevokeRequest(id: id))
+        try await target.call(LeaseGrantRequest(ttl: 60, id: id))
+        let seen = try await source.call(LeaseTimeToLiveRequest(id: id))
+        try await target.call(LeaseRevokeRequest(id: id))
         return seen.grantedTTL > 0
     }
 
@@ -213,7 +206,7 @@ struct KeyspaceCopier: Sendable {
         return described
     }
 
-    private func place(on client: EtcdClient, within residency: Residency) async throws {
+    private func place(on client: any KeyspaceAPI, within residency: Residency) async throws {
         let existing = try await KeyspaceDescription.all(on: client)[targetName]
         if let existing {
             guard existing.summary != nil else {
@@ -240,7 +233,7 @@ struct KeyspaceCopier: Sendable {
     }
 
     private func copy(
-        from source: EtcdClient,
+        from source: any KeyspaceAPI,
         _ described: KeyspaceDescription,
         to target: KeyspaceTarget
     ) async throws {
@@ -294,7 +287,7 @@ struct KeyspaceCopier: Sendable {
 
     /// Applies the source's revisions until something fails.
     private func follow(
-        _ source: EtcdClient,
+        _ source: any KeyspaceAPI,
         _ described: KeyspaceDescription,
         _ writer: inout KeyspaceWriter
     ) async throws {
@@ -349,7 +342,7 @@ struct KeyspaceCopier: Sendable {
 
     /// Notices what a silent watch would not: a dead connection, a promotion, a compaction and new restrictions.
     private func supervise(
-        _ source: EtcdClient,
+        _ source: any KeyspaceAPI,
         _ described: KeyspaceDescription,
         _ feed: RevisionFeed,
         _ initial: KeyspaceTarget

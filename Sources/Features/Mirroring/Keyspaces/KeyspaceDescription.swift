@@ -1,8 +1,8 @@
 internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
-internal import MartletResources
 
 /// A keyspace of a Martlet cluster, or the only one of an etcd cluster.
 struct KeyspaceDescription: Sendable {
@@ -16,7 +16,7 @@ struct KeyspaceDescription: Sendable {
     var residency: Residency { Residency(summary?.policy?.regions ?? []) }
 
     /// The keyspaces of the cluster that `client` is connected to, by name, without other tenants'.
-    static func all(on client: EtcdClient) async throws -> [String: KeyspaceDescription] {
+    static func all(on client: any KeyspaceAPI) async throws -> [String: KeyspaceDescription] {
         guard let summaries = try await client.keyspacesIfSupported() else {
             return [defaultName: KeyspaceDescription(name: defaultName, summary: nil)]
         }
@@ -45,7 +45,8 @@ struct KeyspaceDescription: Sendable {
     /// Checks that this keyspace, which `client` reads, can have the checkpoint's history; returns its revision.
     ///
     /// It reads one key. `HistoryCheck` compares the others.
-    func verify(_ checkpoint: KeyspaceCheckpoint, on client: EtcdClient) async throws -> Int64 {
+    func verify(_ checkpoint: KeyspaceCheckpoint, on client: any KeyspaceAPI) async throws -> Int64
+    {
         let header = try await client.currentHeader()
         guard incarnation != nil || checkpoint.incarnation == nil || summary == nil else {
             throw MirrorError.blocked("the source does not report the keyspace's identity")
@@ -81,7 +82,7 @@ extension ClusterAddress.Port {
 
 extension Error {
     var isCompaction: Bool {
-        self is RevisionFeed.Compacted || isEtcdRejection("has been compacted")
+        self is RevisionFeed.Compacted || failureReason == .compacted
     }
 }
 

@@ -1,6 +1,6 @@
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
-internal import MartletResources
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {
@@ -32,7 +32,8 @@ struct KeyspaceInspector {
             } catch {
                 // Among all keyspaces, one that the user may not read is not this mirror's.
                 guard rules.isEmpty,
-                    error.isEtcdRejection("permission denied") || error.isEtcdRejection("import")
+                    error.failureReason == .permissionDenied
+                        || error.failureReason == .importInProgress
                 else { throw error }
                 return (.unrelated, false)
             }
@@ -134,7 +135,7 @@ struct KeyspaceInspector {
     }
 
     /// Throws `MirrorError` if the keys differ or cannot be compared.
-    private func compareKeys(of name: String, with source: EtcdClient) async throws {
+    private func compareKeys(of name: String, with source: any KeyspaceAPI) async throws {
         do {
             try await target.withEtcd(keyspace: name) { client in
                 guard case .copy(let current) = try await KeyspaceTarget.inspect(client) else {

@@ -2,7 +2,6 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
-internal import MartletResources
 
 /// Writes to a keyspace's copy.
 ///
@@ -20,7 +19,7 @@ struct KeyspaceTarget {
     /// "martlet!" in ASCII.
     private static let confirmationLease: Int64 = 0x6d61_7274_6c65_7421
 
-    let client: EtcdClient
+    let client: any KeyspaceAPI
     private(set) var checkpoint: KeyspaceCheckpoint
 
     /// The checkpoint key's modification revision.
@@ -37,12 +36,13 @@ struct KeyspaceTarget {
 
     var keepsRevisions: Bool { checkpoint.keepsRevisions == true }
 
-    static func inspect(_ client: EtcdClient) async throws -> Content {
+    static func inspect(_ client: any KeyspaceAPI) async throws -> Content {
         let content: Content
         do {
             content = try await inspectKeys(client)
         } catch {
-            guard error.isEtcdRejection("import"), let copy = try await inspectRevisions(client)
+            guard error.failureReason == .importInProgress,
+                let copy = try await inspectRevisions(client)
             else { throw error }
             return copy
         }
@@ -51,7 +51,7 @@ struct KeyspaceTarget {
     }
 
     /// Nil unless a mirror that keeps revisions has written the keyspace.
-    private static func inspectRevisions(_ client: EtcdClient) async throws -> Content? {
+    private static func inspectRevisions(_ client: any KeyspaceAPI) async throws -> Content? {
         let state: ImportKeyspaceResponse
         do {
             state = try await client.updateMirror(MirrorUpdate())
@@ -74,11 +74,11 @@ struct KeyspaceTarget {
         )
     }
 
-    private static func inspectKeys(_ client: EtcdClient) async throws -> Content {
+    private static func inspectKeys(_ client: any KeyspaceAPI) async throws -> Content {
         let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey, MirrorKeys.fence].map {
             RequestOp(request: .requestRange(RangeRequest(key: $0)))
         }
-        let response: TxnResponse = try await client.call(.txn, TxnRequest(success: reads))
+        let response = try await client.call(TxnRequest(success: reads))
         let found = response.responses.map { operation -> KeyValue? in
             if case .responseRange(let range)? = operation.response { range.kvs.first } else { nil }
         }
@@ -108,7 +108,7 @@ struct KeyspaceTarget {
 
     /// Makes an empty keyspace a copy.
     static func claim(
-        _ client: EtcdClient,
+        _ client: any KeyspaceAPI,
         at revision: Int64,
         as checkpoint: KeyspaceCheckpoint
     ) async throws -> KeyspaceTarget {
@@ -183,13 +183,10 @@ struct KeyspaceTarget {
         }
         // A target that grants no lease can still be copied to.
         let id = Self.confirmationLease
-        let renewed: LeaseKeepAliveResponse? = try? await client.call(
-            .leaseKeepAlive,
-            LeaseKeepAliveRequest(id: id)
-        )
+        let renewed: LeaseKeepAliveResponse? = try? await client.call(LeaseKeepAliveRequest(id: id))
         if let renewed, renewed.ttl > 0 { return }
         let grant = LeaseGrantRequest(ttl: Limits.statusMillisecondsMax / 1_000, id: id)
-        let _: LeaseGrantResponse? = try? await client.call(.leaseGrant, grant)
+        let _: LeaseGrantResponse? = try? await client.call(grant)
     }
 
     /// Takes the state that a change of a copy that keeps revisions has left.
@@ -203,7 +200,7 @@ struct KeyspaceTarget {
     /// Makes the mirror's next write fail, without a comparison that a busy mirror would always win.
     ///
     /// To an older mirror it is another client's write, so it does not resume.
-    static func interruptMirror(_ client: EtcdClient) async throws {
+    static func interruptMirror(_ client: any KeyspaceAPI) async throws {
         let exists = Compare(
             result: .greater,
             target: .mod,
@@ -213,8 +210,7 @@ struct KeyspaceTarget {
         let touch = RequestOp(
             request: .requestPut(PutRequest(key: MirrorKeys.checkpoint, ignoreValue: true))
         )
-        let _: TxnResponse = try await client.call(
-            .txn,
+        try await client.call(
             TxnRequest(compare: [exists], success: [touch, .put(MirrorKeys.fence, .empty)])
         )
     }
@@ -288,9 +284,9 @@ struct KeyspaceTarget {
         ) {
             [client] request in
             do {
-                let _: LeaseGrantResponse = try await client.call(.leaseGrant, request)
+                try await client.call(request)
             } catch {
-                guard error.isEtcdRejection("lease already exists") else { throw error }
+                guard error.failureReason == .leaseExists else { throw error }
             }
         }
         try await write(operations, checkpoint)
@@ -302,7 +298,7 @@ struct KeyspaceTarget {
             compare: [condition ?? .modified(MirrorKeys.checkpoint, at: writtenAt)],
             success: operations
         )
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         guard response.succeeded, let written = response.header?.revision, written.isPosition else {
             throw CheckpointConflict()
         }
@@ -313,7 +309,7 @@ struct KeyspaceTarget {
 extension Error {
     /// The answers of etcd, of older versions, and to a login that may not import.
     fileprivate var isMirrorUpdateUnavailable: Bool {
-        guard case .refused(let code, _)? = self as? ClientError else { return false }
+        guard let code = (self as? ClientError)?.status?.code else { return false }
         return [3, 6, 7, 9, 12].contains(code)
     }
 }
@@ -322,19 +318,19 @@ struct CheckpointConflict: Error, CustomStringConvertible {
     var description: String { "another mirror or a promotion has changed the target's checkpoint" }
 }
 
-extension EtcdClient {
+extension KeyspaceAPI {
     @discardableResult
     func updateMirror(_ update: MirrorUpdate) async throws -> ImportKeyspaceResponse {
         do throws(ClientError) {
-            return try await call(.importKeyspace, ImportKeyspaceRequest(mirror: update))
+            return try await call(ImportKeyspaceRequest(mirror: update))
         } catch {
-            if case .refused(10, _) = error { throw CheckpointConflict() }
+            if error.reason == .aborted { throw CheckpointConflict() }
             throw error
         }
     }
 
     func range(_ request: RangeRequest) async throws -> RangeResponse {
-        try await call(.range, request)
+        try await call(request)
     }
 
     func count(from key: ByteSlice, before end: ByteSlice) async throws -> Int64 {
@@ -355,7 +351,7 @@ extension EtcdClient {
     }
 
     func raisedAlarms() async throws -> [AlarmMember] {
-        let response: AlarmResponse = try await call(.alarm, AlarmRequest(action: .get))
+        let response = try await call(AlarmRequest(action: .get))
         return response.alarms
     }
 

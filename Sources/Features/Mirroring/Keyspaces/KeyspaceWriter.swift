@@ -3,7 +3,6 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
-internal import MartletResources
 
 /// One key's new state.
 struct KeyChange: Sendable, Equatable {
@@ -48,7 +47,7 @@ struct SourceRevision: Sendable, Equatable {
 
 /// Turns a source's changes into transactions on the target.
 struct KeyspaceWriter {
-    let source: EtcdClient
+    let source: any KeyspaceAPI
     var target: KeyspaceTarget
     let monitor: MirrorMonitor
     let subject: MirrorMonitor.Subject
@@ -57,7 +56,7 @@ struct KeyspaceWriter {
     private var leaseSeconds: [Int64: Int64] = [:]
 
     init(
-        source: EtcdClient,
+        source: any KeyspaceAPI,
         target: KeyspaceTarget,
         monitor: MirrorMonitor,
         subject: MirrorMonitor.Subject

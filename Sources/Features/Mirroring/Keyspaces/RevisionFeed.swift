@@ -44,7 +44,7 @@ final class RevisionFeed: Sendable {
     /// Buffers revisions until something fails.
     ///
     /// It does not fail over, because the caller must first verify that another node has the same history.
-    func watch(_ source: EtcdClient) async throws {
+    func watch(_ source: any KeyspaceAPI) async throws {
         // From a revision that is known: some etcd releases omit the deletions of the compacted one.
         let request = WatchCreateRequest(key: .zeroKey, rangeEnd: .zeroKey, startRevision: start)
         var watch = EtcdWatch(request, after: start, idleInterval: .seconds(60))

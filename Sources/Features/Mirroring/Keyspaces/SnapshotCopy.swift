@@ -13,7 +13,7 @@ struct SnapshotCopy {
     /// A revision does not fit into one request, and a part of one must never be visible.
     struct Needed: Error {}
 
-    let source: EtcdClient
+    let source: any KeyspaceAPI
     let isEtcd: Bool
     let port: ClusterAddress.Port
     let name: String
@@ -75,7 +75,7 @@ struct SnapshotCopy {
     }
 
     private func download(_ receive: (ByteSlice) async throws -> Void) async throws {
-        try await source.stream(.snapshot, SnapshotRequest()) { (response: SnapshotResponse) in
+        try await source.stream(SnapshotRequest()) { (response: SnapshotResponse) in
             try await receive(response.blob)
         }
         try Task.checkCancellation()

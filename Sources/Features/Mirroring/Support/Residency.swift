@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
 /// The regions in which data may be stored.
@@ -12,12 +13,12 @@ struct Residency: Sendable, Equatable {
     private init(regions: Set<String>?) { self.regions = regions }
 
     /// The restriction of the tenant that `client` is logged in to.
-    static func ofTenant(_ client: EtcdClient) async throws -> Residency {
+    static func ofTenant(_ client: any KeyspaceAPI) async throws -> Residency {
         do {
             return Residency(try await client.describeTenant(nil).regions)
         } catch {
             if error.isUnimplemented { return Residency() }
-            guard case .refused(7, _) = error else { throw error }
+            guard error.reason == .permissionDenied else { throw error }
             throw MirrorError.blocked(
                 "cannot read the tenant's regions: log in to the source as an admin of the tenant"
             )

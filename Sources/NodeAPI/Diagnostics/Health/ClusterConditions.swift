@@ -98,9 +98,8 @@ struct ClusterConditions: Sendable {
         let stalled = image.placedGroups.map { image.nodesStalling($0, down: down) }
             .filter { !$0.isEmpty }
         guard !stalled.isEmpty else { return [] }
-        let names = Format.list(
-            Set(stalled.joined()).map { ClusterNames(image: image)[$0] }.sorted()
-        )
+        let names = Set(stalled.joined()).map { ClusterNames(image: image)[$0] }.sorted()
+            .abridged(to: Format.namedMax)
         let finding = "\(Format.count(stalled.count, "move")) cannot continue without \(names)"
         let fix = "start or replace \(names); see 'martlet cluster moves'"
         return [Condition(.moves, .warning, finding, fix: fix).about("moves")]
@@ -135,7 +134,8 @@ struct ClusterConditions: Sendable {
             return Condition(
                 .addresses,
                 .critical,
-                "\(Format.list(names.sorted())) advertise the same Kafka address \(endpoint.address)",
+                names.sorted().abridged(to: Format.namedMax)
+                    + " advertise the same Kafka address \(endpoint.address)",
                 fix: "restart each with its own --kafka-advertised"
             ).about(endpoint.address)
         }
@@ -145,9 +145,10 @@ struct ClusterConditions: Sendable {
                 && !$0.advertisedKafkaEndpoints.contains(where: \.isLoopback)
         }
         guard endpoints.allSatisfy(\.isLoopback), !remote.isEmpty else { return shared }
+        let addresses = endpoints.map(\.address).abridged(to: Format.namedMax)
         let finding =
-            "unlike \(Format.list(remote.map(\.name).sorted())), it advertises Kafka only on "
-            + "\(Format.list(endpoints.map(\.address))), which other machines cannot reach"
+            "unlike \(remote.map(\.name).sorted().abridged(to: Format.namedMax)), "
+            + "it advertises Kafka only on \(addresses), which other machines cannot reach"
         let fix = "restart it with a --kafka and --kafka-advertised that clients can reach"
         return shared + [Condition(.addresses, .warning, finding, fix: fix)]
     }

@@ -6,6 +6,7 @@ internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletSessions
+internal import MartletUserInput
 
 /// The conditions of one shard's replicas and connections; reading them wakes no group.
 struct ShardConditions {
@@ -23,7 +24,8 @@ struct ShardConditions {
         }
         found += context.quotas.rejectedConnections.recent(at: context.clock.now).map(rejection)
         if shard.haltedGroupCount > 0 {
-            let names = Format.list(shard.groupIDs.filter(shard.isHalted).map(image.name(of:)))
+            let names = shard.groupIDs.filter(shard.isHalted).map(image.name(of:))
+                .abridged(to: Format.namedMax)
             let finding = "damaged, with no leader to repair from: \(names)"
             let fix = "start the nodes with intact replicas, or see docs/operations/damaged-data.md"
             found.append(Condition(.integrity, .critical, finding, fix: fix))

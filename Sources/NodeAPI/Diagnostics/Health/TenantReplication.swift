@@ -3,6 +3,7 @@ internal import MartletDiagnosticReports
 internal import MartletDoctor
 internal import MartletGroups
 internal import MartletModel
+internal import MartletUserInput
 
 /// The state of the groups that one tenant uses; other tenants affect neither the result nor the work.
 struct TenantReplication: Sendable {
@@ -43,7 +44,7 @@ struct TenantReplication: Sendable {
         ]
         return kinds.compactMap { names, severity, state in
             guard !names.isEmpty else { return nil }
-            let finding = "\(state): \(Format.list(names.sorted()))"
+            let finding = "\(state): \(names.sorted().abridged(to: Format.namedMax))"
             return Condition(.replication, severity, finding, fix: "ask a cluster admin")
                 .about(state, of: tenant)
         }

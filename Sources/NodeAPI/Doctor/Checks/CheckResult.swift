@@ -1,3 +1,5 @@
+internal import MartletUserInput
+
 /// The outcome of one check.
 public struct CheckResult: Codable, Sendable, Equatable {
     /// Ordered by severity.
@@ -54,7 +56,7 @@ public struct Verdict: Sendable {
     static func combining(_ problems: [Verdict]) -> Verdict? {
         let sorted = problems.sorted { $0.status > $1.status }
         guard var worst = sorted.first else { return nil }
-        worst.finding = Format.list(sorted.map(\.finding), separator: "; ")
+        worst.finding = sorted.map(\.finding).abridged(to: Format.namedMax, separator: "; ")
         return worst
     }
 }

@@ -1,5 +1,6 @@
 public import MartletDiagnosticReports
 internal import MartletKeyspaceModel
+internal import MartletUserInput
 
 /// The health model: pure functions of what was read from a cluster.
 ///
@@ -101,7 +102,7 @@ public struct Checks: Sendable {
         let absent = (facts.answers ?? []).filter { $0.report == nil }
         guard !absent.isEmpty else { return verdict }
         var verdict = verdict
-        verdict.finding += " (not checked: \(Format.list(absent.map(\.name))))"
+        verdict.finding += " (not checked: \(absent.map(\.name).abridged(to: Format.namedMax)))"
         let down = facts.downMembers.map(\.id)
         guard verdict.status == .ok, let silent = absent.first(where: { !down.contains($0.id) })
         else { return verdict }

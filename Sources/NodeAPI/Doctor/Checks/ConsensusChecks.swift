@@ -1,6 +1,7 @@
 internal import MartletDiagnosticReports
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 // The checks of the members and their groups.
 extension Checks {
@@ -128,7 +129,9 @@ extension Checks {
             by: { $0.report?.host?.version ?? "" }
         ).sorted { $0.key < $1.key }
         guard versions.count <= 1 else {
-            let parts = versions.map { "\($0.key) on \(Format.list($0.value.map(\.name)))" }
+            let parts = versions.map {
+                "\($0.key) on \($0.value.map(\.name).abridged(to: Format.namedMax))"
+            }
             return Verdict(.warning, "versions differ: \(parts.joined(separator: "; "))", fix: fix)
         }
         let newest = upgrade.newestLevel
@@ -139,7 +142,7 @@ extension Checks {
         let levels = "the feature level is \(upgrade.level) of \(newest)"
         let older = upgrade.nodes.filter { !$0.isDown && $0.supportedLevel < newest }
         guard older.isEmpty else {
-            let names = Format.list(older.map { facts.name(of: $0.id) }.sorted())
+            let names = older.map { facts.name(of: $0.id) }.sorted().abridged(to: Format.namedMax)
             return Verdict(.warning, "\(levels): an older version runs on \(names)", fix: fix)
         }
         let finding = "\(levels): the upgrade is not finalized"

@@ -2,6 +2,7 @@ internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 // The checks that consist of the conditions that the nodes report.
 extension Checks {
@@ -52,7 +53,9 @@ extension Checks {
         let older = reporting.filter { $0.report?.conditions == nil }
         guard !older.isEmpty else { return notingAbsentMembers(.ok(finding)) }
         // An older node does not ask the others for their conditions.
-        let names = older.first { $0.id == facts.source }?.name ?? Format.list(older.map(\.name))
+        let names =
+            older.first { $0.id == facts.source }?.name
+            ?? older.map(\.name).abridged(to: Format.namedMax)
         return Verdict(
             .unknown,
             "an older version, which cannot tell, runs on \(names)",
