@@ -27,6 +27,7 @@ public final class ShardRuntime {
     let host: ShardFrontHost
     private let fronts: [any ProtocolFront]
     public let quotas: QuotaEnforcer
+    public let pipeline: RequestPipeline
     private let tracer: RequestTracer
 
     /// When the next tick is due, counted from the end of the last one.
@@ -80,6 +81,7 @@ public final class ShardRuntime {
             tracing: node.settings.tracing,
             slowRequests: node.settings.slowRequests
         )
+        pipeline = context.pipeline
         tracer = context.tracer
         peers = context.peers
         fronts = node.fronts.map { $0(context) }

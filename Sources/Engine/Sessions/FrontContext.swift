@@ -24,6 +24,9 @@ public struct FrontContext {
     /// Normal-priority threads for work on the write path, such as validating compressed batches.
     public let codecWorkers: any Workers
 
+    /// This shard's pipeline, through which every request passes.
+    public let pipeline: RequestPipeline
+
     /// This shard's enforcer, which all its fronts share.
     public let quotas: QuotaEnforcer
 
@@ -72,6 +75,7 @@ public struct FrontContext {
         self.audit = audit
         self.tokens = tokens
         self.logins = logins
+        pipeline = RequestPipeline(shard: shard, quotas: quotas, audit: audit, wallClock: wallClock)
         logins.hashing.attach(workers)
         peers = PeerRPC(
             node: shard.node,

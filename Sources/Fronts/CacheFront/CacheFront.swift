@@ -120,7 +120,7 @@ public final class CacheFront: ProtocolFront {
     }
 
     /// Whether the node's metadata may decide logins and ACLs.
-    var isTrusted: Bool { context.shard.readiness.mayAnswer }
+    var isTrusted: Bool { context.pipeline.isReady }
 
     /// Whether all nodes know locks, databases, scripts and all types of values.
     var hasIsolationLevel: Bool {

@@ -59,7 +59,7 @@ public final class EtcdFront: ProtocolFront {
 
     /// The client connections, and during a shutdown also the links with other nodes' unfinished calls.
     public var connectionCount: Int {
-        connections.count + (context.admission.isShuttingDown ? forwarding.inbound.busyCount : 0)
+        connections.count + (context.isShuttingDown ? forwarding.inbound.busyCount : 0)
     }
 
     /// Answers a request for `/version`, `/health`, `/livez`, `/readyz` or `/metrics`.
@@ -117,7 +117,7 @@ public final class EtcdFront: ProtocolFront {
     }
 
     public func beginShutdown() {
-        guard !context.admission.isShuttingDown else { return }
+        guard !context.isShuttingDown else { return }
         context.beginShutdown()
         dispatcher.beginShutdown(except: forwarding.migrator.outlivesShutdown)
         forwarding.inbound.beginShutdown()

@@ -30,7 +30,7 @@ final class ShardContext {
     let router: Router<EtcdFront>
     let wallClock: any WallClock
     let quotas: QuotaEnforcer
-    let auditQueue: AuditQueue
+    let pipeline: RequestPipeline
     let tracer: RequestTracer
     let access: AccessControl
     private(set) lazy var sync = MetadataSync(self)
@@ -49,7 +49,7 @@ final class ShardContext {
     /// Whether this node is a learner, which serves few methods.
     private(set) var isLearner = false
 
-    private(set) var admission = Admission()
+    private(set) var isShuttingDown = false
 
     private let clusterID: ClusterID
     private let host: any FrontHost
@@ -80,10 +80,10 @@ final class ShardContext {
         workers = context.workers
         wallClock = context.wallClock
         quotas = context.quotas
-        auditQueue = context.audit
+        pipeline = context.pipeline
         tracer = context.tracer
         tokens = context.tokens
-        access = AccessControl(context.shard)
+        access = AccessControl(context.shard, context.pipeline)
         now = context.clock.now
         moment = now
     }
@@ -108,7 +108,7 @@ final class ShardContext {
         host.collectTraffic(completion)
     }
 
-    func beginShutdown() { admission.beginShutdown() }
+    func beginShutdown() { isShuttingDown = true }
 
     func readClock() {
         moment = max(moment, clock.now)
@@ -196,16 +196,15 @@ final class ShardContext {
         resource: String,
         _ outcome: AuditEvent.Outcome
     ) {
-        let event = AuditEvent(
-            time: wallClock.milliseconds,
-            identity: caller.identity,
-            host: caller.host,
-            api: .etcd,
-            action: String(method.path.split(separator: "/").last ?? ""),
-            resource: resource,
-            outcome: outcome
+        let action = String(method.path.split(separator: "/").last ?? "")
+        pipeline.record(
+            outcome,
+            action,
+            on: resource,
+            by: caller.identity,
+            from: caller.host,
+            api: .etcd
         )
-        auditQueue.record(event)
     }
 
     private func refreshRole() {

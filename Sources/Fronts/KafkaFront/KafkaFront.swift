@@ -96,7 +96,7 @@ public final class KafkaFront: ProtocolFront {
     }
 
     public func beginShutdown() {
-        guard !context.admission.isShuttingDown else { return }
+        guard !context.isShuttingDown else { return }
         context.beginShutdown()
         fetches.expireAll()
         shareRequests.fetcher.cancelAll()

@@ -101,7 +101,7 @@ actor DiscoveryStream {
         _ response: GRPCResponse,
         _ accessChanges: AsyncStream<Void>
     ) async throws {
-        try await chargeRequest()
+        try await admitRequest()
         // A linearizable read, so that a client that changes nodes never goes back in time.
         await apply(try await context.catalogs.current(for: caller))
         try receive(first)
@@ -121,13 +121,13 @@ actor DiscoveryStream {
     private func receive(from request: GRPCRequest) async throws {
         while let message = try await memory.nextMessage(of: request) {
             try receive(try ClientRequest(decoding: message))
-            try await chargeRequest()
+            try await admitRequest()
         }
     }
 
-    private func chargeRequest() async throws {
+    private func admitRequest() async throws {
         let identity = caller.identity
-        let delay = try await context.onHomeShard { $0.chargeRequest(of: identity) }
+        let delay = try await context.onHomeShard { try $0.admitRequest(of: identity) }
         if delay > .zero { try await Task.sleep(for: delay) }
     }
 

@@ -24,9 +24,9 @@ struct StreamContext: Sendable {
     let front: @Sendable () -> XDSFront
 
     func onHomeShard<Value: Sendable>(
-        _ body: @escaping @Sendable (XDSFront) -> Value
+        _ body: @escaping @Sendable (XDSFront) throws -> Value
     ) async throws -> Value {
-        try await homeLoop.submit { body(front()) }.get()
+        try await homeLoop.submit { try body(front()) }.get()
     }
 }
 

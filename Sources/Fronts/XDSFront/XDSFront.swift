@@ -7,19 +7,15 @@ public import MartletSessions
 ///
 /// The streams themselves run in tasks, off the shards' threads.
 public final class XDSFront: ProtocolFront {
-    private let shard: Shard
-    private let quotas: QuotaEnforcer
+    private let pipeline: RequestPipeline
 
     /// One for each stream.
     private var observers: [UInt64: AsyncStream<Void>.Continuation] = [:]
     private var lastObserver: UInt64 = 0
     private var seenVersion: UInt64?
-    private var seenTenancyVersion: UInt64?
-    private var seenUsers: UserTable?
 
     private init(_ context: FrontContext) {
-        shard = context.shard
-        quotas = context.quotas
+        pipeline = context.pipeline
     }
 
     public static var factory: FrontFactory { { XDSFront($0) } }
@@ -35,8 +31,8 @@ public final class XDSFront: ProtocolFront {
 
     /// Counts a stream as one connection and one watch; nil if that exceeds a quota.
     func admit(_ identity: Identity) -> Admission? {
-        guard let connection = quotas.acquire(.connection, for: identity),
-            let watch = quotas.acquire(.watch, for: identity)
+        guard let connection = pipeline.acquire(.connection, for: identity),
+            let watch = pipeline.acquire(.watch, for: identity)
         else { return nil }
         let (changes, observer) = AsyncStream.makeStream(
             of: Void.self,
@@ -55,20 +51,28 @@ public final class XDSFront: ProtocolFront {
     func release(_ admission: Admission) { observers[admission.observer] = nil }
 
     /// Charges a request, and returns how long the stream must wait before it reads the next.
-    func chargeRequest(of identity: Identity) -> Duration {
-        quotas.charge(identity, .interactive, .none)
+    ///
+    /// The stream's sender waits for a node that is catching up.
+    func admitRequest(of identity: Identity) throws(RequestRejection) -> Duration {
+        let (login, cost) = (
+            pipeline.status(of: identity), RequestCost(.interactive, billing: .paced)
+        )
+        if let rejection = pipeline.admit(identity, login, cost, whileCatchingUp: true) {
+            throw rejection
+        }
         return delay(identity, .none)
     }
 
     /// Charges responses, and returns how long the stream must wait before it sends more.
     func chargeResponses(of identity: Identity, byteCount: Int) -> Duration {
-        quotas.charge(identity, readBytes: byteCount)
+        pipeline.charge(identity, readBytes: byteCount)
         return delay(identity, .read)
     }
 
     private func delay(_ identity: Identity, _ transfer: Transfer) -> Duration {
-        let nanoseconds = quotas.rateDelay(identity, .interactive, transfer)
-        if nanoseconds > 0 { quotas.noteThrottled(identity) }
+        let cost = RequestCost(.interactive, transfer, billing: .paced)
+        let obstacle = pipeline.obstacle(for: identity, cost, client: nil, isFirstAttempt: true)
+        guard case .throttled(let nanoseconds) = obstacle else { return .zero }
         return min(.nanoseconds(nanoseconds), Limits.quotaDelayMax)
     }
 
@@ -77,12 +81,8 @@ public final class XDSFront: ProtocolFront {
     public func advance(to now: Instant) {}
 
     public func deliver(_ effects: ShardEffects) {
-        guard !observers.isEmpty, shard.metadataVersion != seenVersion else { return }
-        seenVersion = shard.metadataVersion
-        guard let image = shard.metadata,
-            image.tenancy.version != seenTenancyVersion || image.users != seenUsers
-        else { return }
-        (seenTenancyVersion, seenUsers) = (image.tenancy.version, image.users)
+        guard !observers.isEmpty, pipeline.accessVersion != seenVersion else { return }
+        seenVersion = pipeline.accessVersion
         for observer in observers.values { observer.yield() }
     }
 

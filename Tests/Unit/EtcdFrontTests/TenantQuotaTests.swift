@@ -47,10 +47,11 @@ import Testing
         let quotas = secured.node.front.context.quotas
         for _ in 0..<5 {
             quotas.tick(lateness: 30_000_000)
-            quotas.charge(
+            secured.node.front.context.pipeline.charge(
                 Identity(tenant: secured.acme, user: "admin"),
-                .bulk,
-                .write(byteCount: 1 << 20)
+                storedBytes: 1 << 20,
+                requests: 1,
+                as: .bulk
             )
         }
         let put = client.open(.put, fields: orders)

@@ -60,8 +60,8 @@ import Testing
             version: 12,
             correlation: 1,
             clientID: nil,
-            context: try Admission().admit(.anonymous, at: .zero),
-            scope: CallerScope(.anonymous, from: "", in: Tenancy())
+            context: RequestContext(.anonymous, at: .zero),
+            scope: CallerScope(.anonymous, .deferred, from: "", in: Tenancy())
         )
         let batch = ByteSlice([UInt8](repeating: 0, count: 1 << 20))
         let records = RecordsPayload([ByteSlice](repeating: batch, count: 257))

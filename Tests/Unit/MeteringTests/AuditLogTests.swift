@@ -195,14 +195,14 @@ import Testing
     @Test func aGracefulShutdownWritesWhatIsPending() throws {
         let cluster = try TestCluster(shardCount: 2)
         try cluster.secure()
-        let quotas = cluster.context(of: 1, shard: 1).quotas
-        quotas.charge(Identity(user: "alice"), .interactive, .none)
+        let pipeline = cluster.context(of: 1, shard: 1).pipeline
+        pipeline.charge(Identity(user: "alice"), requests: 1)
         try cluster.wait { cluster.usage().map(\.traffic.requests) == [1] }
         let isStopped = Atomic(false)
         cluster.nodes[1].runtime.beginShutdown(transfersLeadership: true) {
             isStopped.store(true, ordering: .relaxed)
         }
-        quotas.charge(Identity(user: "alice"), .interactive, .none)
+        pipeline.charge(Identity(user: "alice"), requests: 1)
         cluster.record("last", on: 1)
         try cluster.wait { isStopped.load(ordering: .relaxed) }
         cluster.copies = { source, _ in source == NodeID(2) ? 0 : 1 }

@@ -2,7 +2,7 @@ import MartletController
 import MartletGroups
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
+@testable import MartletSessions
 import Testing
 
 @testable import MartletMetering
@@ -30,15 +30,15 @@ import Testing
         cluster.pass(ticks: 120)
         for node in 0..<3 {
             for shard in 0..<2 {
-                let quotas = cluster.context(of: node, shard: shard).quotas
-                quotas.charge(alice, .bulk, .write(byteCount: 100))
-                quotas.charge(alice, readBytes: 10)
-                quotas.noteThrottled(alice)
+                let pipeline = cluster.context(of: node, shard: shard).pipeline
+                pipeline.charge(alice, storedBytes: 100, requests: 1)
+                pipeline.charge(alice, readBytes: 10)
+                cluster.context(of: node, shard: shard).quotas.noteThrottled(alice)
             }
         }
         for node in cluster.nodes { node.clock.milliseconds += 60_000 }
         cluster.pass(ticks: 1)
-        cluster.context(of: 2).quotas.charge(alice, .interactive, .none)
+        cluster.context(of: 2).pipeline.charge(alice, requests: 1)
         cluster.pass(ticks: 240)
         let rows = cluster.usage().filter { $0.tenant == "acme" }
         #expect(rows.map(\.start) == [1_699_999_980_000, 1_700_000_040_000])
@@ -57,9 +57,9 @@ import Testing
     @Test func aDeletedTenantKeepsItsName() throws {
         let cluster = try TestCluster()
         let alice = try makeTenant(in: cluster)
-        let quotas = cluster.context(of: 1).quotas
+        let pipeline = cluster.context(of: 1).pipeline
         cluster.change(.tenantDeleted("acme"))
-        quotas.charge(alice, .interactive, .none)
+        pipeline.charge(alice, requests: 1)
         try cluster.wait { cluster.usage().contains { $0.traffic.requests == 1 } }
         #expect(cluster.usage().first { $0.traffic.requests == 1 }?.tenant == "acme")
     }

@@ -49,21 +49,11 @@ struct BookkeepingTests {
         #expect(second.available(to: .soleTenant) == step)
     }
 
-    @Test func admissionResolvesTheContext() throws {
-        var admission = Admission()
-        let context = try admission.admit(
-            Identity(user: "ann"),
-            timeoutNanoseconds: 5,
-            at: Instant(10)
-        )
+    @Test func aTimeoutOfAnySizeGivesADeadline() {
+        let context = RequestContext(Identity(user: "ann"), timeoutNanoseconds: 5, at: Instant(10))
         #expect(context.identity == Identity(user: "ann"))
         #expect(!context.isExpired(at: Instant(14)) && context.isExpired(at: Instant(15)))
-        let patient = try admission.admit(.anonymous, timeoutNanoseconds: .max, at: Instant(10))
+        let patient = RequestContext(.anonymous, timeoutNanoseconds: .max, at: Instant(10))
         #expect(patient.deadline == Instant(.max))
-        #expect(throws: AdmissionError.authenticationRequired) {
-            try admission.admit(.anonymous, requiresAuthentication: true, at: .zero)
-        }
-        admission.beginShutdown()
-        #expect(throws: AdmissionError.shuttingDown) { try admission.admit(.anonymous, at: .zero) }
     }
 }

@@ -5,35 +5,6 @@ public import MartletGroups
 internal import MartletModel
 internal import Synchronization
 
-/// The order in which an overloaded shard gives up work, last first.
-public enum RequestPriority: Sendable, Equatable {
-    /// Heartbeats, lease renewals and administration, which are never shed.
-    case control
-    case interactive
-
-    /// Large reads and writes.
-    case bulk
-}
-
-/// Which byte quota a request is subject to.
-public enum Transfer: Sendable, Equatable {
-    case none
-
-    /// Its size is charged afterwards, by ``QuotaEnforcer/charge(_:client:readBytes:)``.
-    case read
-    case write(byteCount: Int)
-}
-
-public enum QuotaVerdict: Sendable, Equatable {
-    case admitted
-
-    /// A rate quota is used up for this long.
-    case throttled(nanoseconds: UInt64)
-
-    /// The shard is overloaded and the tenant has had its share.
-    case overloaded
-}
-
 /// What a tenant has used on one shard.
 public struct TenantUsage: Sendable, Equatable {
     public var requests: UInt64 = 0
@@ -56,12 +27,7 @@ public struct TenantUsage: Sendable, Equatable {
 
 /// Applies the quotas of tenants and users to the requests of one shard, and meters them.
 ///
-/// A front either rejects requests with ``check(_:_:_:returnsData:)``, or serves them, calls
-/// ``charge(_:client:_:_:)`` and pauses the connection for ``delay(_:client:_:_:)``, as Kafka does.
-/// `client` is the Kafka client ID; it is evaluated only in a tenant that has quotas for client IDs.
-///
-/// What only the execution reveals is charged afterwards, and delays the caller's next requests: the bytes
-/// returned, and those stored beyond the request's own.
+/// Only ``RequestPipeline`` can charge a request; other modules can read the state.
 ///
 /// Of a service's calls to its system keyspace only the written bytes count. The request that caused them,
 /// and its response, are charged where they cross the network.
@@ -159,64 +125,39 @@ public final class QuotaEnforcer {
         return totals
     }
 
-    /// Admits and charges a request, or says why it must be rejected.
-    ///
-    /// `returnsData` subjects it to the read quota whatever its `transfer`. It is evaluated only while that
-    /// quota is used up, so it may decode the request.
-    public func check(
+    /// Charges a request and returns 0, or returns how many nanoseconds its caller must wait.
+    func chargeIfAllowed(
         _ identity: Identity,
         _ priority: RequestPriority,
-        _ transfer: Transfer = .none,
-        returnsData: @autoclosure () -> Bool = false
-    ) -> QuotaVerdict {
+        _ transfer: Transfer,
+        _ returnsData: () -> Bool
+    ) -> UInt64 {
         let caller = caller(identity)
-        let verdict: QuotaVerdict
-        if case let delay = rateDelay(caller, priority, transfer), delay > 0 {
-            verdict = .throttled(nanoseconds: delay)
-        } else if caller.readRate != .max, case let delay = rateDelay(caller, priority, .read),
-            delay > 0, returnsData()
+        if case let wait = rateDelay(caller, priority, transfer), wait > 0 { return wait }
+        if caller.readRate != .max, case let wait = rateDelay(caller, priority, .read), wait > 0,
+            returnsData()
         {
-            verdict = .throttled(nanoseconds: delay)
-        } else if shedder.isExhausted(caller.load, priority) {
-            shedder.reject(transfer.units, caller.load, priority)
-            verdict = .overloaded
-        } else {
-            charge(caller, priority, transfer)
-            return .admitted
+            return wait
         }
-        caller.meter.usage.throttledRequests += 1
-        return verdict
+        let wait = overloadDelay(caller, priority, transfer)
+        if wait == 0 { charge(caller, priority, transfer) }
+        return wait
     }
 
-    /// Charges a request that is served regardless of the quotas.
-    public func charge(
+    /// Charges work that is done regardless of the quotas.
+    func charge(
         _ identity: Identity,
-        client: @autoclosure () -> ByteSlice? = nil,
+        client: @autoclosure () -> ByteSlice?,
         _ priority: RequestPriority,
-        _ transfer: Transfer
+        _ transfer: Transfer,
+        requests: Int = 1
     ) {
-        charge(caller(identity, client), priority, transfer)
+        charge(caller(identity, client), priority, transfer, requests: requests)
     }
 
-    /// Charges what an admitted request has stored beyond its own size, and the commands that it has called.
-    public func charge(
+    func charge(
         _ identity: Identity,
-        client: @autoclosure () -> ByteSlice? = nil,
-        storedBytes byteCount: Int,
-        requests: Int = 0
-    ) {
-        charge(
-            caller(identity, client),
-            .interactive,
-            .write(byteCount: byteCount),
-            requests: requests
-        )
-    }
-
-    /// Charges the data of a response or of a watch event.
-    public func charge(
-        _ identity: Identity,
-        client: @autoclosure () -> ByteSlice? = nil,
+        client: @autoclosure () -> ByteSlice?,
         readBytes byteCount: Int
     ) {
         let caller = caller(identity, client)
@@ -230,7 +171,7 @@ public final class QuotaEnforcer {
     }
 
     /// How long the caller must wait before its next such request, in nanoseconds.
-    public func delay(
+    func delay(
         _ identity: Identity,
         client: @autoclosure () -> ByteSlice? = nil,
         _ priority: RequestPriority,
@@ -238,12 +179,10 @@ public final class QuotaEnforcer {
     ) -> UInt64 {
         let caller = caller(identity, client)
         let delay = rateDelay(caller, priority, transfer)
-        guard delay == 0, shedder.isExhausted(caller.load, priority) else { return delay }
-        shedder.reject(transfer.units, caller.load, priority)
-        return shard.tickNanoseconds
+        return delay > 0 ? delay : overloadDelay(caller, priority, transfer)
     }
 
-    /// The part of ``delay(_:client:_:_:)`` that is due to the caller's quotas.
+    /// How long the caller's rate quotas delay its next such request, in nanoseconds.
     public func rateDelay(
         _ identity: Identity,
         client: @autoclosure () -> ByteSlice? = nil,
@@ -258,23 +197,27 @@ public final class QuotaEnforcer {
         caller(identity, client).readRate
     }
 
-    /// Counts a request that the front has delayed or rejected by itself.
-    public func noteThrottled(_ identity: Identity) {
+    /// Counts a request that was delayed or rejected.
+    func noteThrottled(_ identity: Identity) {
         caller(identity).meter.usage.throttledRequests += 1
     }
 
-    public func isStorageExceeded(for identity: Identity) -> Bool {
+    /// `byteCount` is what the tenant is known to store, whatever the last report says.
+    public func isStorageExceeded(
+        for identity: Identity,
+        atLeast byteCount: @autoclosure () -> Int = 0
+    ) -> Bool {
         let caller = caller(identity)
         guard let limit = caller.accounts[0].quotas[.storageBytes] else { return false }
         let version = ledger.storageVersion.load(ordering: .sequentiallyConsistent)
         if caller.storage.version != version {
             caller.storage = (version, ledger.storageBytes(of: caller.identity.tenant) >= limit)
         }
-        return caller.storage.isExceeded
+        return caller.storage.isExceeded || byteCount() >= limit
     }
 
     /// Returns nil if the tenant or the user already holds as many as its quota allows.
-    public func acquire(_ resource: QuotaResource, for identity: Identity) -> QuotaPermit? {
+    func acquire(_ resource: QuotaResource, for identity: Identity) -> QuotaPermit? {
         let caller = caller(identity)
         var isExceeded = false
         for (account, quotas) in caller.accounts
@@ -322,6 +265,16 @@ public final class QuotaEnforcer {
         if shard.id == .home { ledger.sweep() }
         takenUsage = takenUsage.filter { currentTenancy[$0.key] != nil }
         forgetCallers()
+    }
+
+    private func overloadDelay(
+        _ caller: Caller,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) -> UInt64 {
+        guard shedder.isExhausted(caller.load, priority) else { return 0 }
+        shedder.reject(transfer.units, caller.load, priority)
+        return shard.tickNanoseconds
     }
 
     private func rateDelay(

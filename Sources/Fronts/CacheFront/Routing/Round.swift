@@ -31,6 +31,9 @@ final class Round {
     private struct Call {
         let merge: Merge
         let steps: Range<Int>
+
+        /// Executes a command that needs no owner, and writes its reply.
+        var action: ((inout RESPWriter) -> Void)?
     }
 
     enum Phase {
@@ -65,7 +68,7 @@ final class Round {
     private var requests = RESPWriter()
     private var calls: [Call] = []
     private var finishedCalls = 0
-    private var keyListBytes = 0
+    private var argumentBytes = 0
 
     /// The checks of a transaction's watched keys, which are sent before the other steps.
     private var checks = 0..<0
@@ -90,7 +93,7 @@ final class Round {
     var bytes: ByteSlice { requests.slice }
 
     var heldBytes: Int {
-        requests.count + replyBytes + keyListBytes + steps.count * MemoryLayout<Step>.stride
+        requests.count + replyBytes + argumentBytes + steps.count * MemoryLayout<Step>.stride
     }
 
     var isFull: Bool {
@@ -106,6 +109,20 @@ final class Round {
 
     /// Adds a command whose reply is known.
     func add(reply: ByteSlice) { add(reply: reply, afterScriptChange: [], on: []) }
+
+    /// Adds a command that changes this node or the connection, and runs only if the transaction commits.
+    func add(
+        _ request: Request,
+        onCommit action: @escaping (Request, inout RESPWriter) throws(CommandError) -> Void
+    ) {
+        let copy = Request(request.arguments)
+        argumentBytes += copy.byteCount + copy.count * MemoryLayout<Range<Int>>.stride
+        var call = Call(merge: .ok, steps: steps.count..<steps.count)
+        call.action = { reply in
+            do throws(CommandError) { try action(copy, &reply) } catch { reply.error(error) }
+        }
+        calls.append(call)
+    }
 
     /// Adds a `SCRIPT` command, whose reply waits until the partitions' owners have repeated it.
     func add(reply: ByteSlice, afterScriptChange arguments: [ByteSlice], on partitions: [Int]) {
@@ -207,6 +224,7 @@ final class Round {
         watched: inout [CacheKey: Int64],
         isVisible: (ByteSlice, _ database: UInt8) -> Bool
     ) {
+        if let action = call.action { return action(&output) }
         if case .single = call.merge {
             return output.encoded(steps[call.steps.lowerBound].reply ?? .empty)
         }
@@ -315,7 +333,7 @@ final class Round {
             let end = requests.count - 2
             return end - argument.count..<end
         }
-        keyListBytes += uses.count * MemoryLayout<(Range<Int>, Command.Access)>.stride
+        argumentBytes += uses.count * MemoryLayout<(Range<Int>, Command.Access)>.stride
         steps.append(
             Step(
                 command: command,

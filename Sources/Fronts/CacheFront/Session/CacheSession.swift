@@ -213,7 +213,7 @@ public final class CacheSession: ProtocolSession {
         guard count > 0, let channel else { return }
         channel.write(interpreter.output.slice)
         interpreter.output.removeAll(keepingUpTo: Limits.outputBytes)
-        front.context.quotas.charge(interpreter.access.identity, readBytes: count)
+        front.context.pipeline.charge(interpreter.access.identity, readBytes: count)
         interpreter.client.meter?.publish(outputBytes: count)
         needsFlush = true
         // TLS holds back what is not flushed, and the channel would stay writable.

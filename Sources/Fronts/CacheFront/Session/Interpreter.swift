@@ -44,11 +44,15 @@ final class Interpreter {
     private let isPrivate: Bool
     private(set) var client: ClientState
     private var transaction = Transaction()
+
+    /// The compilation time that remains for the current `SCRIPT` command, or for those of a transaction.
+    private var loadBudget = ScriptBudget()
     private var round: Round?
     private var routing: Routing?
 
     /// Read once for each burst; every command in it had arrived by then.
     private(set) var now: Moment
+    private var isReady = false
 
     /// When the next request stops waiting for the node to catch up; nil if none waits.
     private var catchUpDeadline: Instant?
@@ -87,11 +91,12 @@ final class Interpreter {
         now = node.now()
         // After a pause, input may be read before the tick that would notice it.
         front.context.shard.noteTime(now.instant)
-        if front.isTrusted, !isCertificateRead, let image = front.context.shard.metadata {
+        isReady = front.isTrusted
+        if isReady, !isCertificateRead, let image = front.context.shard.metadata {
             isCertificateRead = true
             if let name = certificateName() { logIn(byCertificate: name, in: image) }
         }
-        return access.refresh(at: now) || !front.isTrusted
+        return access.refresh(at: now) || !isReady
     }
 
     /// Closes the round to further commands, and returns false if none was being collected.
@@ -102,7 +107,7 @@ final class Interpreter {
     }
 
     func handle(_ request: Request) -> Outcome {
-        guard front.isTrusted else { return awaitCatchUp() }
+        guard isReady else { return awaitCatchUp() }
         catchUpDeadline = nil
         guard let command = Command(request), !command.isInternal || access.isInternal else {
             // A web page can make a browser send an HTTP request here, whose body would run as commands.
@@ -151,12 +156,13 @@ final class Interpreter {
         let (hasLease, latest) = node.state.read(hint: front.router.shard.number) {
             ($0.hasLease(at: now), $0.routing(for: tenant))
         }
+        let mayRun = hasLease && access.recheck() != .notReady
         // A node that was frozen must not execute what its client has given up on.
-        guard hasLease || !isInputClosed else { return .quits }
+        guard mayRun || !isInputClosed else { return .quits }
         if latest == nil || round.wasRejected && round.deadline != nil {
             node.refreshRules(of: tenant)
         }
-        guard hasLease else { return wait(in: round, for: .noLease) }
+        guard mayRun else { return wait(in: round, for: .noLease) }
         guard let latest, !round.wasRejected else { return wait(in: round, for: .noOwner) }
         guard !latest.ownership.members.isEmpty else { return wait(in: round, for: .noMembers) }
         routing = latest
@@ -193,38 +199,27 @@ final class Interpreter {
     /// Returns nil if the command may run, and then it has been charged.
     private func admit(_ command: Command, _ request: Request, _ needs: Command.Access) -> Outcome?
     {
-        if let rejection = access.rejection {
-            access.audit(command.name.uppercased(), "cache")
-            return reject(rejection)
-        }
-        guard access.admitConnection() else {
-            if sealRound() { return (.proceeded, false) }
-            output.error("ERR max number of clients reached: the connection quota is used up")
-            return (.quits, true)
-        }
         let mayCompile = command == .eval || command == .evalRO || command == .script
-        if mayCompile, node.mustWait(access.identity.tenant, at: now) {
+        if mayCompile, isAdmitted, node.mustWait(access.identity.tenant, at: now) {
             return (sealRound() ? .proceeded : .sleeps, false)
         }
         if command.needsIsolationLevel { mayHaveTakenLong = true }
         let transfer: Transfer =
             needs.contains(.write)
             ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
+        switch access.admit(command, transfer, returnsData: reads(command, request)) {
+        case nil: return nil
+        case .notReady: return awaitCatchUp()
+        case .loginRequired, .loginEnded, .denied:
+            access.audit(command.name.uppercased(), "cache")
+            return reject(SessionAccess.loginRequired)
+        case .tooManyConnections:
+            if sealRound() { return (.proceeded, false) }
+            output.error("ERR max number of clients reached: the connection quota is used up")
+            return (.quits, true)
         // Redis clients do not retry, so a command above its quota is delayed instead of rejected.
-        let isAudited = command == .flushdb || command == .flushall
-        guard
-            !isAudited
-                || !front.context.audit.throttles(access.identity, isAdmin: access.isClusterAdmin),
-            front.context.quotas.check(
-                access.identity,
-                .interactive,
-                transfer,
-                returnsData: reads(command, request)
-            ) == .admitted
-        else {
-            return (sealRound() ? .proceeded : .sleeps, false)
+        case .auditBacklog, .throttled: return (sealRound() ? .proceeded : .sleeps, false)
         }
-        return nil
     }
 
     private func reads(_ command: Command, _ request: Request) -> Bool {
@@ -262,10 +257,13 @@ final class Interpreter {
         }
         var script: Script?
         do throws(CommandError) {
-            if signature.target == .script { script = try scripts.script(of: command, request) }
+            if signature.target == .script {
+                script = try scripts.script(of: command, request, after: transaction.scripts)
+            }
         } catch {
             return try collect { $0.add(reply: RESPWriter.encode { $0.error(error) }) }
         }
+        if let script, transaction.queue != nil { transaction.scripts.add(script) }
         if mayRunNow, let script, runHere(script, command, request) { return }
         try collect(isLast: command == .watch) { $0.add(command, request, script: script) }
     }
@@ -375,6 +373,7 @@ final class Interpreter {
         case .discard: try transaction.discard()
         case .exec:
             round = try transaction.commit()
+            loadBudget = ScriptBudget()
             round?.phase = .ready
             return .proceeded
         case .auth where !transaction.isOpen:
@@ -394,11 +393,18 @@ final class Interpreter {
         return .proceeded
     }
 
-    /// Within a transaction, the reply is made now and held back until `EXEC`.
+    /// Within a transaction, a command without effects is answered now, and its reply held until `EXEC`.
     private func answer(_ command: Command, _ request: Request) throws(CommandError) {
         let tenant = access.identity.tenant
         guard transaction.isOpen else {
             return try client.execute(command, request, of: tenant, &output)
+        }
+        guard command != .client else {
+            return try enqueue {
+                $0.add(request) { [unowned self] (request, reply) throws(CommandError) in
+                    try client.execute(.client, request, of: tenant, &reply)
+                }
+            }
         }
         var reply = RESPWriter(output.version)
         // SELECT applies to the queue at once, and to the connection only if EXEC succeeds.
@@ -419,16 +425,32 @@ final class Interpreter {
     /// A client's next connection may reach another node, so loads and flushes go to all of them.
     private func manageScripts(_ request: Request) throws(CommandError) {
         if let denial = access.denial(of: .script, request) { throw denial }
+        guard !transaction.isOpen else { return try enqueueScriptCommand(request) }
+        loadBudget = ScriptBudget()
         var reply = RESPWriter(output.version)
         var change: [ByteSlice]?
-        do throws(CommandError) { change = try scripts.execute(request, &reply) } catch {
+        do throws(CommandError) { change = try scripts.execute(request, &loadBudget, &reply) } catch
+        {
             reply.error(error)
         }
         let owners = front.context.shard.metadata?.cache.samplePartitions ?? []
-        let partitions = change == nil || transaction.isOpen ? [] : owners
+        let partitions = change == nil ? [] : owners
         try collect(isLast: true) {
             $0.add(reply: reply.slice, afterScriptChange: change ?? [], on: partitions)
         }
+    }
+
+    private func enqueueScriptCommand(_ request: Request) throws(CommandError) {
+        try enqueue {
+            $0.add(request) { [unowned self] (request, reply) throws(CommandError) in
+                if let denial = access.rejection ?? access.denial(of: .script, request) {
+                    throw denial
+                }
+                mayHaveTakenLong = true
+                _ = try scripts.execute(request, &loadBudget, &reply)
+            }
+        }
+        if transaction.queue != nil { transaction.scripts.add(request) }
     }
 
     private func greet(_ hello: Hello) throws(CommandError) -> Progress {

@@ -4,15 +4,49 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletRESPWire
 
+/// What a transaction's queued `SCRIPT` commands will change, so that its later `EVALSHA`s see that.
+struct QueuedScripts {
+    fileprivate var isFlushed = false
+    fileprivate var loaded: [ByteSlice: Script] = [:]
+
+    mutating func add(_ request: Request) {
+        if request.isScriptFlush { (isFlushed, loaded) = (true, [:]) }
+        if request.keyword(1) == "load", request.count == 3, let script = try? Script(request[2]) {
+            add(script)
+        }
+    }
+
+    mutating func add(_ script: Script) { loaded[script.sha] = script }
+}
+
+extension Request {
+    fileprivate var isScriptFlush: Bool {
+        keyword(1) == "flush"
+            && (count == 2 || count == 3 && ["sync", "async"].contains(keyword(2)))
+    }
+}
+
 /// One tenant's use of this node's script cache.
 struct ScriptCommands {
     let engine: ScriptEngine
     let tenant: TenantID
 
     /// The script that a request of the `EVAL` family contains or names.
-    func script(of command: Command, _ request: Request) throws(CommandError) -> Script {
-        guard command == .evalsha || command == .evalshaRO else { return try load(request[1]) }
-        guard let script = engine.script(sha: request[1], of: tenant) else {
+    func script(
+        of command: Command,
+        _ request: Request,
+        after queued: QueuedScripts
+    ) throws(CommandError) -> Script {
+        guard command == .evalsha || command == .evalshaRO else {
+            var budget = ScriptBudget()
+            return try load(request[1], &budget)
+        }
+        if !queued.loaded.isEmpty, request[1].count == 40,
+            let script = queued.loaded[ByteSlice(request[1].text.lowercased())]
+        {
+            return script
+        }
+        guard !queued.isFlushed, let script = engine.script(sha: request[1], of: tenant) else {
             throw CommandError(ScriptError.noScript.text)
         }
         return script
@@ -21,11 +55,14 @@ struct ScriptCommands {
     /// Executes `SCRIPT` here, and writes the reply unless it throws.
     ///
     /// It returns the arguments of the `partscript` that repeats it on other nodes, if one is needed.
-    func execute(_ request: Request, _ reply: inout RESPWriter) throws(CommandError) -> [ByteSlice]?
-    {
+    func execute(
+        _ request: Request,
+        _ budget: inout ScriptBudget,
+        _ reply: inout RESPWriter
+    ) throws(CommandError) -> [ByteSlice]? {
         switch (request.keyword(1), request.count) {
         case ("load", 3):
-            let script = try load(request[2])
+            let script = try load(request[2], &budget)
             reply.bulk(script.sha)
             return [script.source]
         case ("exists", 3...):
@@ -34,8 +71,8 @@ struct ScriptCommands {
                 reply.flag(engine.script(sha: request[index], of: tenant) != nil)
             }
             return nil
-        case ("flush", let count):
-            guard count == 2 || count == 3 && ["sync", "async"].contains(request.keyword(2)) else {
+        case ("flush", _):
+            guard request.isScriptFlush else {
                 throw CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
             }
             engine.flush(tenant)
@@ -51,9 +88,12 @@ struct ScriptCommands {
         }
     }
 
-    private func load(_ source: ByteSlice) throws(CommandError) -> Script {
+    private func load(
+        _ source: ByteSlice,
+        _ budget: inout ScriptBudget
+    ) throws(CommandError) -> Script {
         do throws(ScriptError) {
-            return try engine.load(source, for: tenant)
+            return try engine.load(source, for: tenant, budget: &budget)
         } catch {
             throw CommandError(error.text)
         }

@@ -9,17 +9,17 @@ internal import MartletSessions
 
 /// Who a connection's client is, and what the current metadata allows it.
 final class SessionAccess {
-    private static let loginRequired = CommandError("NOAUTH Authentication required.")
+    static let loginRequired = CommandError("NOAUTH Authentication required.")
 
     let host: String
     private let front: CacheFront
+    private let pipeline: RequestPipeline
     private let listener: CacheListener
     private(set) var identity = Identity.anonymous
     private(set) var holder = BudgetHolder.soleTenant
     var tracked: TrackedConnection?
 
-    /// When the login expires, in milliseconds since the Unix epoch.
-    private var expiresAt = Int64.max
+    private var login: LoginStatus
     private var permissions: Permissions?
 
     /// Whether checks of keys can be skipped.
@@ -34,12 +34,12 @@ final class SessionAccess {
         self.front = front
         self.listener = listener
         self.host = host
+        pipeline = front.context.pipeline
+        login = LoginStatus(of: .anonymous, .always, in: nil)
     }
 
     /// Whether the session is the admin API's, which is no connection and may use internal commands.
     var isInternal: Bool { listener.api != .resp }
-
-    var isClusterAdmin: Bool { permissions?.isClusterAdmin == true }
 
     /// What the connection may hold even if its share of the buffers is used up.
     var smallBytes: Int { holder == .soleTenant ? Limits.smallConnectionBytes : Limits.outputBytes }
@@ -47,45 +47,59 @@ final class SessionAccess {
     func begin(_ new: Identity) {
         if new != identity { permit = nil }
         identity = new
-        expiresAt = new.proof?.expiresAt ?? .max
         tracked?.note(new)
         checkedVersion = nil
     }
 
     /// Follows changes of the metadata, and returns false if the login has been revoked.
     func refresh(at now: Moment) -> Bool {
-        if now.milliseconds >= expiresAt { rejection = Self.loginRequired }
-        let shard = front.context.shard
-        guard checkedVersion != shard.metadataVersion, let image = shard.metadata else {
-            return true
+        if checkedVersion != pipeline.accessVersion, let image = front.context.shard.metadata {
+            checkedVersion = pipeline.accessVersion
+            let permissions = Permissions(of: identity, from: host, in: image.tenancy)
+            (self.permissions, isUnrestricted) = (permissions, permissions.isUnrestricted)
+            login = pipeline.status(
+                of: identity,
+                listener.requiresPassword ? .always : .ifClusterRequires
+            )
+            holder = image.tenancy.holder(for: identity)
         }
-        checkedVersion = shard.metadataVersion
-        let permissions = Permissions(of: identity, from: host, in: image.tenancy)
-        (self.permissions, isUnrestricted) = (permissions, permissions.isUnrestricted)
-        let needsLogin = listener.requiresPassword || image.tenancy.requiresAuthentication
-        let lacksLogin = needsLogin && identity.isAnonymous || now.milliseconds >= expiresAt
-        rejection = lacksLogin ? Self.loginRequired : nil
-        holder = image.tenancy.holder(for: identity)
-        guard image.rejection(of: identity) != nil else { return true }
-        checkedVersion = nil
-        return false
+        rejection = login.rejection(at: now.milliseconds) == nil ? nil : Self.loginRequired
+        return login.error == nil
     }
 
+    /// Admits and charges a command, whose keys are authorized when it executes.
+    func admit(
+        _ command: Command,
+        _ transfer: Transfer,
+        returnsData: @autoclosure () -> Bool
+    ) -> RequestRejection? {
+        var cost = RequestCost(.interactive, transfer)
+        if command == .flushdb || command == .flushall {
+            cost.audit = .certain(isClusterAdmin: permissions?.isClusterAdmin == true)
+        }
+        return pipeline.admit(
+            identity,
+            login,
+            cost,
+            returnsData: returnsData(),
+            hasConnection: { claimConnection() }
+        )
+    }
+
+    /// Why commands that have waited may not be sent to their owners now.
+    func recheck() -> RequestRejection? { pipeline.recheck(identity, login) }
+
     /// Counts the connection against its quota, once; returns false if that is used up.
-    func admitConnection() -> Bool {
+    private func claimConnection() -> Bool {
         guard permit == nil, !isInternal else { return true }
-        permit = front.context.quotas.acquire(.connection, for: identity)
+        permit = pipeline.acquire(.connection, for: identity)
         return permit != nil
     }
 
     /// A command cannot wait halfway, so the caller's next commands wait for what it has used.
     func charge(_ surcharge: Surcharge) {
         guard surcharge != .zero else { return }
-        front.context.quotas.charge(
-            identity,
-            storedBytes: surcharge.writtenBytes,
-            requests: surcharge.requests
-        )
+        pipeline.charge(identity, storedBytes: surcharge.writtenBytes, requests: surcharge.requests)
     }
 
     /// Checks a command's ACLs on the cache; those of keyspaces are checked when its keys are routed.
@@ -147,8 +161,7 @@ final class SessionAccess {
         let mayGrow =
             access.contains(.write)
             && ![.del, .unlink, .getdel, .delifeq].contains(command)
-        guard mayGrow, front.context.quotas.isStorageExceeded(for: identity) else { return nil }
-        front.context.quotas.noteThrottled(identity)
+        guard mayGrow, !pipeline.mayGrow(identity) else { return nil }
         return CommandError("OOM the tenant's storage quota is used up")
     }
 
@@ -187,31 +200,22 @@ final class SessionAccess {
     /// Records a denial; `resource` must not name a key, which may be a secret such as a session ID.
     func audit(_ action: String, _ resource: String, of claimed: Identity? = nil) {
         front.counters.denied += 1
-        front.context.audit.record(event(action, resource, of: claimed ?? identity, .denied))
+        pipeline.record(
+            .denied,
+            action,
+            on: resource,
+            by: claimed ?? identity,
+            from: host,
+            api: listener.api
+        )
     }
 
     /// Returns a function that records whether a flush that is sent now has succeeded.
     func flushReporter() -> (Bool) -> Void {
-        let succeeded = event("FlushCache", "cache", of: identity, .succeeded)
-        let failed = event("FlushCache", "cache", of: identity, .failed)
-        return { [queue = front.context.audit] in queue.record($0 ? succeeded : failed) }
-    }
-
-    private func event(
-        _ action: String,
-        _ resource: String,
-        of identity: Identity,
-        _ outcome: AuditEvent.Outcome
-    ) -> AuditEvent {
-        AuditEvent(
-            time: front.context.wallClock.milliseconds,
-            identity: identity,
-            host: host,
-            api: listener.api,
-            action: action,
-            resource: resource,
-            outcome: outcome
-        )
+        { [pipeline, identity, host, api = listener.api] in
+            let outcome: AuditEvent.Outcome = $0 ? .succeeded : .failed
+            pipeline.record(outcome, "FlushCache", on: "cache", by: identity, from: host, api: api)
+        }
     }
 
     private func denial(

@@ -13,6 +13,7 @@ struct Transaction {
 
     /// The version of each key when it was first watched.
     var watched: [CacheKey: Int64] = [:]
+    var scripts = QueuedScripts()
     private var state = State.none
 
     var isOpen: Bool { if case .none = state { false } else { true } }

@@ -13,9 +13,7 @@ final class AccessControl {
         /// The ACLs' rights in the keyspace; empty unless the caller is a cluster identity.
         var rights: KeyspaceRights = []
         var isTenantAdmin = false
-
-        /// The storage quota of the caller's tenant, in bytes.
-        var storageLimit: UInt64?
+        var login = LoginStatus.deferred
     }
 
     private struct Key: Hashable {
@@ -25,17 +23,21 @@ final class AccessControl {
     }
 
     private let shard: Shard
+    private let pipeline: RequestPipeline
     private var metadataVersion: UInt64?
     private var currentTenancy = Tenancy()
     private var currentUsers = UserTable()
     private var trash = Trash()
-    private var changeCount: UInt64 = 0
+    private var accessVersion: UInt64 = 0
     private var grants: [Key: Grant] = [:]
 
     /// The latest result, if `group` is not nil; unwrapping an optional tuple would copy the caller.
     private var last = (group: GroupID?.none, caller: Caller(), grant: Grant())
 
-    init(_ shard: Shard) { self.shard = shard }
+    init(_ shard: Shard, _ pipeline: RequestPipeline) {
+        self.shard = shard
+        self.pipeline = pipeline
+    }
 
     /// Whether the cluster requires authentication.
     var isRequired: Bool {
@@ -59,7 +61,7 @@ final class AccessControl {
     /// Increases with every change of the tenants or the users.
     var generation: UInt64 {
         refresh()
-        return changeCount
+        return accessVersion
     }
 
     /// The same as asking `tenancy`, without copying it.
@@ -87,10 +89,8 @@ final class AccessControl {
     /// Nil if this shard does not know the keyspace, which may change without a new generation.
     private func evaluate(_ key: Key) -> Grant? {
         let caller = key.caller
-        var grant = Grant(failure: failure(of: caller))
-        if !caller.identity.has(.unmetered) {
-            grant.storageLimit = currentTenancy[caller.identity.tenant]?.quotas[.storageBytes]
-        }
+        let login = login(of: caller)
+        var grant = Grant(failure: login.error.map { status(of: $0, for: caller) }, login: login)
         if grant.failure == nil, caller.isClusterIdentity {
             let stored =
                 key.group == .defaultKeyspace
@@ -111,19 +111,26 @@ final class AccessControl {
         return grant
     }
 
-    private func failure(of caller: Caller) -> GRPCStatus? {
-        guard let tenant = currentTenancy[caller.identity.tenant] else {
-            return ErrorMapping.rejection(of: caller)
-        }
+    private func login(of caller: Caller) -> LoginStatus {
         var identity = caller.identity
-        // A node of an earlier release forwards only the fingerprint.
-        if identity.proof == nil, case .password(let fingerprint) = caller.credential {
+        // A node of an earlier release forwards only the fingerprint or the expiry.
+        if identity.proof == nil, case .password(let fingerprint) = caller.credential,
+            let tenant = currentTenancy[identity.tenant]
+        {
             identity.proof = LoginProof(
                 storedUser: tenant.qualify(identity.user ?? ""),
                 fingerprint: fingerprint
             )
         }
-        guard let error = shard.metadata?.rejection(of: identity) else { return nil }
+        var login = pipeline.status(of: identity, .never)
+        login.expiresAt = if case .bearer(let expiry) = caller.credential { expiry } else { .max }
+        return login
+    }
+
+    private func status(of error: LoginError, for caller: Caller) -> GRPCStatus {
+        guard currentTenancy[caller.identity.tenant] != nil else {
+            return ErrorMapping.rejection(of: caller)
+        }
         return error == .suspended ? ErrorMapping.tenantSuspended : ErrorMapping.invalidToken
     }
 
@@ -132,11 +139,9 @@ final class AccessControl {
         metadataVersion = shard.metadataVersion
         // ACLs go by name, and the trash renames keyspaces.
         if image.trash != trash { (trash, grants, last.group) = (image.trash, [:], nil) }
-        guard image.tenancy.version != currentTenancy.version || image.users != currentUsers else {
-            return
-        }
+        guard pipeline.accessVersion != accessVersion else { return }
         (currentTenancy, currentUsers) = (image.tenancy, image.users)
-        changeCount += 1
+        accessVersion = pipeline.accessVersion
         (grants, last.group) = ([:], nil)
     }
 }

@@ -163,7 +163,7 @@ final class Authenticator {
 
     func tick() {
         tokens.sweep(at: context.now)
-        if !usesWallClock, context.shard.readiness.mayAnswer {
+        if !usesWallClock, context.pipeline.isReady {
             groupTimeTokensEndAt = context.now + context.settings.tokenLifetime.nanoseconds
         }
     }

@@ -7,36 +7,39 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 
-// Authorization and quotas. The keyspace's state machine knows no ACLs, so a cluster identity is authorized
-// here, and its commands then have the server's login.
+// Describes calls to the pipeline. The keyspace's state machine knows no ACLs, so a cluster identity is
+// authorized here, and its commands then have the server's login.
 extension ActiveCalls {
     /// Why the call may not go on according to the current metadata; nil if it may.
+    ///
+    /// A call outlasts a catch-up, during which ``awaitsMetadata(_:)`` holds its results back.
     func denial(of call: Call) -> GRPCStatus? {
-        let (caller, policy) = (call.caller, call.method.policy)
-        guard policy != .open else { return nil }
-        if call.isProvisional, context.gate.isReplacingMetadata { return ErrorMapping.noLeader }
-        guard caller.isChecked == context.access.governs(caller.identity) else {
-            return ErrorMapping.securityChanged
-        }
-        guard caller.isChecked else { return nil }
-        let grant = context.access.grant(of: caller, in: call.group)
-        if call.login != .server, !isKeyspaceLoginValid(call) { return ErrorMapping.invalidToken }
-        if let failure = grant.failure { return failure }
-        if context.hasExpired(caller) { return ErrorMapping.invalidToken }
-        let isAllowed =
-            switch policy {
-            case .open, .authenticated: true
-            case .keyspace where call.login != .server: true
-            // The role root of the default keyspace administers the cluster.
-            case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
-                isClusterAdmin(call)
-            case .keyspace(let needed):
-                grant.rights.isSuperset(of: needed)
-                    || call.method.acceptsTenantPrefix && isClusterAdmin(call)
-            case .tenant: caller.isClusterIdentity || isClusterAdmin(call)
-            case .cluster: isClusterAdmin(call)
-            }
-        return isAllowed ? nil : ErrorMapping.permissionDenied
+        guard call.method.policy != .open else { return nil }
+        if let status = credentialFailure(of: call) { return status }
+        guard let grant = grant(of: call) else { return nil }
+        return context.pipeline.recheck(call.request.identity, grant.login, whileCatchingUp: true) {
+            policyAllows(call, grant)
+        }.map { status(of: $0, grant) }
+    }
+
+    /// Admits and charges one request of a call that has passed the `ReadinessGate`, or says why not.
+    func rejection(
+        admitting call: Call,
+        _ cost: RequestCost,
+        returnsData: @autoclosure () -> Bool = false
+    ) -> GRPCStatus? {
+        // Management is authorized once the node has read the current metadata.
+        let isDeferred = call.method.right == .rootOfCluster
+        if !isDeferred, let status = credentialFailure(of: call) { return status }
+        let grant = isDeferred ? nil : grant(of: call)
+        return context.pipeline.admit(
+            call.request.identity,
+            grant?.login ?? .deferred,
+            cost,
+            returnsData: returnsData(),
+            whileCatchingUp: true,
+            isAllowed: { grant.map { policyAllows(call, $0) } ?? true }
+        ).map { status(of: $0, grant) }
     }
 
     /// The status that ends a stream or a waiting call that may not go on.
@@ -104,27 +107,31 @@ extension ActiveCalls {
         )
     }
 
-    /// Charges a request to its caller's quotas, or rejects the call and returns false.
-    func charge(
+    /// Admits and charges a request, or ends the call and returns false.
+    func admit(
         _ call: Call,
-        _ priority: RequestPriority,
-        _ transfer: Transfer,
+        _ cost: RequestCost,
         returnsData: @autoclosure () -> Bool = false
     ) -> Bool {
-        let verdict = context.quotas.check(
-            call.request.identity,
-            priority,
-            transfer,
-            returnsData: returnsData()
-        )
-        if verdict == .admitted {
-            context.countRequest(of: call, transfer)
+        guard let status = rejection(admitting: call, cost, returnsData: returnsData()) else {
+            context.countRequest(of: call, cost.transfer)
             return true
+        }
+        guard status == ErrorMapping.throttled else {
+            interrupt(call, status)
+            return false
         }
         let isDelayed =
             context.quotas.isShedding && !call.method.streamsRequests
             && rejections.add(call, at: context.now)
-        if !isDelayed { end(call, ErrorMapping.throttled) }
+        if !isDelayed { end(call, status) }
+        return false
+    }
+
+    /// Ends a call that has lost its access, and returns whether it may go on.
+    func reauthorize(_ call: Call) -> Bool {
+        guard let status = denial(of: call) else { return true }
+        interrupt(call, status)
         return false
     }
 
@@ -144,23 +151,63 @@ extension ActiveCalls {
     }
 
     /// Whether the caller's tenant may store more.
-    ///
-    /// The tenant's total comes from periodic reports, so the size of the call's keyspace is checked too.
     func mayGrow(_ call: Call) -> Bool {
-        var isFull = context.quotas.isStorageExceeded(for: call.request.identity)
-        if !isFull, call.caller.isChecked,
-            let limit = context.access.grant(of: call.caller, in: call.group).storageLimit
-        {
-            isFull = (machine(call)?.keyspace.byteCount ?? 0) >= limit
-        }
-        guard isFull else { return true }
-        context.quotas.noteThrottled(call.request.identity)
-        return false
+        context.pipeline.mayGrow(
+            call.request.identity,
+            targetBytes: call.caller.isChecked ? machine(call)?.keyspace.byteCount ?? 0 : 0
+        )
     }
 
     /// Whether the call must not be served yet, because the node may have missed the caller's revocation.
     func awaitsMetadata(_ call: Call) -> Bool {
-        !context.shard.readiness.mayAnswer && !call.caller.identity.has(.fullAccess)
+        !context.pipeline.isReady && !call.caller.identity.has(.fullAccess)
+    }
+
+    /// A stream ends with `Unavailable`, so that its client logs in again.
+    private func interrupt(_ call: Call, _ status: GRPCStatus) {
+        call.method.streamsRequests ? end(call, interruption(of: call)) : fail(call, status)
+    }
+
+    /// Nil in a cluster that leaves authentication to its keyspaces.
+    private func grant(of call: Call) -> AccessControl.Grant? {
+        call.caller.isChecked ? context.access.grant(of: call.caller, in: call.group) : nil
+    }
+
+    /// Why the way in which the session identified the caller no longer applies.
+    private func credentialFailure(of call: Call) -> GRPCStatus? {
+        if call.isProvisional, context.gate.isReplacingMetadata { return ErrorMapping.noLeader }
+        guard call.caller.isChecked == context.access.governs(call.caller.identity) else {
+            return ErrorMapping.securityChanged
+        }
+        let isValid = !call.caller.isChecked || call.login == .server || isKeyspaceLoginValid(call)
+        return isValid ? nil : ErrorMapping.invalidToken
+    }
+
+    private func policyAllows(_ call: Call, _ grant: AccessControl.Grant) -> Bool {
+        guard grant.failure == nil else { return false }
+        return switch call.method.policy {
+        case .open, .authenticated: true
+        case .keyspace where call.login != .server: true
+        // The role root of the default keyspace administers the cluster.
+        case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
+            isClusterAdmin(call)
+        case .keyspace(let needed):
+            grant.rights.isSuperset(of: needed)
+                || call.method.acceptsTenantPrefix && isClusterAdmin(call)
+        case .tenant: call.caller.isClusterIdentity || isClusterAdmin(call)
+        case .cluster: isClusterAdmin(call)
+        }
+    }
+
+    private func status(of rejection: RequestRejection, _ grant: AccessControl.Grant?) -> GRPCStatus
+    {
+        switch rejection {
+        case .notReady: ErrorMapping.notCaughtUp
+        case .loginRequired: ErrorMapping.notLoggedIn
+        case .loginEnded: grant?.failure ?? ErrorMapping.invalidToken
+        case .denied: grant?.failure ?? ErrorMapping.permissionDenied
+        case .tooManyConnections, .auditBacklog, .throttled: ErrorMapping.throttled
+        }
     }
 
     /// Whether a call that a cut-off replica admitted would now see old changes under old permissions.

@@ -411,7 +411,7 @@ final class ActiveCalls {
     private func meter(_ call: Call, _ byteCount: @autoclosure () -> Int) {
         guard call.method.returnsData, isActive(call) else { return }
         let byteCount = byteCount()
-        context.quotas.charge(call.request.identity, readBytes: byteCount)
+        context.pipeline.charge(call.request.identity, readBytes: byteCount)
         context.countResponse(of: call, byteCount: byteCount)
     }
 
@@ -491,7 +491,12 @@ extension ActiveCalls {
         let isAdmin =
             call.login == .server
             && context.access.tenancy.isClusterAdmin(caller.identity, from: caller.host)
-        guard !context.auditQueue.throttles(call.request.identity, isAdmin: isAdmin) else {
+        guard
+            context.pipeline.hasAuditRoom(
+                for: call.request.identity,
+                .certain(isClusterAdmin: isAdmin)
+            )
+        else {
             end(call, ErrorMapping.throttled)
             return false
         }

@@ -102,7 +102,7 @@ final class CallDispatcher {
                     of: head,
                     in: context.shard.keyspace(head.group)?.keyspace.access
                 ) { known } else { try authenticator.authenticate(head, metadata) }
-            let request = try admit(head, principal.identity)
+            let request = try requestContext(head, principal.identity)
             call = calls.insert(head, principal.login, request, as: role, from: origin)
         } catch {
             if error.isDenial { calls.auditor.deny(head) }
@@ -296,7 +296,7 @@ final class CallDispatcher {
 
     /// The caller may have lost its access while the read waited, which only current metadata can tell.
     private func completeRead(_ call: Call) {
-        guard reauthorize(call) else { return }
+        guard calls.reauthorize(call) else { return }
         guard calls.awaitsMetadata(call) else { return handler(of: call).complete(call, .readable) }
         context.gate.wait(for: ReadinessGate.Need()) { [unowned self, id = call.id] failure in
             guard let call = calls[id], call.role != .forwarding else { return }
@@ -385,32 +385,15 @@ final class CallDispatcher {
             calls.end(call, isInterrupted ? calls.interruption(of: call) : status)
             return false
         }
-        guard method.right == .rootOfCluster || reauthorize(call) else { return false }
         // Their handlers admit these, by what the request contains.
-        if method == .range || method == .txn || method == .watch { return true }
+        if method == .range { return true }
+        if method == .txn || method == .watch { return calls.reauthorize(call) }
         guard method.isSafeToRepeat || !policy.selectsKeyspace || calls.mayPropose(call) else {
             return false
         }
-        if method.priority != .interactive, method != .leaseKeepAlive,
-            context.auditQueue.isOutrun(by: call.request.identity)
-        {
-            calls.end(call, ErrorMapping.throttled)
-            return false
-        }
-        return calls.charge(
-            call,
-            method.priority,
-            method.transfer(requestBytes: byteCount),
-            returnsData: method.asksForData(in: message())
-        )
-    }
-
-    /// A stream that has lost its access ends with `Unavailable`, so that its client logs in again.
-    private func reauthorize(_ call: Call) -> Bool {
-        guard call.method.streamsRequests else { return calls.authorize(call) }
-        guard calls.denial(of: call) != nil else { return true }
-        calls.end(call, calls.interruption(of: call))
-        return false
+        var cost = RequestCost(method.priority, method.transfer(requestBytes: byteCount))
+        if method.priority != .interactive, method != .leaseKeepAlive { cost.audit = .possible }
+        return calls.admit(call, cost, returnsData: method.asksForData(in: message()))
     }
 
     private func authorizeManagement(_ call: Call) -> Bool {
@@ -425,7 +408,7 @@ final class CallDispatcher {
         from origin: CallOrigin
     ) -> SlotID? {
         do throws(GRPCStatus) {
-            let request = try admit(head, .anonymous)
+            let request = try requestContext(head, .anonymous)
             let call = calls.insert(head, .none, request, as: .forwarding, from: origin)
             timers.trackDeadline(of: call)
             if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
@@ -437,7 +420,7 @@ final class CallDispatcher {
         }
     }
 
-    private func admit(
+    private func requestContext(
         _ head: CallHead,
         _ identity: Identity
     ) throws(GRPCStatus) -> RequestContext {
@@ -445,19 +428,12 @@ final class CallDispatcher {
         if head.group != .defaultKeyspace, renames.isDeleted(head.group) {
             throw ErrorMapping.keyspaceGone
         }
-        do throws(AdmissionError) {
-            return try context.admission.admit(
-                identity,
-                timeoutNanoseconds: head.timeoutNanoseconds,
-                at: head.arrivedAt
-            )
-        } catch {
-            switch error {
-            case .shuttingDown: throw ErrorMapping.stopped
-            case .authenticationRequired: throw ErrorMapping.notLoggedIn
-            case .tenantUnavailable: throw ErrorMapping.tenantSuspended
-            }
-        }
+        guard !context.isShuttingDown else { throw ErrorMapping.stopped }
+        return RequestContext(
+            identity,
+            timeoutNanoseconds: head.timeoutNanoseconds,
+            at: head.arrivedAt
+        )
     }
 
     private func release(_ call: Call) {

@@ -49,7 +49,7 @@ final class CallMigrator {
     }
 
     func tick() {
-        if context.admission.isShuttingDown {
+        if context.isShuttingDown {
             for call in dispatcher.calls.all where outlivesShutdown(call) { move(call) }
         }
         if seenMetadataVersion != context.shard.metadataVersion {

@@ -112,7 +112,7 @@ final class InboundLinks {
     }
 
     private func state(of group: GroupID) -> HolderState {
-        guard !context.admission.isShuttingDown, context.shard.readiness.mayAnswer,
+        guard !context.isShuttingDown, context.pipeline.isReady,
             locator.hasUsableReplica(of: group), let replica = context.shard.readiness(of: group),
             replica.mayAnswer || replica == .halted
         else {

@@ -98,7 +98,7 @@ final class KVHandler: CallHandler {
 
     private func range(_ call: Call, _ message: ByteSlice) {
         guard let request: RangeRequest = calls.decode(call, message),
-            call.method != .range || calls.charge(call, request.priority, .read)
+            call.method != .range || calls.admit(call, RequestCost(request.priority, .read))
         else { return }
         do throws(KeyspaceError) {
             try Keyspace.check(request)
@@ -182,16 +182,15 @@ final class KVHandler: CallHandler {
             return calls.fail(call, error)
         }
         if Keyspace.isReadOnly(request) {
-            guard calls.charge(call, .interactive, .read) else { return }
+            guard calls.admit(call, RequestCost(.interactive, .read)) else { return }
             if request.isSerializable { return read(call, request) }
             pendingReads.insert(.txn(request), for: call.id)
             return calls.requestRead(call, of: call.group)
         }
         guard calls.mayPropose(call),
-            calls.charge(
+            calls.admit(
                 call,
-                .interactive,
-                .write(byteCount: message.count),
+                RequestCost(.interactive, .write(byteCount: message.count)),
                 returnsData: request.asksForData
             ),
             proposer.admits(call, growth: Keyspace.cost(of: request))
@@ -210,7 +209,7 @@ final class KVHandler: CallHandler {
     /// A put with `ignore_value` adds a version of the whole value, which its request does not carry.
     private func charge(_ call: Call, keptBytes: Int) {
         guard keptBytes > 0 else { return }
-        calls.context.quotas.charge(call.request.identity, storedBytes: keptBytes)
+        calls.context.pipeline.charge(call.request.identity, storedBytes: keptBytes)
     }
 
     private func valueBytes(of key: ByteSlice, _ call: Call) -> Int {

@@ -108,7 +108,7 @@ final class WatchHandler: CallHandler {
 
     /// Sends the deferred events and the progress notifications that are due.
     func tick() {
-        if hasDeferred, context.shard.readiness.mayAnswer {
+        if hasDeferred, context.pipeline.isReady {
             hasDeferred = false
             for id in streams.ids where streams[id]?.held.isEmpty == false {
                 if let call = calls[id] { resume(call) }
@@ -134,8 +134,9 @@ final class WatchHandler: CallHandler {
             calls.auditor.deny(call)
             return rejectWatch(call, status)
         }
-        guard context.quotas.check(call.request.identity, .interactive, .read) == .admitted
-        else { return rejectWatch(call, ErrorMapping.throttled) }
+        if let status = calls.rejection(admitting: call, RequestCost(.interactive, .read)) {
+            return rejectWatch(call, status)
+        }
         let permit: Permit
         do throws(GRPCStatus) {
             permit = try acquirePermit(for: request, call)
@@ -153,7 +154,7 @@ final class WatchHandler: CallHandler {
         for request: WatchCreateRequest,
         _ call: Call
     ) throws(GRPCStatus) -> Permit {
-        guard let permit = context.quotas.acquire(.watch, for: call.request.identity) else {
+        guard let permit = context.pipeline.acquire(.watch, for: call.request.identity) else {
             throw ErrorMapping.throttled
         }
         guard call.holder != .soleTenant else { return (permit, nil) }

@@ -99,16 +99,14 @@ final class ProbeHandler {
         {
             return nil
         }
-        let event = AuditEvent(
-            time: context.wallClock.milliseconds,
-            identity: caller.identity,
-            host: host,
-            api: .http,
-            action: "GET /metrics",
-            resource: "cluster",
-            outcome: .denied
+        context.pipeline.record(
+            .denied,
+            "GET /metrics",
+            on: "cluster",
+            by: caller.identity,
+            from: host,
+            api: .http
         )
-        context.auditQueue.record(event)
         guard !isValid else { return ProbeResponse(ErrorMapping.permissionDenied) }
         var response = ProbeResponse(
             status: 401,

@@ -144,7 +144,7 @@ final class RecipeRunner {
 
     /// Whether the next replica can write the waiter's key, and this one stays to withdraw it otherwise.
     private func prefersAdoption(of call: Call) -> Bool {
-        guard !context.admission.isShuttingDown, let machine = calls.machine(call) else {
+        guard !context.isShuttingDown, let machine = calls.machine(call) else {
             return false
         }
         let room = (context.shard.quotaBytes ?? .max) - machine.keyspace.byteCount

@@ -50,7 +50,7 @@ final class CallResolver {
 
     /// Throws if the node takes no such call now, from a connection that runs so many recipes.
     func checkAvailability(of method: EtcdMethod, besideRecipes count: Int) throws(GRPCStatus) {
-        if context.admission.isShuttingDown { throw ErrorMapping.stopped }
+        if context.isShuttingDown { throw ErrorMapping.stopped }
         // Old metadata may list the node as a learner although it has been promoted since.
         if context.isLearner, !method.isServedByLearner {
             throw context.gate.rejection(of: .init(method: method)) ?? ErrorMapping.learner
@@ -62,7 +62,7 @@ final class CallResolver {
     func lookUp(_ query: CallQuery, _ metadata: some CallMetadata) throws(GRPCStatus) -> CallTarget?
     {
         let (policy, unchecked) = (query.method.policy, Caller(host: query.host))
-        guard query.method != .authenticate, context.shard.readiness.mayAnswer || policy == .open
+        guard query.method != .authenticate, context.pipeline.isReady || policy == .open
         else {
             return nil
         }

@@ -98,7 +98,7 @@ final class ClientConnection: FlushableSession {
     func open(_ transport: any CallTransport, host: String?) -> Bool {
         precondition(id == nil, "the connection is already open")
         self.host = host ?? ""
-        guard !context.admission.isShuttingDown else { return false }
+        guard !context.isShuttingDown else { return false }
         id = registry.insert(self)
         guard id != nil else {
             context.quotas.noteRejectedConnection(.port)
@@ -354,7 +354,7 @@ extension ClientConnection {
         }
         // Administration needs no permit, so that an admin can always raise the quota.
         if entry.method.policy.selectsKeyspace, !metadata.isInProcess, !isDirect,
-            !permits.acquire(for: caller.identity, by: call, from: context.quotas)
+            !permits.acquire(for: caller.identity, by: call, from: context.pipeline)
         {
             return end(call, ErrorMapping.throttled)
         }

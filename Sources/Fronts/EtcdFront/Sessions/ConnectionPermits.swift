@@ -18,11 +18,11 @@ struct ConnectionPermits {
     mutating func acquire(
         for identity: Identity,
         by call: SlotID,
-        from quotas: QuotaEnforcer
+        from pipeline: RequestPipeline
     ) -> Bool {
         if held.contains(where: { $0.tenant == identity.tenant }) { return true }
         guard held.count < Limits.tenantsPerConnectionMax,
-            let permit = quotas.acquire(.connection, for: identity)
+            let permit = pipeline.acquire(.connection, for: identity)
         else { return false }
         held.append(Held(tenant: identity.tenant, permit: permit, call: call))
         return true

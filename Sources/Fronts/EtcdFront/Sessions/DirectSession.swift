@@ -52,7 +52,7 @@ final class DirectSession: DirectCall {
         let context = front.context
         // Such a shard runs no timers, so the call could wait forever.
         guard context.shard.isReady else { return finish(ErrorMapping.notCaughtUp) }
-        guard !context.admission.isShuttingDown else { return finish(ErrorMapping.stopped) }
+        guard !context.isShuttingDown else { return finish(ErrorMapping.stopped) }
         let connection = ClientConnection(front, directCallOf: request.identity)
         guard connection.open(self, host: request.host) else {
             return finish(ErrorMapping.tooManyRequests)

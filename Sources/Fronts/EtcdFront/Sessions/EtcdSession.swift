@@ -91,7 +91,7 @@ public final class EtcdSession: ProtocolSession {
     /// Whether the session has no call and no output, so that it can continue on another shard.
     public var isDetachable: Bool {
         channel != nil && phase == .serving && !isInputClosed && http.streamCount == 0
-            && !http.hasOutput && !context.admission.isShuttingDown
+            && !http.hasOutput && !context.isShuttingDown
     }
 
     /// Ends this session without a word to the client.

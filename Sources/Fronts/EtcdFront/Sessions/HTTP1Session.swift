@@ -135,7 +135,7 @@ public final class HTTP1Session {
                     state = response.keepsAlive ? .idle : .finished
                 }
                 guard sendBody(to: channel), !isServing, !isFinished else { break }
-                if context.admission.isShuttingDown {
+                if context.isShuttingDown {
                     state = .finished
                     break
                 }

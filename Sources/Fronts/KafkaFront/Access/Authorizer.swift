@@ -68,16 +68,13 @@ struct Authorizer {
     }
 
     func record(_ outcome: AuditEvent.Outcome, _ resource: String) {
-        context.environment.audit.record(
-            AuditEvent(
-                time: context.wallTime,
-                identity: scope.identity,
-                host: scope.host,
-                api: .kafka,
-                action: call.api.auditName,
-                resource: String(resource.unicodeScalars.prefix(Limits.auditResourceLengthMax)),
-                outcome: outcome
-            )
+        context.pipeline.record(
+            outcome,
+            call.api.auditName,
+            on: String(resource.unicodeScalars.prefix(Limits.auditResourceLengthMax)),
+            by: scope.identity,
+            from: scope.host,
+            api: .kafka
         )
     }
 
@@ -113,6 +110,11 @@ struct Authorizer {
         guard byID else { return topic(name, for: operation) }
         guard let entry = topic(withID: id) else { return .missing }
         return authorize(operation, .topic(entry.name)) ? .found(entry) : .denied
+    }
+
+    /// An earlier lookup under this call's permissions.
+    func confirm(_ lookup: Lookup, for operation: ACLOperation) -> Lookup {
+        lookup.entry.map { authorize(operation, .topic($0.name)) } == false ? .denied : lookup
     }
 
     /// The caller's topics on which it may perform the operation, sorted by name.

@@ -1,10 +1,12 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletModel
+internal import MartletSessions
 
 /// A caller's namespace and permissions under one version of the tenancy; requests carry it to other shards.
 final class CallerScope: Sendable {
     let identity: Identity
+    let login: LoginStatus
 
     /// The client's IP address.
     let host: String
@@ -20,9 +22,10 @@ final class CallerScope: Sendable {
     /// Who pays for what the caller holds of the node's budgets.
     let holder: BudgetHolder
 
-    init(_ identity: Identity, from host: String, in tenancy: Tenancy) {
+    init(_ identity: Identity, _ login: LoginStatus, from host: String, in tenancy: Tenancy) {
         let tenant = tenancy[identity.tenant] ?? TenantRecord(id: identity.tenant, name: "#deleted")
         self.identity = identity
+        self.login = login
         self.host = host
         self.tenant = tenant
         permissions = Permissions(of: identity, from: host, in: tenancy)

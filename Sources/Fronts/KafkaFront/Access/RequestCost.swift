@@ -2,11 +2,8 @@ internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletSessions
 
-/// How a request counts against quotas and under overload; it is known before the request is decoded.
-struct RequestCost {
-    let priority: RequestPriority
-    let transfer: Transfer
-
+// A request's cost is known before it is decoded.
+extension RequestCost {
     /// Whether the request makes an audited change that is no `AdminOperation`, which has its own limit.
     static func isAudited(_ request: ByteSlice) -> Bool {
         guard request.count >= 2, request[0] == 0 else { return false }
@@ -22,6 +19,7 @@ struct RequestCost {
     init?(of request: ByteSlice) {
         guard request.count >= 2, request[0] == 0, let api = KafkaAPI(rawValue: Int16(request[1]))
         else { return nil }
+        self.init(.control, billing: .paced)
         switch api {
         case .apiVersions, .saslHandshake, .saslAuthenticate: return nil
         case .produce:
@@ -32,7 +30,7 @@ struct RequestCost {
             .addPartitionsToTxn, .addOffsetsToTxn:
             (priority, transfer) = (.interactive, .none)
         // Group membership, commits, metadata and administration.
-        default: (priority, transfer) = (.control, .none)
+        default: break
         }
     }
 }

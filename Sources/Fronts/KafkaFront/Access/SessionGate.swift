@@ -18,23 +18,30 @@ struct SessionGate {
     mutating func scope(
         of identity: Identity,
         from host: String,
-        in tenancy: Tenancy
+        requiresPassword: Bool,
+        in context: HandlerContext
     ) -> CallerScope {
-        if let scope = cachedScope, scope.tenancyVersion == tenancy.version,
+        if let scope = cachedScope, !context.pipeline.isOutdated(scope.login),
             scope.identity == identity, scope.identity.proof === identity.proof
         {
             return scope
         }
-        let scope = CallerScope(identity, from: host, in: tenancy)
+        var login = context.pipeline.status(
+            of: identity,
+            requiresPassword ? .always : .ifClusterRequires
+        )
+        // The SASL session has a lifetime of its own, after which the connection is anonymous (KIP-368).
+        login.expiresAt = .max
+        let scope = CallerScope(identity, login, from: host, in: context.quotas.tenancy)
         cachedScope = scope
         return scope
     }
 
     /// Counts the connection for its caller, unless that would exceed the caller's quota.
-    mutating func claimConnection(for identity: Identity, _ quotas: QuotaEnforcer) -> Bool {
+    mutating func claimConnection(for identity: Identity, _ pipeline: RequestPipeline) -> Bool {
         guard permit?.identity != identity else { return true }
         permit = nil
-        permit = quotas.acquire(.connection, for: identity).map { (identity, $0) }
+        permit = pipeline.acquire(.connection, for: identity).map { (identity, $0) }
         return permit != nil
     }
 
@@ -42,26 +49,27 @@ struct SessionGate {
 
     func isHolding(at now: Instant) -> Bool { hold.map { now < $0.until } ?? false }
 
-    /// Whether the connection's next request must wait; none waits so long that its client times out.
+    /// Whether the connection's next request must wait; no quota holds one until its client times out.
     mutating func holds(
         _ request: ByteSlice,
-        of identity: Identity,
-        _ quotas: QuotaEnforcer,
+        of scope: CallerScope,
+        _ pipeline: RequestPipeline,
         at now: Instant
     ) -> Bool {
-        let since = hold?.since ?? now
-        guard let cost = RequestCost(of: request), now < since + Limits.throttleNanosecondsMax,
-            case let delay = quotas.delay(
-                identity,
-                client: Self.clientID(of: request),
-                cost.priority,
-                cost.transfer
-            ), delay > 0
-        else {
-            hold = nil
-            return false
+        let earlier = hold.take()
+        guard var cost = RequestCost(of: request) else { return false }
+        if RequestCost.isAudited(request) {
+            cost.audit = .certain(isClusterAdmin: scope.permissions.isClusterAdmin)
         }
-        if hold == nil { quotas.noteThrottled(identity) }
+        let obstacle = pipeline.obstacle(
+            for: scope.identity,
+            cost,
+            client: Self.clientID(of: request),
+            isFirstAttempt: earlier == nil
+        )
+        guard case .throttled(let delay) = obstacle else { return obstacle != nil }
+        let since = earlier?.since ?? now
+        guard now < since + Limits.throttleNanosecondsMax else { return false }
         hold = (since, now + min(delay, Limits.throttleRecheckNanoseconds))
         return true
     }

@@ -31,7 +31,7 @@ final class HandlerContext {
 
     /// The bytes of disk reads that this shard's share groups keep.
     var shareCacheBytes = BudgetTally(limit: Limits.shareReadCacheBytesMax)
-    private(set) var admission = Admission()
+    private(set) var isShuttingDown = false
 
     /// The time of the latest tick.
     private(set) var now: Instant
@@ -65,24 +65,13 @@ final class HandlerContext {
 
     var quotas: QuotaEnforcer { environment.quotas }
 
+    var pipeline: RequestPipeline { environment.pipeline }
+
     var tracer: CallTracer { CallTracer(context: self) }
 
     /// The topics that a member of one of the caller's groups can subscribe to.
     func catalog(for call: Call) -> TopicCatalog {
         catalogs.restrict(coordinators.catalog(of: call.scope.tenant.name), to: call.scope)
-    }
-
-    /// The call under this shard's current ACLs, for a request that has waited for the metadata.
-    func reauthorized(_ call: Call) -> Call {
-        var call = call
-        // Deleting a user leaves the tenancy as it is, but closes the user's connections.
-        if call.client.isClosed, shard.metadata?.rejection(of: call.scope.identity) != nil {
-            let nobody = Identity(tenant: call.scope.identity.tenant, user: nil)
-            call.scope = CallerScope(nobody, from: call.scope.host, in: quotas.tenancy)
-        } else if case let tenancy = quotas.tenancy, tenancy.version != call.scope.tenancyVersion {
-            call.scope = CallerScope(call.scope.identity, from: call.scope.host, in: tenancy)
-        }
-        return call
     }
 
     func advance(to now: Instant) {
@@ -96,7 +85,7 @@ final class HandlerContext {
         max(start, environment.clock.now).number - start.number
     }
 
-    func beginShutdown() { admission.beginShutdown() }
+    func beginShutdown() { isShuttingDown = true }
 
     /// Passes the result of a proposal or read to the closure of its waiter.
     func complete(_ completion: Completion) {

@@ -78,9 +78,7 @@ struct RequestDispatcher {
 
     /// After SaslHandshake version 0, SASL tokens arrive without a request header.
     private func dispatchToken(_ token: ByteSlice) {
-        guard let admitted = try? context.admission.admit(.anonymous, at: context.now) else {
-            return session.rejectRequest()
-        }
+        guard !context.isShuttingDown else { return session.rejectRequest() }
         var call = Call(
             client: client,
             request: session.beginRequest(.saslAuthenticate, byteCount: 0),
@@ -88,7 +86,7 @@ struct RequestDispatcher {
             version: 0,
             correlation: 0,
             clientID: nil,
-            context: admitted,
+            context: RequestContext(.anonymous, at: context.now),
             scope: session.scope(of: .anonymous),
             startedAt: context.environment.clock.now
         )
@@ -297,7 +295,10 @@ struct RequestDispatcher {
     ) throws(Rejection) {
         let (request, admitted): (Request, Call) = try decode(incoming, timeout: { _ in nil })
         context.router.send(to: .home) { front in
-            let run = { [unowned context = front.context] in
+            let run = { [unowned context = front.context] (isCurrent: Bool) in
+                guard isCurrent || context.recheck(admitted) == nil else {
+                    return context.disconnect(admitted)
+                }
                 let call = context.reauthorized(admitted)
                 guard context.satisfiesPolicy(request, call) else { return }
                 context.tracer.didAdmit(call)
@@ -305,9 +306,9 @@ struct RequestDispatcher {
             }
             // A pipelined request must not overtake an earlier one that is still waiting.
             if front.context.shard.status(.control)?.leader == nil, !admitted.isPipelined {
-                return run()
+                return run(false)
             }
-            front.context.syncMetadata { _ in run() }
+            front.context.syncMetadata(run)
         }
     }
 
@@ -340,18 +341,9 @@ struct RequestDispatcher {
         version: Int16,
         timeout milliseconds: Int32? = nil
     ) throws(Rejection) -> Call {
-        let isOpen = incoming.cost == nil
-        let (identity, quotas) = (session.login.identity(at: context.now), context.quotas)
-        let admitted = try? context.admission.admit(
-            identity,
-            under: isOpen ? nil : quotas.tenancy,
-            requiresAuthentication: !isOpen && session.requiresLogin,
-            timeoutNanoseconds: milliseconds.map { UInt64(max(0, $0)) * 1_000_000 },
-            at: context.now
-        )
-        guard let admitted, isOpen || session.claimConnection(for: identity) else {
-            throw Rejection()
-        }
+        guard !context.isShuttingDown else { throw Rejection() }
+        let identity = session.login.identity(at: context.now)
+        let timeout = milliseconds.map { UInt64(max(0, $0)) * 1_000_000 }
         var call = Call(
             client: client,
             request: incoming.number,
@@ -359,20 +351,27 @@ struct RequestDispatcher {
             version: version,
             correlation: incoming.header.correlationID,
             clientID: incoming.header.clientID,
-            context: admitted,
+            context: RequestContext(identity, timeoutNanoseconds: timeout, at: context.now),
             scope: session.scope(of: identity),
             startedAt: context.environment.clock.now,
             isPipelined: session.pendingRequestCount > 1
         )
         call.arrivedAt = arrivedAt
-        if let cost = incoming.cost {
-            quotas.charge(identity, client: call.quotaClient, cost.priority, cost.transfer)
-            call.throttleMilliseconds = quotas.throttleMilliseconds(
-                of: call,
-                cost.priority,
-                cost.transfer
-            )
-        }
+        guard let cost = incoming.cost else { return call }
+        // A denial is part of the response, for each topic or group, so the handler authorizes.
+        let rejection = context.pipeline.admit(
+            identity,
+            call.scope.login,
+            cost,
+            client: call.quotaClient,
+            hasConnection: { session.claimConnection(for: identity) }
+        )
+        guard rejection == nil else { throw Rejection() }
+        call.throttleMilliseconds = context.quotas.throttleMilliseconds(
+            of: call,
+            cost.priority,
+            cost.transfer
+        )
         return call
     }
 }

@@ -133,7 +133,7 @@ final class FetchHandler: RequestHandler {
 
     func tick() {
         expire(waiting.takeOverdue(at: now))
-        guard hasDeferred, context.shard.readiness.mayAnswer else { return }
+        guard hasDeferred, context.pipeline.isReady else { return }
         hasDeferred = false
         for id in operations.keys.sorted() {
             if let operation = operations[id] { wake(operation) }
@@ -175,7 +175,7 @@ final class FetchHandler: RequestHandler {
     /// Starts a pass, which ends before this returns unless a partition is on another shard.
     private func read(_ operation: FetchOperation) {
         let pass = plan(operation)
-        guard context.shard.readiness.mayAnswer else { return awaitReadiness(operation, pass) }
+        guard context.pipeline.isReady else { return awaitReadiness(operation, pass) }
         operation.options.bytesMax = min(
             max(0, Int(operation.request.maxBytes)),
             context.metadata.limits.fetchBytes,
@@ -220,7 +220,7 @@ final class FetchHandler: RequestHandler {
     }
 
     private func isDue(_ operation: FetchOperation) -> Bool {
-        context.admission.isShuttingDown || operation.isExpired || now >= operation.deadline
+        context.isShuttingDown || operation.isExpired || now >= operation.deadline
     }
 
     private func limitToAllowance(_ options: inout FetchOptions) {
@@ -260,7 +260,7 @@ final class FetchHandler: RequestHandler {
         var options = options
         limitToAllowance(&options)
         let assembled = assemble(results, of: pass, for: operation, options)
-        if !assembled.unconfirmed.isEmpty, !context.admission.isShuttingDown {
+        if !assembled.unconfirmed.isEmpty, !context.isShuttingDown {
             startWaiting(operation, pass)
             confirm(assembled.unconfirmed, for: operation)
         } else if !assembled.diskReads.isEmpty {
@@ -283,7 +283,7 @@ final class FetchHandler: RequestHandler {
         for (group, byteCount) in assembledBytes {
             context.traffic.update(group) { $0.bytesOut &+= UInt64(byteCount) }
         }
-        context.quotas.charge(
+        context.pipeline.charge(
             call.context.identity,
             client: call.quotaClient,
             readBytes: assembled.byteCount

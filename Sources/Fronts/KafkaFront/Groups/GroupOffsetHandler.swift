@@ -68,7 +68,9 @@ struct GroupOffsetHandler: CoordinatorHandler {
         let groups = call.version >= 8 ? request.groups.once(\.groupID) : [single]
         scatter(groups, by: \.groupID, call) { owner, groups, completion in
             let ids = groups.map { call.scope.storedID($0.groupID) }
-            owner.confirmRead(of: ids) { isConfirmed in
+            owner.confirmRead(of: ids) { isLeader in
+                let isConfirmed = isLeader && owner.context.recheck(call) == nil
+                let call = owner.context.reauthorized(call)
                 completion(
                     groups.map {
                         owner.offsets(of: $0, request.requireStable, isConfirmed: isConfirmed, call)

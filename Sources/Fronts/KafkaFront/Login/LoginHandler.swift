@@ -270,16 +270,13 @@ final class LoginHandler: RequestHandler {
         from client: ClientConnection
     ) {
         context.counters.failedLogins &+= 1
-        context.environment.audit.record(
-            AuditEvent(
-                time: context.wallTime,
-                identity: identity,
-                host: client.address,
-                api: .kafka,
-                action: "Authenticate",
-                resource: attempt,
-                outcome: .denied
-            )
+        context.pipeline.record(
+            .denied,
+            "Authenticate",
+            on: attempt,
+            by: identity,
+            from: client.address,
+            api: .kafka
         )
     }
 

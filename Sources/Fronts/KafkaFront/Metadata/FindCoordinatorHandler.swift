@@ -24,7 +24,7 @@ struct FindCoordinatorHandler: RequestHandler {
             by: now + Limits.deferralNanoseconds,
             for: call.scope.holder
         ) {
-            answer(request, call)
+            context.resume(call) { answer(request, $0) }
         }
     }
 

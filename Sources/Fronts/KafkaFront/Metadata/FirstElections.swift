@@ -32,7 +32,7 @@ final class FirstElections: RequestHandler {
         var rest = groups
         let isReady = { [unowned self] in
             while let group = rest.last, !isElecting(group) { rest.removeLast() }
-            return rest.isEmpty || context.admission.isShuttingDown
+            return rest.isEmpty || context.isShuttingDown
         }
         waiting.run(when: isReady, by: deadline, for: call.scope.holder, body)
     }

@@ -16,7 +16,7 @@ struct MetadataHandler: RequestHandler {
             by: now + Limits.deferralNanoseconds,
             for: call.scope.holder
         ) {
-            answer(request, call)
+            context.resume(call) { answer(request, $0) }
         }
     }
 
@@ -32,8 +32,9 @@ struct MetadataHandler: RequestHandler {
         // No list means all topics; in version 0 an empty one does.
         guard let all = request.topics, call.version > 0 || !all.isEmpty else {
             let entries = authorizer(call).topics(for: .describe)
-            return awaitLeaders(of: entries, call) {
-                let described = entries.map { describe($0, on: call.listener, call) }
+            return awaitLeaders(of: entries, call) { call in
+                let visible = entries.filter { authorizer(call).allows(.describe, .topic($0.name)) }
+                let described = visible.map { describe($0, on: call.listener, call) }
                 reply(describe(described, request, call), to: call)
             }
         }
@@ -62,13 +63,11 @@ struct MetadataHandler: RequestHandler {
     private func awaitLeaders(
         of entries: [TopicIndex.Entry],
         _ call: Call,
-        then body: @escaping () -> Void
+        then body: @escaping (Call) -> Void
     ) {
-        context.elections.beforeListing(
-            entries.lazy.flatMap { $0.topic.partitions },
-            call,
-            then: body
-        )
+        context.elections.beforeListing(entries.lazy.flatMap { $0.topic.partitions }, call) {
+            context.resume(call, body)
+        }
     }
 
     private func missingNames(in request: MetadataRequest, _ call: Call) -> [ByteSlice] {
@@ -93,9 +92,9 @@ struct MetadataHandler: RequestHandler {
     ) {
         let wanted = (request.topics ?? []).once { TopicKey($0) }
         let lookups = wanted.map { lookUp($0, call) }
-        awaitLeaders(of: lookups.compactMap(\.entry), call) {
+        awaitLeaders(of: lookups.compactMap(\.entry), call) { call in
             let answers = zip(wanted, lookups).map { topic, lookup in
-                switch lookup {
+                switch authorizer(call).confirm(lookup, for: .describe) {
                 case .found(let entry): describe(entry, on: call.listener, call)
                 case .denied:
                     MetadataResponse.Topic(
@@ -235,7 +234,7 @@ struct MetadataHandler: RequestHandler {
             ? authorizer(call).topics(for: .describe).map(\.name)
             : Set(request.topics.map(\.name)).sorted()
         awaitLeaders(of: names.compactMap { authorizer(call).topic(named: $0) }, call) {
-            replyPage(of: names, request, context.reauthorized(call))
+            replyPage(of: names, request, $0)
         }
     }
 

@@ -45,7 +45,11 @@ struct OffsetHandler: RequestHandler {
                     partitions: $0.1.applyDenial(to: $1, \.errorCode)
                 )
             }
-            reply(ListOffsetsResponse(topics: topics), to: call)
+            reveal(
+                ListOffsetsResponse(topics: topics),
+                about: found.compactMap(\.1.entry),
+                to: call
+            )
         }
     }
 
@@ -67,7 +71,11 @@ struct OffsetHandler: RequestHandler {
                     partitions: $0.1.applyDenial(to: $1, \.errorCode)
                 )
             }
-            reply(OffsetForLeaderEpochResponse(topics: topics), to: call)
+            reveal(
+                OffsetForLeaderEpochResponse(topics: topics),
+                about: found.compactMap(\.1.entry),
+                to: call
+            )
         }
     }
 
@@ -98,6 +106,18 @@ struct OffsetHandler: RequestHandler {
                 authorizer(call).record(.succeeded, "topic \(name)")
             }
             reply(DeleteRecordsResponse(topics: topics), to: call)
+        }
+    }
+
+    /// A client that has lost access while its lookup waited must ask again, and is denied then.
+    private func reveal(
+        _ response: some KafkaMessage,
+        about topics: [TopicIndex.Entry],
+        to call: Call
+    ) {
+        context.resume(call) { call in
+            topics.allSatisfy { authorizer(call).allows(.describe, .topic($0.name)) }
+                ? reply(response, to: call) : context.disconnect(call)
         }
     }
 

@@ -110,11 +110,15 @@ final class PartitionAppender: RequestHandler {
     /// Checks the leadership and the producer's ACLs again for a batch that has waited.
     private func readmit(_ append: PendingAppend) throws(ProduceError) {
         guard shard.status(append.group)?.isLeader == true else { throw .notLeader(append.group) }
-        let call = append.request.options.call
-        // This shard's metadata may be older than that of the connection's shard.
-        guard context.quotas.tenancy.version > call.scope.tenancyVersion else { return }
-        guard authorizer(context.reauthorized(call)).authorize(.write, .topic(append.topic.name))
-        else { throw .code(.topicAuthorizationFailed) }
+        let rejection = context.recheck(append.request.options.call) {
+            $0.authorize(.write, .topic(append.topic.name))
+        }
+        switch rejection {
+        case nil: return
+        // The producer retries, after a new login if its password has changed.
+        case .notReady, .loginEnded(.revoked): throw .notLeader(append.group)
+        default: throw .code(.topicAuthorizationFailed)
+        }
     }
 
     private func validate(
@@ -182,7 +186,7 @@ final class PartitionAppender: RequestHandler {
         // The topic's codec can make a batch far larger than it was sent.
         if case let growth = batch.bytes.count - validated.producedByteCount, growth > 0 {
             let call = append.request.options.call
-            context.quotas.charge(
+            context.pipeline.charge(
                 call.context.identity,
                 client: call.quotaClient,
                 storedBytes: growth

@@ -112,10 +112,8 @@ struct ProduceHandler: RequestHandler {
         if let id = request.transactionalID, !authorizer.authorize(.write, .transactionalID(id)) {
             return .code(.transactionalIDAuthorizationFailed)
         }
-        let identity = authorizer.call.context.identity
-        guard context.quotas.isStorageExceeded(for: identity) else { return nil }
-        context.quotas.noteThrottled(identity)
-        return .storageQuotaExceeded
+        return context.pipeline.mayGrow(authorizer.call.context.identity)
+            ? nil : .storageQuotaExceeded
     }
 
     private func response(

@@ -97,7 +97,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func channelOpened(_ channel: any SessionChannel) {
-        guard !context.admission.isShuttingDown else { return channel.close() }
+        guard !context.isShuttingDown else { return channel.close() }
         let hasAddress = claimAddress(of: channel.peer)
         guard hasAddress, let client = context.sessions.add(self, host: channel.peer?.host ?? "")
         else {
@@ -197,13 +197,18 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     var needsLogin: Bool { login.identity(at: context.now).isAnonymous && requiresLogin }
 
     func scope(of identity: Identity) -> CallerScope {
-        gate.scope(of: identity, from: host, in: context.quotas.tenancy)
+        gate.scope(
+            of: identity,
+            from: host,
+            requiresPassword: listener.requiresPassword,
+            in: context
+        )
     }
 
     /// Returns false if the caller already has as many connections as its quota or its share allows.
     func claimConnection(for identity: Identity) -> Bool {
         assignHolder(for: identity)
-            && (isInternal || gate.claimConnection(for: identity, context.quotas))
+            && (isInternal || gate.claimConnection(for: identity, context.pipeline))
     }
 
     /// Applies `max.connections` and its variants.
@@ -351,7 +356,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     /// Whether the node's metadata may decide requests; until it may, only ApiVersions is answered.
-    private var mayAnswer: Bool { context.shard.readiness.mayAnswer }
+    private var mayAnswer: Bool { context.pipeline.isReady }
 
     /// The metadata has the rules that map a certificate to a user.
     private func readCertificate() { if mayAnswer { front.login.readCertificate(of: self) } }
@@ -361,18 +366,14 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         guard mayAnswer else {
             return login.isRaw || RequestDispatcher.api(of: request) != .apiVersions
         }
-        guard !login.isRaw, !context.admission.isShuttingDown else { return false }
+        guard !login.isRaw, !context.isShuttingDown else { return false }
         if request.count > Limits.bulkRequestBytes,
             context.sessions.pending.available(to: holder) <= 0
         {
             return BudgetDelay.requests.note()
         }
-        let identity = login.identity(at: context.now)
-        if RequestCost.isAudited(request) {
-            let isAdmin = scope(of: identity).permissions.isClusterAdmin
-            if context.environment.audit.throttles(identity, isAdmin: isAdmin) { return true }
-        }
-        return gate.holds(request, of: identity, context.quotas, at: context.now)
+        let scope = scope(of: login.identity(at: context.now))
+        return gate.holds(request, of: scope, context.pipeline, at: context.now)
     }
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }

@@ -119,10 +119,11 @@ final class DeadLetterWriter: RequestHandler {
             let request = SharePeerRequest(destination.partition, .append(built.batch))
             SharePeers(context: context).send(request, of: proposer.group) { [self] result in
                 guard result.code == .none else { return finish(isWritten: false) }
-                context.quotas.charge(
+                context.pipeline.charge(
                     destination.tenant,
-                    .bulk,
-                    .write(byteCount: built.batch.count)
+                    storedBytes: built.batch.count,
+                    requests: 1,
+                    as: .bulk
                 )
                 archive(built.offsets, areWritten: true)
             }

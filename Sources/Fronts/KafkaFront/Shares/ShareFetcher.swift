@@ -79,7 +79,7 @@ final class ShareFetcher: RequestHandler {
         )
         let latest = now + UInt64(Limits.fetchWaitMillisecondsMax) * 1_000_000
         let deadline = min(caller.call.context.deadline ?? now, latest)
-        operation.isExpired = !mayWait || deadline <= now || context.admission.isShuttingDown
+        operation.isExpired = !mayWait || deadline <= now || context.isShuttingDown
         findTargets(of: operation)
         session.latestFetch = operation.id
         operationsByID[operation.id] = operation
@@ -139,10 +139,9 @@ final class ShareFetcher: RequestHandler {
     }
 
     private func probe(_ operation: Operation, only partitions: Set<GroupID>? = nil) {
-        // An ACL may have been removed while the fetch was waiting; the client's next one finds out.
-        let isAuthorizationStale =
-            context.quotas.tenancy.version > operation.caller.call.scope.tenancyVersion
-        guard !operation.isCancelled, !isAuthorizationStale else { return finish(operation) }
+        // After a change of access or during a catch-up, the client's next fetch is admitted afresh.
+        let rejection = context.recheck(operation.caller.call) { _ in false }
+        guard !operation.isCancelled, rejection == nil else { return finish(operation) }
         operation.state = .busy(isStale: false)
         let targets = operation.targets.filter { partitions?.contains($0.partition) ?? true }
         let (caller, subscriber) = (operation.caller, context.router.shard)

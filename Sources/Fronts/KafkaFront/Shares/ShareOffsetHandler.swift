@@ -167,7 +167,9 @@ struct ShareOffsetHandler: CoordinatorHandler {
     ) {
         // Stale metadata could take one of the group's topics for deleted, and leave progress behind.
         context.syncMetadata { isCurrent in
-            guard isCurrent else { return completion(.coordinatorNotAvailable) }
+            let rejection = context.recheck(call) { $0.authorize(.delete, .group(name)) }
+            if rejection == .denied { return completion(.groupAuthorizationFailed) }
+            guard isCurrent, rejection == nil else { return completion(.coordinatorNotAvailable) }
             change(name, adding: nil, call) { record in
                 record.topics.compactMap { shard.metadata?.topic(TopicID(catalogID: $0.id)) }
                     .flatMap(\.partitions)

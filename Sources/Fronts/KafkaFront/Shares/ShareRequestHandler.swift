@@ -160,7 +160,7 @@ final class ShareRequestHandler: RequestHandler {
 
     private func releaseRecords(of session: ShareSession) {
         // A release could use up a last attempt, which the change of leader that follows does not.
-        guard !context.admission.isShuttingDown else { return }
+        guard !context.isShuttingDown else { return }
         let (group, member) = (session.key.group, session.key.member)
         for partition in session.lockedPartitions.sorted() {
             context.router.send(to: context.router.owner(of: partition)) {
@@ -172,7 +172,11 @@ final class ShareRequestHandler: RequestHandler {
     private func charge(_ results: ShareFetcher.Results, to call: Call) {
         let byteCount = results.reduce(0) { $0 + ((try? $1.result.get())?.byteCount ?? 0) }
         context.counters.fetchedBytes &+= UInt64(byteCount)
-        context.quotas.charge(call.context.identity, client: call.quotaClient, readBytes: byteCount)
+        context.pipeline.charge(
+            call.context.identity,
+            client: call.quotaClient,
+            readBytes: byteCount
+        )
     }
 
     private func respond(_ response: ShareResponse, to call: Call) {

@@ -1,7 +1,7 @@
-internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletClientCore
 public import MartletController
+internal import MartletEnvironment
 public import MartletHTTPFront
 internal import MartletModel
 public import MartletNodeClient
@@ -112,7 +112,7 @@ public struct Authenticator: Sendable {
         // The check may have waited for its turn, or for the token's issuer.
         image = await node.metadata() ?? image
         let caller = caller(identity, host: connection.host, image)
-        let error = image.rejection(of: identity, at: Date().milliseconds)
+        let error = image.rejection(of: identity, at: Runtime.wallMilliseconds)
         guard error != .suspended else {
             caller.audit("Login", "tenant \(caller.tenantName)", .denied)
             throw APIError(.forbidden, LoginError.suspended.description)
@@ -200,12 +200,7 @@ public struct Authenticator: Sendable {
 
     /// Returns metadata that has all completed changes, or what there is if that takes a second.
     private func refresh() async -> MetadataImage? {
-        await withTaskGroup(of: Void.self) { tasks in
-            tasks.addTask { _ = try? await node.currentMetadata() }
-            tasks.addTask { try? await Task.sleep(for: .seconds(1)) }
-            await tasks.next()
-            tasks.cancelAll()
-        }
+        _ = try? await Runtime.withTimeout(.seconds(1)) { try await node.currentMetadata() }
         return await node.metadata()
     }
 }
@@ -213,9 +208,6 @@ public struct Authenticator: Sendable {
 extension LocalNode {
     func requireServingMetadata() async throws(APIError) -> MetadataImage {
         if let image = await servingMetadata() { return image }
-        throw APIError(
-            .unavailable,
-            "the node has not caught up with the cluster: retry, or use another node"
-        )
+        throw APIError(RequestRejection.notReady)
     }
 }

@@ -1,6 +1,5 @@
-internal import FoundationEssentials
-internal import MartletClientCore
 public import MartletController
+internal import MartletEnvironment
 public import MartletNodeClient
 public import MartletSessions
 
@@ -54,6 +53,31 @@ public struct Caller: Sendable {
         throw APIError(.forbidden, "permission denied: \(operation) on \(subject)")
     }
 
+    /// Passes a request through the pipeline, and returns its permit in the connection quota.
+    func admit(_ cost: RequestCost) async throws -> QuotaPermit? {
+        while true {
+            let (rejection, permit) = try await node.withPipeline { [identity] pipeline in
+                var permit: QuotaPermit?
+                let claim = { () -> Bool in
+                    guard cost.billing != .exempt else { return true }
+                    permit = pipeline.acquire(.connection, for: identity)
+                    return permit != nil
+                }
+                let login = pipeline.status(of: identity)
+                let rejection = pipeline.admit(identity, login, cost, hasConnection: claim)
+                return (rejection, permit)
+            }
+            switch rejection {
+            case nil: return permit
+            // This waits for the node, or fails.
+            case .notReady: try await confirmUnchanged()
+            case let rejection?:
+                if case .loginEnded = rejection { audit("Login", "request in progress", .denied) }
+                throw APIError(rejection)
+            }
+        }
+    }
+
     /// The same caller under the node's current metadata, for a request or stream that has lasted.
     ///
     /// Waits while the node catches up, and throws a retriable error if that takes too long.
@@ -67,18 +91,16 @@ public struct Caller: Sendable {
     @discardableResult
     public func confirm() async throws(APIError) -> Caller {
         let current = try await refreshed()
-        var error = current.metadata.rejection(of: identity, at: Date().milliseconds)
+        let login = LoginStatus(of: identity, in: current.metadata)
         let isSameUser = identity.proof?.storedUser.map {
             current.metadata.users[$0] == metadata.users[$0]
         }
-        if isSameUser == false
-            || identity.isAnonymous && current.metadata.tenancy.requiresAuthentication
-        {
-            error = .revoked
-        }
-        guard let error else { return current }
+        let rejection =
+            isSameUser == false
+            ? .loginEnded(.revoked) : login.rejection(at: Runtime.wallMilliseconds)
+        guard let rejection else { return current }
         current.audit("Login", "request in progress", .denied)
-        throw APIError(error == .suspended ? .forbidden : .unauthenticated, error.description)
+        throw APIError(rejection)
     }
 
     /// Also throws if the caller has lost a permission, on which the route may already have relied.
@@ -114,7 +136,7 @@ public struct Caller: Sendable {
     /// Throws if the audit log has no room for a change by this caller.
     public func requireAuditRoom() throws(APIError) {
         if auditQueue.throttles(identity, isAdmin: permissions.isClusterAdmin) {
-            throw .auditBacklog
+            throw APIError(RequestRejection.auditBacklog)
         }
     }
 
@@ -123,7 +145,7 @@ public struct Caller: Sendable {
         guard metadata.tenancy.requiresAuthentication else { return }
         auditQueue.record(
             AuditEvent(
-                time: Date().milliseconds,
+                time: Runtime.wallMilliseconds,
                 identity: identity,
                 host: host,
                 api: api,

@@ -58,12 +58,37 @@ extension APIError {
         case let error as APIError: self = error
         case let error as LoginError:
             self.init(error == .suspended ? .forbidden : .unauthenticated, error.description)
+        case let error as RequestRejection: self.init(rejection: error)
         case let error as ClientError: self.init(etcd: error)
         case let error as KafkaClientError: self.init(kafka: error)
         case let error as ManifestError:
             self.init(error.isConflict ? .conflict : .invalidRequest, error.message)
         case is CancellationError: self.init(.unavailable, "the node is shutting down")
         default: self.init(.internal, "the request failed: \(type(of: error))")
+        }
+    }
+
+    private init(rejection: RequestRejection) {
+        switch rejection {
+        case .notReady:
+            self.init(
+                .unavailable,
+                "the node has not caught up with the cluster: retry, or use another node"
+            )
+        case .loginRequired: self.init(LoginError.revoked)
+        case .loginEnded(let error): self.init(error)
+        case .denied: self.init(.forbidden, "permission denied")
+        case .tooManyConnections:
+            self.init(
+                .throttled,
+                "the quota of connections is used up: close some, or have it raised"
+            )
+        case .auditBacklog:
+            self.init(
+                .throttled,
+                "too many of your changes are waiting for the audit log: try again"
+            )
+        case .throttled: self.init(.throttled, "too many requests")
         }
     }
 

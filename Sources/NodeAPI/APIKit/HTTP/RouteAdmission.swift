@@ -23,11 +23,6 @@ struct RouteAdmission: Sendable {
         _ handler: RouteTable.Handler
     ) async throws -> Response {
         let (identity, tenancy) = (caller.identity, caller.metadata.tenancy)
-        if metering == .feature, !isRead {
-            try caller.requireAuditRoom()
-        } else if method != .get, metering != .heartbeat, caller.auditQueue.isOutrun(by: identity) {
-            throw APIError.auditBacklog
-        }
         let isLongPoll = method == .get && request["wait_ms"] != nil
         let isAdministration =
             audience == .operators && metering == .fronts && !isLongPoll
@@ -35,36 +30,30 @@ struct RouteAdmission: Sendable {
         let holder = isAdministration ? .admin : tenancy.holder(of: identity.tenant)
         request.exchange.attribute(to: holder)
         return try await limiter.run(for: caller, as: holder) {
-            let permit = try await caller.node.withQuotas { quotas -> QuotaPermit? in
-                guard !isAdministration else { return nil }
-                let permit = try admit(identity, by: quotas)
-                // Every instance of an application waits for changes, which must not lock out its other clients.
-                return isLongPoll && audience == .applications ? nil : permit
-            }
+            var permit = try await caller.admit(
+                cost(for: caller, isAdministration: isAdministration)
+            )
+            // Every instance of an application waits for changes, which must not lock out its other clients.
+            if isLongPoll, audience == .applications { permit = nil }
             defer { withExtendedLifetime(permit) {} }
             return try await respond(to: request, for: caller, handler)
         }
     }
 
-    /// Returns the request's place in the connection quota.
-    private func admit(
-        _ identity: Identity,
-        by quotas: QuotaEnforcer
-    ) throws(APIError) -> QuotaPermit {
-        guard let permit = quotas.acquire(.connection, for: identity) else {
-            throw APIError(
-                .throttled,
-                "the quota of connections is used up: close some, or have it raised"
-            )
+    private func cost(for caller: Caller, isAdministration: Bool) -> RequestCost {
+        var cost = RequestCost(
+            metering == .feature ? .interactive : .control,
+            isRead ? .read : .none
+        )
+        if metering == .feature, !isRead {
+            cost.audit = .certain(isClusterAdmin: caller.permissions.isClusterAdmin)
+        } else if method != .get, metering != .heartbeat {
+            cost.audit = .possible
         }
-        let priority: RequestPriority = metering == .feature ? .interactive : .control
-        guard quotas.delay(identity, priority, isRead ? .read : .none) == 0 else {
-            quotas.noteThrottled(identity)
-            throw APIError(.throttled, "too many requests")
-        }
-        // An anonymous caller has no service identity, so the etcd front counts the feature's calls.
-        if metering != .fronts, !identity.isAnonymous { quotas.charge(identity, priority, .none) }
-        return permit
+        // An anonymous caller has no service identity, so a feature's calls to its keyspace are counted.
+        if metering == .fronts || caller.identity.isAnonymous { cost.billing = .indirect }
+        if isAdministration { cost.billing = .exempt }
+        return cost
     }
 
     private func respond(
@@ -83,7 +72,9 @@ struct RouteAdmission: Sendable {
             if metering == .fronts, let code = (error as? APIError)?.code,
                 [.invalidRequest, .tooLarge, .unsupportedMediaType].contains(code)
             {
-                try await caller.node.withQuotas { $0.charge(identity, .control, .none) }
+                try await caller.node.withPipeline {
+                    $0.charge(identity, requests: 1, as: .control)
+                }
             }
             throw error
         }
@@ -93,18 +84,13 @@ struct RouteAdmission: Sendable {
             throw APIError.outOfMemory
         }
         if metering == .feature, byteCount > 0 {
-            try await caller.node.withQuotas { $0.charge(identity, readBytes: byteCount) }
+            try await caller.node.withPipeline { $0.charge(identity, readBytes: byteCount) }
         }
         return response
     }
 }
 
 extension APIError {
-    static let auditBacklog = APIError(
-        .throttled,
-        "too many of your changes are waiting for the audit log: try again"
-    )
-
     static let outOfMemory = APIError(
         .throttled,
         "too many large requests and unread responses are in progress: wait for some to finish"

@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletSessions
 internal import NIOCore
 internal import Synchronization
@@ -40,7 +41,8 @@ extension Caller {
     ///
     /// `body` must not call an actor, whose other callers would then wait for this tenant's threads.
     public func compute<Value>(_ body: () async throws -> Value) async throws -> Value {
-        try await withTaskExecutorPreference(WorkLane.leastBusy(of: identity.tenant)) {
+        guard Runtime.virtual == nil else { return try await body() }
+        return try await withTaskExecutorPreference(WorkLane.leastBusy(of: identity.tenant)) {
             try await body()
         }
     }

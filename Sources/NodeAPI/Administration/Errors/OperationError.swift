@@ -38,6 +38,18 @@ public struct OperationError: Error {
         self.message = message
     }
 
+    init(_ rejection: RequestRejection) {
+        switch rejection {
+        case .notReady: self.init(proposal: .noLeader)
+        case .loginRequired: self.init(.unauthenticated, "a login is required")
+        case .loginEnded(let error):
+            self.init(error == .suspended ? .denied : .unauthenticated, error.description)
+            (deniedResource, self.rejection) = ("cluster", error)
+        case .denied: self = .permissionDenied
+        case .tooManyConnections, .auditBacklog, .throttled: self = .throttled
+        }
+    }
+
     public static let permissionDenied = denied("cluster")
     public static let throttled = OperationError(
         .exhausted,

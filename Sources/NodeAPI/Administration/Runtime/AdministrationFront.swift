@@ -26,7 +26,7 @@ public final class AdministrationFront: ProtocolFront {
             }
             // Everyone is an admin of a cluster that has neither kind of authentication.
             guard environment.shard.keyspace(.defaultKeyspace)?.isGuarded == false else {
-                throw OperationError(.unauthenticated, "a login is required")
+                throw OperationError(.loginRequired)
             }
             return CallAuthority(
                 identity: identity,
@@ -92,8 +92,11 @@ public final class AdministrationFront: ProtocolFront {
         guard !isShuttingDown else {
             return completion(.failure(OperationError(.unavailable, "the node is shutting down")))
         }
-        guard context.quotas.check(identity, .control, .none) == .admitted else {
-            return completion(.failure(.throttled))
+        // The runner checks the login and the permissions once the metadata is current.
+        let cost = RequestCost(.control)
+        if let rejection = context.pipeline.admit(identity, .deferred, cost, whileCatchingUp: true)
+        {
+            return completion(.failure(OperationError(rejection)))
         }
         let trail = AuditTrail(
             identity,

@@ -70,16 +70,10 @@ extension OperationRunner {
                 throw OperationError(proposal: .noLeader)
             }
             let caller = try authority()
-            if let rejection = image.rejection(
-                of: caller.identity,
-                at: environment.wallClock.milliseconds
-            ) {
-                var error = OperationError(
-                    rejection == .suspended ? .denied : .unauthenticated,
-                    rejection.description
-                )
-                (error.deniedResource, error.rejection) = ("cluster", rejection)
-                throw error
+            let (pipeline, identity) = (environment.pipeline, caller.identity)
+            let login = pipeline.status(of: identity, .never)
+            if let rejection = pipeline.recheck(identity, login, whileCatchingUp: true) {
+                throw OperationError(rejection)
             }
             return OperationContext(image, caller, environment, topics: topics)
         }
@@ -108,7 +102,8 @@ extension OperationRunner {
         let shares = rights.flatMap { MetadataShares(of: $0, on: shard) }
         // Pipelined requests must count before they have committed.
         let (queue, caller) = (environment.audit, trail.identity)
-        let isThrottled = queue.throttles(caller, isAdmin: rights?.isClusterAdmin == true)
+        let need = RequestCost.Audit.certain(isClusterAdmin: rights?.isClusterAdmin == true)
+        let isThrottled = !environment.pipeline.hasAuditRoom(for: caller, need)
         let eventCount = AuditTrail.eventCount(of: plans.compactMap { try? $0.get() })
         queue.hold(eventCount, for: caller)
         let results = ResultCollector<Result<Output, OperationError>>(count: plans.count) {

@@ -1,0 +1,11 @@
+internal import MartletNodeRuntime
+public import MartletSessions
+
+extension LocalNode {
+    /// Runs `body` on the home shard, whose pipeline draws on the same quotas as those of all shards.
+    public func withPipeline<Value: Sendable>(
+        _ body: @escaping @Sendable (RequestPipeline) throws -> Value
+    ) async throws -> Value {
+        try await withHomeShard { try body($0.pipeline) }
+    }
+}
