@@ -1,6 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNode
+internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletPeerWire
 internal import MartletSessions
@@ -40,6 +42,13 @@ final class NodeProcess {
     }
 
     var home: ShardHost { shards[ShardID.home.number] }
+
+    /// The node as its features see it.
+    var localNode: LocalNode {
+        // Weak, because the shard's own fronts may hold it.
+        let execute = ThreadConfined { [weak home] in home?.execute($0) }
+        return LocalNode(kafka: SimulatedFronts.listener(home.options)) { execute.value($0) }
+    }
 
     /// The shard that the group belongs on.
     func owner(of group: GroupID) -> ShardHost { shards[home.shard.owner(of: group).number] }

@@ -31,18 +31,22 @@ enum SimulatedFronts {
         switch port {
         case .etcd: return EtcdSession(runtime.front(EtcdFront.self))
         case .kafka:
-            let listener = KafkaListener(
-                name: "default",
-                isEncrypted: true,
-                requiresPassword: options.streams.requiresLogin || options.hasTenants
-            )
-            return KafkaSession(runtime.front(KafkaFront.self), listener: listener)
+            return KafkaSession(runtime.front(KafkaFront.self), listener: listener(options))
         }
+    }
+
+    static func listener(_ options: SimulationOptions) -> KafkaListener {
+        KafkaListener(
+            name: "default",
+            isEncrypted: true,
+            requiresPassword: options.streams.requiresLogin || options.hasTenants
+        )
     }
 
     /// Drops the sessions of a crashed process, which retain their front.
     static func discardSessions(of runtime: ShardRuntime, options: SimulationOptions) {
         if options.servesKafka { runtime.front(KafkaFront.self).abortSessions() }
+        if !options.features.isEmpty { runtime.front(EtcdFront.self).close() }
     }
 
     private static func etcd(_ options: SimulationOptions) -> FrontFactory {

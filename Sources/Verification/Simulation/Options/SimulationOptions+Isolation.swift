@@ -36,7 +36,7 @@ extension SimulationOptions {
     }
 
     /// A run without the usual clients, whose cluster is available most of the time.
-    private init(shortCoreSeed seed: UInt64, nodes counts: [Int], seconds: ClosedRange<UInt64>) {
+    init(shortCoreSeed seed: UInt64, nodes counts: [Int], seconds: ClosedRange<UInt64>) {
         self.init(coreSeed: seed, exchangesDisks: false)
         var random = SeededGenerator(seed: seed, subsystem: "short core")
         nodes = random.pick(counts)
@@ -52,5 +52,5 @@ extension SimulationOptions {
         shard.quotaBytes = ShardSettings().quotaBytes
     }
 
-    var servesKafka: Bool { streams.isOn || hasTenants }
+    var servesKafka: Bool { streams.isOn || hasTenants || !features.isEmpty }
 }
