@@ -13,7 +13,7 @@ extension FuzzTarget {
         run.expect(whole.output == pieces.output, "fragments changed what a client is told")
         for conversation in [whole, pieces] {
             run.expect(
-                conversation.connection.pending.count <= Limits.frameBytesMax + 9,
+                conversation.connection.reader.pending.count <= Limits.frameBytesMax + 9,
                 "more than a frame is held"
             )
         }

@@ -144,7 +144,7 @@ import Testing
             server.say(RawFrame.reset(stream))
         }
         #expect(server.connection.streamCount == 0)
-        #expect(server.connection.waiting.count < 100)
+        #expect(server.connection.streams.waiting.count < 100)
     }
 
     @Test func manyWindowsInOneSettingsFrameCountAsTheLast() {

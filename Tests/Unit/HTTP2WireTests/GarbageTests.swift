@@ -62,7 +62,7 @@ import Testing
             let part = rest.prefix(Int.random(in: 1...400, using: &random))
             connection.receive(Array(part), into: recorder)
             rest = rest.dropFirst(part.count)
-            #expect(connection.pending.count <= Limits.frameBytesMax + 9)
+            #expect(connection.reader.pending.count <= Limits.frameBytesMax + 9)
         }
     }
 

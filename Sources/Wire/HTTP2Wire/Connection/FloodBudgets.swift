@@ -1,5 +1,5 @@
 /// All budgets of one connection, and when they were refilled.
-struct FloodBudgets {
+final class FloodBudgets {
     var resets: FloodBudget
     var provokedResets: FloodBudget
     var settings: FloodBudget
@@ -23,7 +23,7 @@ struct FloodBudgets {
     }
 
     /// A clock that goes back refills nothing.
-    mutating func advance(toMilliseconds now: UInt64) {
+    func advance(toMilliseconds now: UInt64) {
         guard let last = refilledAt, now >= last else {
             refilledAt = now
             return
@@ -42,13 +42,13 @@ struct FloodBudgets {
 
     /// We sent a frame with headers or a body, which the peer may answer with PING (grpc-go's
     /// bandwidth estimation) and two WINDOW_UPDATEs.
-    mutating func earnBySending() {
+    func earnBySending() {
         pings.earn(1)
         control.earn(2)
     }
 
     /// A stream came to its proper end, and so was not reset.
-    mutating func earnByCompleting() {
+    func earnByCompleting() {
         resets.earn(1)
     }
 }

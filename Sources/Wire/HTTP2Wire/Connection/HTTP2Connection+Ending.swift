@@ -4,8 +4,8 @@ extension HTTP2Connection {
 
     /// Asks for an answer, which comes as `pingAcknowledged`.
     public func ping(_ payload: UInt64) {
-        guard phase != .closed else { return }
-        writePing(payload, isAcknowledgement: false)
+        guard !isClosed else { return }
+        frames.writePing(payload, isAcknowledgement: false)
     }
 
     /// Begins to end gracefully: the peer is asked to open no more streams, those open go on.
@@ -13,46 +13,44 @@ extension HTTP2Connection {
     /// Streams that are on their way count until the PING sent with it comes back, or until
     /// `finishShutdown`. Afterwards the driver closes once `isDrained`.
     public func beginShutdown() {
-        guard phase != .closed, departure == .staying else { return }
+        guard !isClosed, shutdown == .running else { return }
         guard role == .server else {
-            departure = .leaving
-            writeGoAway(0, .noError, "")
+            shutdown = .draining
+            frames.writeGoAway(0, .noError, "")
             return
         }
-        departure = .announced
-        writeGoAway(0x7fff_ffff, .noError, "shutting down")
-        writePing(Self.shutdownPing, isAcknowledgement: false)
+        shutdown = .announced
+        frames.writeGoAway(0x7fff_ffff, .noError, "shutting down")
+        frames.writePing(Self.shutdownPing, isAcknowledgement: false)
     }
 
     /// From now on new streams are ignored; the peer knows which those are and may ask elsewhere.
     public func finishShutdown() {
-        guard phase != .closed, departure != .leaving else { return }
-        departure = .leaving
+        guard !isClosed, shutdown != .draining else { return }
+        shutdown = .draining
         lastTakenStream = lastPeerStream
-        writeGoAway(lastPeerStream, .noError, "shutting down")
+        frames.writeGoAway(lastPeerStream, .noError, "shutting down")
+    }
+
+    /// Ends the stream at once, whatever waits on it.
+    @discardableResult
+    public func reset(_ stream: StreamID, _ code: HTTP2ErrorCode) -> Bool {
+        guard let slot = streams.slot(of: stream.rawValue) else { return false }
+        streams.refuse(stream.rawValue, code)
+        streams.remove(slot)
+        return true
     }
 
     /// Ends the connection now: all streams are gone, `isClosed` holds, no event follows.
     public func goAway(_ code: HTTP2ErrorCode, _ reason: String) {
-        guard phase != .closed else { return }
+        guard !isClosed else { return }
         close(HTTP2Failure(code, reason))
     }
 
-    func fail<Sink: HTTP2EventSink>(_ failure: HTTP2Failure, into sink: Sink) {
-        guard phase != .closed else { return }
-        close(failure)
-        sink.connectionFailed(failure)
-    }
-
-    private func close(_ failure: HTTP2Failure) {
-        phase = .closed
+    func close(_ failure: HTTP2Failure) {
         self.failure = failure
-        writeGoAway(min(lastPeerStream, lastTakenStream), failure.code, failure.reason)
+        frames.writeGoAway(min(lastPeerStream, lastTakenStream), failure.code, failure.reason)
         streams.removeAll()
-        waiting.removeAll()
-        writableStreams.removeAll()
-        pending = []
-        openBlock = nil
-        queuedBytes = 0
+        reader.close()
     }
 }

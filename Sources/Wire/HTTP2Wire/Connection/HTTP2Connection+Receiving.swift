@@ -9,158 +9,191 @@ extension HTTP2Connection {
         into sink: Sink
     ) {
         precondition(!isReceiving, "receive was called from within an event")
-        guard phase != .closed else { return }
+        guard !isClosed else { return }
         isReceiving = true
         defer { isReceiving = false }
         budgets.advance(toMilliseconds: now)
         do throws(HTTP2Failure) {
-            try read(bytes, into: sink)
+            try reader.read(bytes) { frame throws(HTTP2Failure) in try dispatch(frame, into: sink) }
         } catch {
-            fail(error, into: sink)
+            guard !isClosed else { return }
+            close(error)
+            sink.connectionFailed(error)
         }
-    }
-
-    private func read<Sink: HTTP2EventSink>(
-        _ bytes: UnsafeRawBufferPointer,
-        into sink: Sink
-    ) throws(HTTP2Failure) {
-        var rest = bytes
-        if !pending.isEmpty { try completePending(from: &rest, into: sink) }
-        while phase != .closed {
-            let needed = try unitLength(of: rest)
-            guard needed <= rest.count else { break }
-            try accept(UnsafeRawBufferPointer(rebasing: rest[..<needed]), into: sink)
-            rest = UnsafeRawBufferPointer(rebasing: rest[needed...])
-        }
-        if !rest.isEmpty, phase != .closed { pending.append(contentsOf: rest) }
-    }
-
-    /// Fills up the frame that the last portion left incomplete; nothing beyond it is copied.
-    private func completePending<Sink: HTTP2EventSink>(
-        from rest: inout UnsafeRawBufferPointer,
-        into sink: Sink
-    ) throws(HTTP2Failure) {
-        while true {
-            let needed = try pendingLength()
-            let part = min(needed - pending.count, rest.count)
-            pending.append(contentsOf: UnsafeRawBufferPointer(rebasing: rest[..<part]))
-            rest = UnsafeRawBufferPointer(rebasing: rest[part...])
-            if try pending.count == pendingLength() { break }
-            if rest.isEmpty { return }
-        }
-        var unit: [UInt8] = []
-        swap(&unit, &pending)
-        try unit.withUnsafeBufferPointer { bytes throws(HTTP2Failure) in
-            try accept(UnsafeRawBufferPointer(bytes), into: sink)
-        }
-        unit.removeAll(keepingCapacity: true)
-        swap(&unit, &pending)
-    }
-
-    private func pendingLength() throws(HTTP2Failure) -> Int {
-        try pending.withUnsafeBufferPointer { bytes throws(HTTP2Failure) in
-            try unitLength(of: UnsafeRawBufferPointer(bytes))
-        }
-    }
-
-    /// The length of the preface or frame that `bytes` begin with, as far as they tell.
-    private func unitLength(of bytes: UnsafeRawBufferPointer) throws(HTTP2Failure) -> Int {
-        if phase == .awaitingPreface {
-            guard SniffedProtocol(bytes) != .http1 else {
-                throw HTTP2Failure(.protocolError, "invalid HTTP/2 client preface")
-            }
-            return Self.preface.count
-        }
-        guard bytes.count >= FrameHeader.byteCount else { return FrameHeader.byteCount }
-        let length = FrameHeader(bytes).length
-        guard length <= Limits.frameBytesMax else {
-            throw HTTP2Failure(
-                .frameSizeError,
-                "frame of \(length) bytes exceeds the maximum frame size"
-            )
-        }
-        return FrameHeader.byteCount + length
-    }
-
-    private func accept<Sink: HTTP2EventSink>(
-        _ unit: UnsafeRawBufferPointer,
-        into sink: Sink
-    ) throws(HTTP2Failure) {
-        guard phase != .awaitingPreface else {
-            phase = .awaitingSettings
-            return
-        }
-        let header = FrameHeader(unit)
-        let payload = UnsafeRawBufferPointer(rebasing: unit[FrameHeader.byteCount...])
-        let type = FrameType(rawValue: header.type)
-        if phase == .awaitingSettings {
-            guard type == .settings, !header.flags.contains(.acknowledge) else {
-                throw HTTP2Failure(.protocolError, "the first frame is not SETTINGS")
-            }
-            phase = .open
-        }
-        if let openBlock {
-            guard type == .continuation, header.stream == openBlock.stream else {
-                throw HTTP2Failure(.protocolError, "a header block was interrupted")
-            }
-        }
-        guard let type else {
-            try spendControl("unknown frames")
-            return
-        }
-        try dispatch(type, header, payload, into: sink)
-        if !writableStreams.isEmpty { announceWritable(into: sink) }
     }
 
     private func dispatch<Sink: HTTP2EventSink>(
-        _ type: FrameType,
-        _ header: FrameHeader,
-        _ payload: UnsafeRawBufferPointer,
+        _ frame: Frame,
         into sink: Sink
     ) throws(HTTP2Failure) {
-        switch type {
-        case .data: try receiveBody(header, payload, into: sink)
-        case .headers: try receiveHeaders(header, payload, into: sink)
-        case .continuation: try receiveContinuation(header, payload, into: sink)
-        case .windowUpdate: try receiveWindowUpdate(header, payload, into: sink)
-        case .settings: try receiveSettings(header, payload, into: sink)
-        case .ping: try receivePing(header, payload, into: sink)
-        case .resetStream: try receiveReset(header, payload, into: sink)
-        case .goAway: try receiveGoAway(header, payload, into: sink)
-        case .priority: try receivePriority(header, payload)
-        case .pushPromise:
-            throw HTTP2Failure(.protocolError, "unexpected PUSH_PROMISE")
+        switch frame.type {
+        case .data: try receiveBody(frame, into: sink)
+        case .headers: try receiveHeaders(frame, into: sink)
+        case .continuation: throw HTTP2Failure(.protocolError, "CONTINUATION without HEADERS")
+        case .windowUpdate: try receiveWindowUpdate(frame, into: sink)
+        case .settings: try receiveSettings(frame, into: sink)
+        case .ping: try receivePing(frame, into: sink)
+        case .resetStream: try receiveReset(frame, into: sink)
+        case .goAway: try receiveGoAway(frame, into: sink)
+        case .priority: try spendControl("PRIORITY frames")
+        case .pushPromise: throw HTTP2Failure(.protocolError, "unexpected PUSH_PROMISE")
+        case nil: return try spendControl("unknown frames")
         }
+        if streams.hasNewlyWritable { announceWritable(into: sink) }
+    }
+
+    private func receiveBody<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        let stream = frame.stream
+        guard stream != 0, !isIdle(stream) else {
+            throw HTTP2Failure(.protocolError, "DATA on idle stream \(stream)")
+        }
+        let bytes = try frame.unpadded()
+        let endStream = frame.flags.contains(.endStream)
+        if bytes.isEmpty, !endStream {
+            guard budgets.emptyFrames.spend() else { throw .flood("empty DATA frames") }
+        }
+        // Padding counts too, and so do frames that are ignored (RFC 9113, section 6.9.1).
+        try streams.spendConnectionWindow(frame.payload.count)
+        guard let slot = streams.slot(of: stream) else {
+            // The frame may have been in flight when its stream was reset.
+            if streams.wasRecentlyReset(stream) || shutdown == .draining { return }
+            return try failStream(stream, .streamClosed, into: sink)
+        }
+        let code = streams.receiveData(
+            slot,
+            count: bytes.count,
+            flowCount: frame.payload.count,
+            endStream: endStream
+        )
+        if let code { return try failStream(stream, code, into: sink) }
+        sink.bodyReceived(StreamID(stream), bytes, endStream: endStream)
+    }
+
+    private func receiveSettings<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        guard budgets.settings.spend() else { throw .flood("SETTINGS frames") }
+        guard !frame.flags.contains(.acknowledge) else {
+            guard frame.payload.isEmpty else {
+                throw HTTP2Failure(.frameSizeError, "SETTINGS acknowledgement with a payload")
+            }
+            guard !isSettingsAcknowledged else { return }
+            isSettingsAcknowledged = true
+            streams.applyReceiveWindow()
+            return sink.settingsAcknowledged()
+        }
+        try peer.apply(frame, isFromClient: role == .server) { headers.limitTable(to: $0) }
+        frames.frameBytesMax = peer.frameBytesMax
+        // Once per frame: each change visits every stream, and a frame may hold many.
+        try streams.changeStreamWindows(to: peer.streamWindow)
+        frames.writeSettings([], flags: .acknowledge)
+        try streams.pumpWithinBudget()
+    }
+
+    private func receiveWindowUpdate<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        try spendControl("WINDOW_UPDATE frames")
+        let increment = Int(frame.payload.integer(at: 0) & 0x7fff_ffff)
+        guard frame.stream != 0 else {
+            try streams.widenConnection(by: increment)
+            return
+        }
+        guard !isIdle(frame.stream) else {
+            throw HTTP2Failure(.protocolError, "WINDOW_UPDATE on an idle stream")
+        }
+        guard let slot = streams.slot(of: frame.stream),
+            let code = try streams.widenStream(slot, by: increment)
+        else { return }
+        try failStream(frame.stream, code, into: sink)
+    }
+
+    private func receivePing<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        let word = UInt64(frame.payload.integer(at: 0)) << 32 | UInt64(frame.payload.integer(at: 4))
+        guard frame.flags.contains(.acknowledge) else {
+            guard budgets.pings.spend() else { throw .flood("PING frames") }
+            frames.writePing(word, isAcknowledgement: true)
+            return
+        }
+        try spendControl("PING acknowledgements")
+        if word == Self.shutdownPing, shutdown == .announced {
+            finishShutdown()
+        } else {
+            sink.pingAcknowledged(word)
+        }
+    }
+
+    private func receiveReset<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        guard frame.stream != 0, !isIdle(frame.stream) else {
+            throw HTTP2Failure(.protocolError, "RST_STREAM on an idle stream")
+        }
+        guard let slot = streams.slot(of: frame.stream) else {
+            try spendControl("RST_STREAM frames")
+            return
+        }
+        guard budgets.resets.spend() else { throw .flood("stream resets") }
+        streams.remove(slot)
+        sink.streamReset(
+            StreamID(frame.stream),
+            HTTP2ErrorCode(rawValue: frame.payload.integer(at: 0))
+        )
+    }
+
+    private func receiveGoAway<Sink: HTTP2EventSink>(
+        _ frame: Frame,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        try spendControl("GOAWAY frames")
+        let last = frame.payload.integer(at: 0) & 0x7fff_ffff
+        guard last <= goAwayStream ?? .max else {
+            throw HTTP2Failure(.protocolError, "GOAWAY increased the last stream ID")
+        }
+        goAwayStream = last
+        let text = frame.payload[8...].prefix(Limits.goAwayTextBytesMax)
+        sink.goingAway(
+            lastStream: StreamID(last),
+            code: HTTP2ErrorCode(rawValue: frame.payload.integer(at: 4)),
+            text: String(decoding: text, as: UTF8.self)
+        )
+        guard role == .client else { return }
+        for id in streams.ids where id > last {
+            guard let slot = streams.slot(of: id) else { continue }
+            streams.remove(slot)
+            sink.streamReset(StreamID(id), .refusedStream)
+        }
+    }
+
+    /// Resets a stream after a stream error, which counts against the peer's budget.
+    func failStream<Sink: HTTP2EventSink>(
+        _ stream: UInt32,
+        _ code: HTTP2ErrorCode,
+        into sink: Sink
+    ) throws(HTTP2Failure) {
+        guard budgets.provokedResets.spend() else { throw .flood("stream errors") }
+        streams.refuse(stream, code)
+        guard let slot = streams.slot(of: stream) else { return }
+        streams.remove(slot)
+        sink.streamReset(StreamID(stream), code)
     }
 
     func spendControl(_ what: StaticString) throws(HTTP2Failure) {
         guard budgets.control.spend() else { throw .flood("\(what)") }
     }
 
-    /// The payload without padding (RFC 9113, section 6.1).
-    func unpadded(
-        _ header: FrameHeader,
-        _ payload: UnsafeRawBufferPointer
-    ) throws(HTTP2Failure) -> UnsafeRawBufferPointer {
-        guard header.flags.contains(.padded) else { return payload }
-        guard let padding = payload.first else {
-            throw HTTP2Failure(.frameSizeError, "padded frame without a pad length")
-        }
-        guard Int(padding) < payload.count else {
-            throw HTTP2Failure(.protocolError, "padding longer than its frame")
-        }
-        return UnsafeRawBufferPointer(rebasing: payload[1..<payload.count - Int(padding)])
-    }
-
     /// Whether the peer (or we) cannot have opened the stream yet.
     func isIdle(_ stream: UInt32) -> Bool {
         let isPeers = (stream & 1 == 1) == (role == .server)
         return isPeers ? stream > lastPeerStream : stream >= nextOwnStream
-    }
-}
-
-extension HTTP2Failure {
-    static func flood(_ what: String) -> HTTP2Failure {
-        HTTP2Failure(.enhanceYourCalm, "too many \(what)")
     }
 }

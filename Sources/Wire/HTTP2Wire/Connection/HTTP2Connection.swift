@@ -67,49 +67,37 @@ public import MartletBytes
 public final class HTTP2Connection {
     public enum Role: Sendable { case server, client }
 
+    /// The progress of a graceful shutdown (RFC 9113, section 6.8).
+    enum Shutdown {
+        case running
+
+        /// A provisional GOAWAY and a PING were sent; streams in flight are still accepted.
+        case announced
+
+        /// No stream is accepted or opened any more.
+        case draining
+    }
+
     let role: Role
     let settings: HTTP2Settings
-    var phase: ConnectionPhase
-    var departure = Departure.staying
-    var budgets: FloodBudgets
-
-    // Input.
+    let budgets: FloodBudgets
+    let reader: FrameReader
     let decoder: HPACKDecoder
-    /// The bytes of an incomplete frame, from its first on; empty between frames.
-    var pending: [UInt8] = []
-    /// A header block without END_HEADERS; nothing but its CONTINUATION may follow.
-    var openBlock: OpenHeaderBlock?
+    let frames: FrameWriter
+    let headers: HeaderWriter
+    let streams: StreamMultiplexer
+    var peer = PeerSettings()
+    var shutdown = Shutdown.running
     var isReceiving = false
-    var receiveWindow: Int
-    var receiveCredit = 0
-    /// What streams start with: RFC 9113's default until the peer acknowledged a smaller one.
-    var streamReceiveWindow: Int
     var isSettingsAcknowledged = false
-
-    // Streams.
-    var streams = StreamTable()
-    var resetStreams = ResetStreams()
-    /// The highest stream that the peer opened; that we took, once no more are; the next of ours.
-    var lastPeerStream: UInt32 = 0
-    var lastTakenStream = UInt32.max
     var nextOwnStream: UInt32 = 1
 
-    // Output.
-    var output: [UInt8] = []
-    var encoder = HPACKEncoder()
-    var blocks = ReplyBlocks()
-    var peer = PeerSettings()
-    var sendWindow = Limits.windowAtStart
-    /// Streams with bytes that wait for a window or for room in `output`, in turn.
-    var waiting: [UInt32] = []
-    /// Streams that became writable during this frame.
-    var writableStreams: [UInt32] = []
+    /// The highest stream that the peer has opened.
+    var lastPeerStream: UInt32 = 0
 
-    /// Waiting bytes of all streams together.
-    public internal(set) var queuedBytes = 0
-
-    /// Requests answered or responses received to their end.
-    public internal(set) var streamsCompleted = 0
+    /// The last stream named in the final GOAWAY that was sent, and in the peer's latest.
+    var lastTakenStream = UInt32.max
+    var goAwayStream: UInt32?
 
     /// The failure that closed the connection.
     public internal(set) var failure: HTTP2Failure?
@@ -121,29 +109,45 @@ public final class HTTP2Connection {
     ) {
         self.role = role
         self.settings = settings
-        phase = role == .server ? .awaitingPreface : .awaitingSettings
         budgets = FloodBudgets(settings)
+        reader = FrameReader(expectsPreface: role == .server)
         decoder = HPACKDecoder(paths: paths, listBytesMax: settings.headerListBytesMax)
-        receiveWindow = max(settings.connectionWindowBytes, Limits.windowAtStart)
-        streamReceiveWindow = max(settings.streamWindowBytes, Limits.windowAtStart)
-        output.reserveCapacity(Self.outputCapacityAtStart)
-        writeOpening()
+        frames = FrameWriter(sendsPreface: role == .client)
+        headers = HeaderWriter(frames)
+        streams = StreamMultiplexer(
+            role: role,
+            settings: settings,
+            frames: frames,
+            headers: headers,
+            budgets: budgets
+        )
+        frames.writeSettings([
+            (.initialWindowSize, settings.streamWindowBytes),
+            (.maxHeaderListSize, settings.headerListBytesMax),
+            role == .server
+                ? (.maxConcurrentStreams, settings.concurrentStreams) : (.enablePush, 0),
+        ])
+        let widening = streams.receiveWindow - Limits.windowAtStart
+        if widening > 0 { frames.writeWindowUpdate(0, widening) }
     }
-
-    private static let outputCapacityAtStart = 256
 }
 
 extension HTTP2Connection {
     /// Streams open now; a server that shuts down waits until there are none.
     public var streamCount: Int { streams.count }
 
+    /// Waiting bytes of all streams together.
+    public var queuedBytes: Int { streams.queuedBytes }
+
+    /// Requests answered or responses received to their end.
+    public var streamsCompleted: Int { streams.streamsCompleted }
+
     /// Nothing more will be sent or taken.
-    public var isClosed: Bool { phase == .closed }
+    public var isClosed: Bool { failure != nil }
 
     /// Either side said that it ends, and all streams have: send the output, then close.
     public var isDrained: Bool {
-        let isLeaving = departure == .leaving || peer.departure == .leaving
-        return phase == .closed || (isLeaving && streams.count == 0)
+        isClosed || ((shutdown == .draining || goAwayStream != nil) && streams.count == 0)
     }
 
     /// Whether the stream is open and holds few enough waiting bytes that more are welcome.
@@ -169,7 +173,7 @@ extension HTTP2Connection {
 
     public func setTag(_ tag: UInt64, of stream: StreamID) {
         guard let slot = streams.slot(of: stream.rawValue) else { return }
-        streams[slot].tag = tag
+        streams.setTag(tag, slot)
     }
 
     /// The value of a header of the request or response whose event is being delivered.
@@ -186,5 +190,36 @@ extension HTTP2Connection {
     /// Whether the first bytes of a connection are HTTP/2's preface or HTTP/1.x.
     public static func sniff(_ bytes: UnsafeRawBufferPointer) -> SniffedProtocol {
         SniffedProtocol(bytes)
+    }
+}
+
+// Output.
+extension HTTP2Connection {
+    public var hasOutput: Bool { frames.count > 0 }
+
+    /// Bytes ready for the socket.
+    public var outputCount: Int { frames.count }
+
+    /// The bytes for the socket, in the order to be sent.
+    public func takeOutput() -> [UInt8] {
+        frames.take()
+    }
+
+    /// The same without giving the storage away: copy them within `body`.
+    public func drainOutput(_ body: (UnsafeRawBufferPointer) -> Void) {
+        frames.drain(body)
+    }
+
+    /// To be called after the output was taken: bodies that waited for room follow.
+    public func resumeSending<Sink: HTTP2EventSink>(into sink: Sink) {
+        guard !streams.waiting.isEmpty else { return }
+        streams.pump()
+        if streams.hasNewlyWritable { announceWritable(into: sink) }
+    }
+
+    func announceWritable<Sink: HTTP2EventSink>(into sink: Sink) {
+        for id in streams.takeNewlyWritable() where isWritable(StreamID(id)) {
+            sink.streamWritable(StreamID(id))
+        }
     }
 }

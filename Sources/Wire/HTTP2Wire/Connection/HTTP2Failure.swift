@@ -7,4 +7,8 @@ public struct HTTP2Failure: Error, Equatable, Sendable {
         self.code = code
         self.reason = reason
     }
+
+    static func flood(_ what: String) -> HTTP2Failure {
+        HTTP2Failure(.enhanceYourCalm, "too many \(what)")
+    }
 }

@@ -10,7 +10,7 @@ struct ReplyBlocks {
         private(set) var generation = -1
 
         /// Keeps a frame; one that is longer than any of gRPC's is encoded each time.
-        mutating func keep(_ frame: ArraySlice<UInt8>, at generation: Int) {
+        mutating func keep(_ frame: [UInt8], at generation: Int) {
             guard frame.count <= bytes.count else { return }
             for (position, byte) in zip(bytes.indices, frame) { bytes[position] = byte }
             count = frame.count

@@ -30,11 +30,11 @@ struct StreamTable {
     /// The stream must not be in the table, nor be zero.
     mutating func insert(_ stream: StreamState) {
         if 2 * (count + 1) > slots.count { resize(to: 2 * slots.count) }
-        place(stream)
+        store(stream)
         count += 1
     }
 
-    private mutating func place(_ stream: StreamState) {
+    private mutating func store(_ stream: StreamState) {
         var slot = Int(stream.id >> 1) & mask
         while slots[slot].id != 0 { slot = (slot + 1) & mask }
         slots[slot] = stream
@@ -69,6 +69,6 @@ struct StreamTable {
         let old = slots
         slots = [StreamState](repeating: StreamState(), count: size)
         mask = size - 1
-        for stream in old where stream.id != 0 { place(stream) }
+        for stream in old where stream.id != 0 { store(stream) }
     }
 }

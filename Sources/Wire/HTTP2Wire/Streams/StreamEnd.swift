@@ -3,4 +3,7 @@ enum StreamEnd {
     case notYet
     case withBody
     case withTrailers(GRPCStatusCode, String)
+
+    /// Whether the last DATA frame carries END_STREAM.
+    var isWithBody: Bool { if case .withBody = self { true } else { false } }
 }
