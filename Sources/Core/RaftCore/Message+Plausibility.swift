@@ -1,4 +1,4 @@
-internal import MartletModel
+public import MartletModel
 
 extension Message {
     /// Whether a correct replica could have sent this message.
@@ -23,8 +23,8 @@ extension Message {
                 && !(heartbeat.isLast && heartbeat.round != nil)
         case .heartbeatReply(let reply):
             reply.round.isPlausible
-        case .installSnapshot(let mark):
-            mark.isPlausible && mark.term <= term
+        case .installSnapshot(let metadata):
+            metadata.isPlausible(in: term)
         case .repairing(let progress):
             progress.heldIndex.isPlausible
         case .repairPoint(let point):
@@ -48,7 +48,10 @@ extension AppendEntries {
 }
 
 extension SnapshotMetadata {
-    var isPlausible: Bool { index.isPlausible && term.isPlausible }
+    /// Whether a correct replica could have sent this snapshot in `senderTerm`.
+    public func isPlausible(in senderTerm: Term) -> Bool {
+        index.isPlausible && senderTerm.isPlausible && term <= senderTerm
+    }
 }
 
 extension Term {

@@ -4,32 +4,19 @@ internal import MartletModel
 extension Raft {
     /// Becomes a follower with no leader or vote in `term`, which must be above the current term.
     mutating func enter(_ term: Term) {
-        precondition(term > state.term, "term \(term) is not above \(state.term)")
-        state.term = term
-        state.votedFor = nil
-        forgetRepairPoint()
-        // Unsent replies from the old term are obsolete, and Raft tolerates message loss.
-        guardedMessages.removeAll(keepingCapacity: true)
+        state.enter(term)
+        repair.forgetPoint()
+        outbox.discardDeferred()
         becomeFollower(of: nil)
     }
 
     /// Follows `leader` in the current term, or waits for one.
     mutating func becomeFollower(of leader: ReplicaID?) {
-        dropReads()
+        if let reads = leadership?.reads.unanswered { droppedReads += reads }
         campaign = nil
         leadership = nil
         self.leader = leader
-        resetElectionTimer()
-    }
-
-    /// Restarts the election timer with a random timeout in [T, 2T) ticks (Raft §5.2).
-    ///
-    /// A sole voter waits only one tick.
-    mutating func resetElectionTimer() {
-        ticksElapsed = 0
-        let ticks = settings.electionTicks
-        electionTimeoutTicks =
-            isOnlyVoter ? 1 : ticks + Int(random.next() % UInt64(ticks))
+        timer.reset(isOnlyVoter: isOnlyVoter)
     }
 
     /// Shortens the election timeout so that the preferred leader campaigns first.
@@ -40,13 +27,13 @@ extension Raft {
         guard leader == nil, !isOnlyVoter else { return }
         let ticks =
             state.term == .zero ? 2 * settings.heartbeatTicks : max(settings.electionTicks / 2, 1)
-        electionTimeoutTicks = min(electionTimeoutTicks, ticks)
+        timer.shorten(to: ticks)
     }
 
     /// Whether leader stickiness requires ignoring the candidate's request (thesis §4.2.3).
     private func hearsLeader(otherThan candidate: ReplicaID) -> Bool {
         guard let leader, leader != candidate else { return false }
-        return leadership != nil || ticksElapsed < settings.electionTicks
+        return leadership != nil || !timer.hasMinimumElapsed
     }
 }
 
@@ -56,41 +43,21 @@ extension Raft {
     mutating func campaign(_ kind: Campaign.Kind) {
         guard state.term.number < Limits.termMax else { return }
         becomeFollower(of: nil)
-        campaign = Campaign(kind: kind)
+        let started = Campaign(kind: kind)
+        campaign = started
+        let request = Message.Body.requestVote(started.request(for: log))
+        let voters = configuration.replicas.filter { $0 != replica && configuration.isVoter($0) }
         if kind == .preVote {
-            requestVotes(in: state.term.next, kind)
+            for voter in voters { outbox.send(request, to: voter, in: state.term.next) }
             return count(VoteReply(isPreVote: true, isGranted: true), of: replica)
         }
-        state.term = state.term.next
-        state.votedFor = replica
-        guardedMessages.removeAll(keepingCapacity: true)
+        state.enter(state.term.next)
+        state.vote(for: replica)
+        outbox.discardDeferred()
         // The own vote is counted and requests are sent only once that vote is durable. Otherwise a
         // crashed candidate could campaign again in the same term with a shorter log, and count
         // votes that were granted to the longer one.
-        requestVotes(in: state.term, kind)
-    }
-
-    private mutating func requestVotes(in term: Term, _ kind: Campaign.Kind) {
-        let request = RequestVote(
-            isPreVote: kind == .preVote,
-            isTransfer: kind == .transfer,
-            lastIndex: log.lastIndex,
-            lastTerm: log.lastTerm
-        )
-        for voter in configuration.replicas
-        where voter != replica && configuration.isVoter(voter) {
-            let message = Message(
-                source: replica,
-                target: voter,
-                term: term,
-                body: .requestVote(request)
-            )
-            if request.isPreVote {
-                messages.append(message)
-            } else {
-                guardedMessages.append(message)
-            }
-        }
+        for voter in voters { sendWhenDurable(request, to: voter) }
     }
 
     /// Whether a sole voter is waiting for its own vote to become durable.
@@ -114,18 +81,12 @@ extension Raft {
     }
 
     private mutating func count(_ reply: VoteReply, of voter: ReplicaID) {
-        guard let isPreVote = campaign?.isPreVote, isPreVote == reply.isPreVote else { return }
-        record(reply.isGranted, by: voter)
-        switch campaign?.tally.outcome(in: quorum) {
-        case .won where isPreVote: campaign(.election)
+        switch campaign?.count(reply, of: voter, in: quorum) {
+        case .won where reply.isPreVote: campaign(.election)
         case .won: becomeLeader()
         case .lost: becomeFollower(of: nil)
         case .open, nil: break
         }
-    }
-
-    private mutating func record(_ isGranted: Bool, by voter: ReplicaID) {
-        campaign?.tally.record(isGranted, by: voter)
     }
 }
 
@@ -139,40 +100,20 @@ extension Raft {
         guard request.isTransfer || !hearsLeader(otherThan: candidate) else { return }
         guard !prevails(over: candidate, request, in: term) else { return }
         if term > state.term && !request.isPreVote { enter(term) }
-        let isFree: Bool
-        if request.isPreVote && term > state.term {
-            isFree = true
-        } else {
-            isFree = state.votedFor == candidate || (state.votedFor == nil && leader == nil)
-        }
-        let isGranted = isFree && isElectable(request)
+        let isFree =
+            term > state.term || state.votedFor == candidate
+            || (state.votedFor == nil && leader == nil)
+        // The election restriction (Raft §5.4.1): a leader's log holds all that was committed.
+        let isUpToDate = log.isCovered(byLastIndex: request.lastIndex, lastTerm: request.lastTerm)
+        let isGranted = isFree && isUpToDate
         if isGranted && !request.isPreVote {
-            state.votedFor = candidate
+            state.vote(for: candidate)
             // Granting a vote resets the election timer (Raft §5.2).
-            ticksElapsed = 0
+            timer.restart()
         }
-        answer(request, isGranted: isGranted, to: candidate, term: term)
-    }
-
-    /// The election restriction (Raft §5.4.1): a leader's log holds all that was committed.
-    private func isElectable(_ request: RequestVote) -> Bool {
-        log.isCovered(byLastIndex: request.lastIndex, lastTerm: request.lastTerm)
-    }
-
-    /// Queues a vote reply; a granted pre-vote carries the requested term, others the current term.
-    private mutating func answer(
-        _ request: RequestVote,
-        isGranted: Bool,
-        to candidate: ReplicaID,
-        term: Term
-    ) {
-        let answer = Message(
-            source: replica,
-            target: candidate,
-            term: request.isPreVote && isGranted ? term : state.term,
-            body: .voteReply(VoteReply(isPreVote: request.isPreVote, isGranted: isGranted))
-        )
-        guardedMessages.append(answer)
+        let reply = VoteReply(isPreVote: request.isPreVote, isGranted: isGranted)
+        // A granted pre-vote carries the requested term, which this replica has not entered.
+        outbox.sendWhenDurable(.voteReply(reply), to: candidate, in: isGranted ? term : state.term)
     }
 
     /// Replies to a message from an earlier term if its sender needs to learn the current term.
@@ -183,10 +124,10 @@ extension Raft {
     mutating func answerStale(_ message: Message) {
         switch message.body {
         case .append, .heartbeat, .installSnapshot, .timeoutNow, .repairPoint:
-            say(.heartbeatReply(HeartbeatReply(round: nil)), to: message.source)
+            sendWhenDurable(.heartbeatReply(HeartbeatReply(round: nil)), to: message.source)
         case .requestVote(let request):
             guard mayVote else { return }
-            say(
+            sendWhenDurable(
                 .voteReply(VoteReply(isPreVote: request.isPreVote, isGranted: false)),
                 to: message.source
             )
@@ -197,9 +138,7 @@ extension Raft {
 
     /// Queues a message to be sent once the term, the vote and any acknowledged entries are
     /// durable.
-    mutating func say(_ body: Message.Body, to target: ReplicaID) {
-        guardedMessages.append(
-            Message(source: replica, target: target, term: state.term, body: body)
-        )
+    mutating func sendWhenDurable(_ body: Message.Body, to target: ReplicaID) {
+        outbox.sendWhenDurable(body, to: target, in: state.term)
     }
 }

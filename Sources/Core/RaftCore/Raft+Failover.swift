@@ -26,22 +26,14 @@ extension Raft {
     /// The winner repeats its own request, which the other ignored if it still trusted the leader.
     /// If the winner cannot reach a quorum, ordinary elections follow after the timeout.
     mutating func prevails(over rival: ReplicaID, _ request: RequestVote, in term: Term) -> Bool {
-        guard let tieBreaker = campaign?.tieBreaker, request.isPreVote, term == state.term.next
+        guard let campaign, campaign.tieBreaker != nil, request.isPreVote, term == state.term.next
         else { return false }
-        func rank(of replica: ReplicaID) -> UInt64 {
-            var random = SeededRandom(seed: replica.number ^ (tieBreaker << 32))
-            return random.next()
-        }
-        let own = (log.lastTerm, log.lastIndex, rank(of: replica))
-        guard own > (request.lastTerm, request.lastIndex, rank(of: rival)) else {
+        let own = campaign.request(for: log)
+        guard campaign.rank(of: replica, own) > campaign.rank(of: rival, request) else {
             becomeFollower(of: nil)
             return false
         }
-        var repeated = request
-        (repeated.lastTerm, repeated.lastIndex) = (log.lastTerm, log.lastIndex)
-        messages.append(
-            Message(source: replica, target: rival, term: term, body: .requestVote(repeated))
-        )
+        outbox.send(.requestVote(own), to: rival, in: term)
         return true
     }
 
@@ -52,6 +44,6 @@ extension Raft {
     mutating func wakeLeader(ifChallengedBy message: Message) {
         guard case .requestVote = message.body, let leader, !isLeader, leader != message.source
         else { return }
-        say(.appendReply(.accepted(matchIndex: commitIndex)), to: leader)
+        sendWhenDurable(.appendReply(.accepted(matchIndex: commitIndex)), to: leader)
     }
 }

@@ -7,7 +7,7 @@ extension Raft {
     mutating func follow(_ leader: ReplicaID) -> Bool {
         guard leadership == nil else { return false }
         if campaign != nil || self.leader != leader { becomeFollower(of: leader) }
-        ticksElapsed = 0
+        timer.restart()
         return true
     }
 
@@ -21,10 +21,13 @@ extension Raft {
         let knownTerm = skipped == 0 ? append.previousTerm : append.entries[skipped - 1].term
         guard log.term(at: known) == knownTerm else {
             // Only a faulty sender can contradict a committed entry, and it gets no reply.
-            return skipped == 0 ? reject(append, to: leader) : ()
+            return skipped == 0
+                ? sendWhenDurable(.appendReply(log.rejection(of: append)), to: leader) : ()
         }
         write(append.entries[skipped...])
-        if append.wantsReceipt { confirmReceipt(of: append.lastIndex, to: leader) }
+        if append.wantsReceipt, !isDamaged, append.lastIndex > log.durableIndex {
+            outbox.confirmReceipt(of: append.lastIndex, to: leader, in: state.term)
+        }
         let needsReply = !isCommitNotice(append)
         commit(upTo: confirmedCommit(by: append))
         if needsReply { acknowledge(append.lastIndex, to: leader) }
@@ -35,7 +38,7 @@ extension Raft {
     /// If that acknowledgement was lost, the leader asks again after each heartbeat.
     private func isCommitNotice(_ append: AppendEntries) -> Bool {
         append.entries.isEmpty && confirmedCommit(by: append) > commitIndex && !isDamaged
-            && acknowledged == (state.term, append.lastIndex)
+            && outbox.isLastAcknowledged(append.lastIndex, in: state.term)
     }
 
     /// Caps the leader's commit index at the last entry that `append` has verified (Raft figure 2).
@@ -47,12 +50,12 @@ extension Raft {
     ///
     /// A reordered append must not remove newer entries (Raft figure 2, AppendEntries step 3).
     private mutating func write(_ entries: ArraySlice<Entry>) {
-        let news = entries.dropFirst(log.agreeingCount(of: entries))
-        guard let first = news.first else { return }
+        let missing = entries.dropFirst(log.agreeingCount(of: entries))
+        guard let first = missing.first else { return }
         log.truncate(from: first.index)
         rollBackConfigurations(from: first.index)
-        for entry in news { log.append(entry) }
-        adopt(configurationsOf: news)
+        for entry in missing { log.append(entry) }
+        adopt(configurationsOf: missing)
     }
 
     /// Acknowledges the log through `agreed` once it is durable.
@@ -60,35 +63,8 @@ extension Raft {
     /// After a repair, every acknowledgement covers at least the repair point, so the leader learns
     /// that the repair has ended even if the first one is lost.
     mutating func acknowledge(_ agreed: LogIndex, to leader: ReplicaID) {
-        if let progress = progress(upTo: agreed) { return say(progress, to: leader) }
-        let matchIndex = max(agreed, repairedIndex ?? .zero)
-        acknowledged = (state.term, matchIndex)
-        // Coalesce consecutive acknowledgements within one `Ready`.
-        if let last = guardedMessages.last, last.target == leader,
-            case .appendReply(.accepted(let earlier)) = last.body
-        {
-            guardedMessages.removeLast()
-            return say(.appendReply(.accepted(matchIndex: max(earlier, matchIndex))), to: leader)
-        }
-        say(.appendReply(.accepted(matchIndex: matchIndex)), to: leader)
-    }
-
-    /// Rejects an append, with a conflict hint that skips whole terms (thesis §3.5).
-    private mutating func reject(_ append: AppendEntries, to leader: ReplicaID) {
-        let hint = log.lastPossibleAgreement(
-            at: min(append.previousIndex, log.lastIndex),
-            term: append.previousTerm
-        )
-        say(
-            .appendReply(
-                .rejected(
-                    previousIndex: append.previousIndex,
-                    hintIndex: hint.index,
-                    hintTerm: hint.term
-                )
-            ),
-            to: leader
-        )
+        if let progress = progress(upTo: agreed) { return sendWhenDurable(progress, to: leader) }
+        outbox.acknowledge(max(agreed, repair.repairedIndex), to: leader, in: state.term)
     }
 
     /// Handles a heartbeat.
@@ -106,7 +82,7 @@ extension Raft {
             return
         }
         // A damaged replica can report its commit index, which matches every leader's log.
-        say(
+        sendWhenDurable(
             progress(upTo: commitIndex) ?? .heartbeatReply(HeartbeatReply(round: heartbeat.round)),
             to: leader
         )

@@ -56,13 +56,7 @@ extension Raft {
     /// The result is false unless this replica leads. It is also false during the follower's
     /// repair, because as a voter it could be needed to commit its own repair point.
     public func isCaughtUp(_ replica: ReplicaID) -> Bool {
-        guard let leadership,
-            let follower = leadership.followers.first(where: { $0.replica == replica }),
-            follower.isRecentlyActive || follower.wasRecentlyActive,
-            follower.repair == nil, follower.matchIndex > .zero
-        else { return false }
-        let allowance = log.lastIndex.number / Limits.learnerLagShare
-        return follower.matchIndex.number >= log.lastIndex.number - allowance
+        leadership?.isCaughtUp(replica, lastIndex: log.lastIndex) ?? false
     }
 
     private mutating func appendConfiguration(_ configuration: GroupConfiguration) -> LogIndex {
@@ -73,8 +67,7 @@ extension Raft {
 
     /// Leaves a committed joint configuration, or steps down if this leader's removal is committed.
     mutating func concludeChange() {
-        guard leadership != nil, configurations.latest.index <= commitIndex || leavesTooEarly
-        else { return }
+        guard leadership != nil, configurations.latest.index <= commitIndex else { return }
         if configuration.isJoint {
             _ = appendConfiguration(configuration.settled)
         } else if !isVoter {
@@ -82,21 +75,10 @@ extension Raft {
         }
     }
 
-    private var leavesTooEarly: Bool {
-        false
-    }
-
     /// Steps down, asking the most up-to-date voter to campaign without waiting for a timeout.
     private mutating func resign() {
         if let successor = likelySuccessor {
-            messages.append(
-                Message(
-                    source: replica,
-                    target: successor,
-                    term: state.term,
-                    body: .timeoutNow
-                )
-            )
+            outbox.send(.timeoutNow, to: successor, in: state.term)
         }
         becomeFollower(of: nil)
     }
@@ -119,33 +101,13 @@ extension Raft {
     }
 
     mutating func useLatestConfiguration() {
-        use(configurations.latest.configuration)
-    }
-
-    mutating func use(_ latest: GroupConfiguration) {
-        configuration = latest
-        quorum = JointQuorum(latest)
+        configuration = configurations.latest.configuration
+        quorum = JointQuorum(configuration)
         if leadership != nil {
-            followConfiguration()
-        } else if campaign == nil, !isOnlyVoter, electionTimeoutTicks < settings.electionTicks {
+            leadership?.follow(configuration, nextIndex: log.lastIndex.next, settings)
+        } else if campaign == nil, !isOnlyVoter, timer.isShortened {
             // Drop a shortened timeout, such as that of a former sole voter.
-            resetElectionTimer()
-        }
-    }
-
-    /// Makes the leader track exactly the other replicas of the current configuration.
-    mutating func followConfiguration() {
-        let nextIndex = log.lastIndex.next
-        let settings = settings
-        leadership?.follow(configuration.replicas.filter { $0 != replica }) {
-            Progress(
-                replica: $0,
-                nextIndex: nextIndex,
-                window: InflightWindow(
-                    countMax: settings.inflightAppendsMax,
-                    weightMax: settings.inflightBytesMax
-                )
-            )
+            timer.reset(isOnlyVoter: isOnlyVoter)
         }
     }
 }

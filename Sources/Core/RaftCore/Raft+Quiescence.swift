@@ -16,24 +16,18 @@ extension Raft {
     /// Replicas for which `isSilent` is true are ignored as long as a quorum remains, so that an
     /// unreachable node does not keep groups awake. The host must wake them when it returns.
     public func canQuiesce(excusing isSilent: (ReplicaID) -> Bool) -> Bool {
-        guard let leadership, !hasReady, leadership.isAtRest,
-            quietTicks >= settings.quiesceTicks,
+        guard let leadership, !hasReady, leadership.isIdle(for: settings.quiesceTicks),
             commitIndex >= leadership.firstIndexOfTerm, commitIndex == log.lastIndex,
-            log.durableIndex == log.lastIndex, appliedIndex == commitIndex,
-            configuration.outgoingVoters.isEmpty
+            log.durableIndex == log.lastIndex, appliedIndex == commitIndex, !configuration.isJoint
         else { return false }
-        let isHeard = quorum.outcome { $0 == replica || !isSilent($0) }
-        guard isHeard == .won else { return false }
-        return leadership.followers.allSatisfy {
-            $0.isSettled(at: log.lastIndex) || isSilent($0.replica)
-        }
+        return leadership.areFollowersSettled(at: log.lastIndex, in: quorum, excusing: isSilent)
     }
 
     /// Schedules the final heartbeat and stops the timer; `canQuiesce` must be true.
     public mutating func quiesce() {
         leadership?.dueLastHeartbeat()
         isQuiescent = true
-        ticksElapsed = 0
+        timer.restart()
     }
 
     /// Whether `message` is a late heartbeat reply from an up-to-date follower to a quiescent
@@ -51,16 +45,16 @@ extension Raft {
     public mutating func wake() {
         guard isQuiescent else { return }
         isQuiescent = false
-        ticksElapsed = 0
+        timer.restart()
         leadership?.dueHeartbeat()
     }
 
     /// Wakes the leader for a request, whose own messages will wake the followers.
-    mutating func noteRequest() {
-        quietTicks = 0
+    mutating func wakeForRequest() {
+        leadership?.didReceiveRequest()
         guard isQuiescent else { return }
         isQuiescent = false
-        ticksElapsed = 0
+        timer.restart()
     }
 
     /// Reports that the node of `peer` became unreachable or restarted.
@@ -71,21 +65,6 @@ extension Raft {
         leadership?.update(peer) { $0.isLost() }
         guard isQuiescent else { return }
         wake()
-        if leader == peer { ticksElapsed = settings.electionTicks }
-    }
-}
-
-extension Leadership {
-    /// Whether no read or leadership transfer is pending.
-    var isAtRest: Bool { transfer == nil && reads.isIdle }
-}
-
-extension Progress {
-    /// Whether the follower is intact, recently active and durable through `lastIndex`.
-    ///
-    /// Activity is required because a restarted node may have lost data without the leader knowing.
-    func isSettled(at lastIndex: LogIndex) -> Bool {
-        mode == .replicate && matchIndex == lastIndex && repairState.point == nil
-            && (isRecentlyActive || wasRecentlyActive)
+        if leader == peer { timer.skipMinimum() }
     }
 }

@@ -3,10 +3,8 @@ public import MartletModel
 extension Raft {
     /// Whether `takeReady` may return work; false positives are possible, false negatives are not.
     public var hasReady: Bool {
-        !messages.isEmpty || !guardedMessages.isEmpty || (log.hasUnwritten && !isBatching)
-            || !isStateWritten
-            || deliveredIndex < commitIndex || !readable.isEmpty || !droppedReads.isEmpty
-            || (leadership?.hasWork ?? false)
+        !outbox.isEmpty || (log.hasUnwritten && !isBatching) || !state.isWritten || hasBacklog
+            || !readable.isEmpty || !droppedReads.isEmpty || (leadership?.hasWork ?? false)
     }
 
     /// Whether some committed entries have not yet been returned in `Ready.committed`.
@@ -14,21 +12,20 @@ extension Raft {
 
     /// Returns the pending work, which the host must perform in the order that `Ready` documents.
     public mutating func takeReady() -> Ready {
-        if !isStateWritten || !guardedMessages.isEmpty || successor != nil { isBatching = false }
-        beginReadRound()
+        if !state.isWritten || outbox.hasDeferred || successor != nil { isBatching = false }
+        leadership?.beginReadRound(at: commitIndex, by: quorum, into: &readable)
         var ready = Ready()
         var broadcast = Broadcast(
             source: replica,
             term: state.term,
             commitIndex: commitIndex,
             settings: settings,
-            messages: messages
+            messages: outbox.takeImmediate()
         )
         leadership?.emit(from: log, snapshot: snapshot, into: &broadcast)
-        ready.messages = broadcast.messages
-        messages = []
-        let waiting = releaseGuarded(into: &ready.messages)
-        if !isBatching { ready.persist = makePersist(broadcast.unwritten(of: log), waiting) }
+        swap(&ready.messages, &broadcast.messages)
+        if isStateDurable { outbox.release(upTo: log.durableIndex, into: &ready.messages) }
+        if !isBatching { ready.persist = makePersist(broadcast.unwritten(of: log)) }
         ready.committed = deliverCommitted()
         swap(&ready.readable, &readable)
         swap(&ready.droppedReads, &droppedReads)
@@ -53,74 +50,29 @@ extension Raft {
 
 // Persistence, and the messages that wait for it.
 extension Raft {
-    /// Whether the current term, vote and any completed repair have been handed out in a `Persist`.
-    ///
-    /// The commit index is only a hint and never causes a write by itself.
-    private var isStateWritten: Bool {
-        writtenState.term == state.term && writtenState.votedFor == state.votedFor && !isNewlyWhole
-    }
-
     /// Whether the current term and vote are on disk.
-    var isStateDurable: Bool { isStateWritten && stateWrite <= log.writes.durableNumber }
+    var isStateDurable: Bool { state.isDurable(atWrite: log.writes.durableNumber) }
 
-    /// Releases the guarded messages whose state is durable, and returns those that must wait.
-    ///
-    /// This avoids a write for a repeated acknowledgement, and keeps heartbeat replies, on which
-    /// reads depend, from queuing behind log writes.
-    private mutating func releaseGuarded(into messages: inout [Message]) -> [Message] {
-        var waiting: [Message] = []
-        swap(&waiting, &guardedMessages)
-        guard isStateDurable, !waiting.isEmpty else { return waiting }
-        var kept = 0
-        for position in waiting.indices {
-            if speaksForWritesUnderWay(waiting[position]) {
-                waiting[kept] = waiting[position]
-                kept += 1
-            } else {
-                messages.append(waiting[position])
-            }
-        }
-        waiting.removeSubrange(kept...)
-        return waiting
-    }
-
-    private func speaksForWritesUnderWay(_ message: Message) -> Bool {
-        switch message.body {
-        case .appendReply(.accepted(let matchIndex)): matchIndex > log.durableIndex
-        case .repairing(let progress): progress.heldIndex > log.durableIndex
-        case .requestVote(let request): request.lastIndex > log.durableIndex
-        case .appendReply(.rejected), .appendReply(.received), .voteReply, .heartbeatReply: false
-        case .append, .heartbeat, .installSnapshot, .timeoutNow, .repairPoint: false
-        }
-    }
-
-    private mutating func makePersist(_ entries: [Entry], _ waiting: [Message]) -> Persist? {
-        let isStateNew = !isStateWritten
-        guard isStateNew || !entries.isEmpty || !waiting.isEmpty else { return nil }
+    private mutating func makePersist(_ entries: [Entry]) -> Persist? {
+        guard !state.isWritten || !entries.isEmpty || outbox.hasDeferred else { return nil }
         let number = log.beginWrite()
-        if isStateNew { stateWrite = number }
+        // If a crash kept the state but lost the entries of the same write, a higher commit index
+        // would make stale entries appear committed.
+        let commit = min(commitIndex, log.durableIndex)
         return Persist(
-            hardState: takeHardState(withEntries: !entries.isEmpty),
+            hardState: state.take(
+                forWrite: number,
+                commitIndex: commit,
+                hasEntries: !entries.isEmpty
+            ),
             entries: entries,
-            messages: waiting,
+            messages: outbox.takeDeferred(),
             receipt: PersistReceipt(
                 number: number,
                 lastIndex: log.lastIndex,
                 lastTerm: log.lastTerm
             )
         )
-    }
-
-    /// Returns the hard state if it needs to be written.
-    ///
-    /// Its commit index is capped at the durable index. If a crash kept this state but lost the
-    /// entries of the same write, stale entries at those indexes would otherwise appear committed.
-    private mutating func takeHardState(withEntries: Bool) -> HardState? {
-        state.commitIndex = min(commitIndex, log.durableIndex)
-        guard !isStateWritten || (withEntries && writtenState != state) else { return nil }
-        writtenState = state
-        isNewlyWhole = false
-        return state
     }
 
     /// Returns the next committed entries, limited by `applyBytesMax`.

@@ -3,14 +3,16 @@ public import MartletModel
 extension Raft {
     /// Reports a durable local snapshot and compacts the log, keeping `catchUpEntries` before it.
     ///
-    /// The mark must not exceed `appliedIndex`. A mark that is not newer than `snapshot` is
-    /// ignored.
-    public mutating func snapshotTaken(_ mark: SnapshotMetadata) {
-        guard mark.index > snapshot.index else { return }
-        precondition(mark.index <= appliedIndex, "a snapshot at \(mark.index) is not applied yet")
-        snapshot = mark
+    /// Its index must not exceed `appliedIndex`. It is ignored unless it is newer than `snapshot`.
+    public mutating func snapshotTaken(_ metadata: SnapshotMetadata) {
+        guard metadata.index > snapshot.index else { return }
+        precondition(
+            metadata.index <= appliedIndex,
+            "a snapshot at \(metadata.index) is not applied yet"
+        )
+        snapshot = metadata
         // Entries that are not yet durable must stay until their write completes.
-        let newest = min(mark.index, log.durableIndex)
+        let newest = min(metadata.index, log.durableIndex)
         guard newest.number > UInt64(settings.catchUpEntries) else { return }
         log.compact(to: LogIndex(newest.number - UInt64(settings.catchUpEntries)))
         configurations.forget(before: log.baseIndex)
@@ -44,56 +46,44 @@ extension Raft {
     /// Handles a snapshot offer, acknowledging it immediately if it is already committed here.
     ///
     /// Otherwise the host receives the snapshot and calls `snapshotReceived`.
-    mutating func expectSnapshot(_ mark: SnapshotMetadata, from leader: ReplicaID) {
-        guard follow(leader), mark.index <= commitIndex else { return }
+    mutating func expectSnapshot(_ metadata: SnapshotMetadata, from leader: ReplicaID) {
+        guard follow(leader), metadata.index <= commitIndex else { return }
         acknowledge(commitIndex, to: leader)
     }
 
     /// Reports that the host has made a leader's snapshot durable and restored the state machine.
     ///
-    /// A snapshot holds committed state, so it is valid even if `term` is stale. Entries after the
-    /// mark are kept only if the log matches at the mark, and the host's journal must apply the
+    /// A snapshot holds committed state, so it is valid even if `term` is stale. Entries after it
+    /// are kept only if the log matches at its index, and the host's journal must apply the
     /// same rule (thesis §5.1).
     public mutating func snapshotReceived(
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         from leader: ReplicaID,
         term: Term
     ) {
-        guard mark.isPlausible, term.isPlausible, mark.term <= term else { return }
+        guard metadata.isPlausible(in: term) else { return }
         if term > state.term { enter(term) }
-        if mark.index > commitIndex { restore(mark) }
+        if metadata.index > commitIndex { restore(metadata) }
         finishRepair()
         guard term == state.term, follow(leader) else { return }
         acknowledge(commitIndex, to: leader)
     }
 
-    private mutating func restore(_ mark: SnapshotMetadata) {
+    private mutating func restore(_ metadata: SnapshotMetadata) {
         // A leader has all committed entries, so this transfer started before it was elected.
         if leadership != nil { becomeFollower(of: nil) }
-        if isInLog(mark) {
-            log.compact(to: mark.index)
-            configurations.forget(before: mark.index)
+        if log.term(at: metadata.index) == metadata.term {
+            log.compact(to: metadata.index)
+            configurations.forget(before: metadata.index)
         } else {
-            log.reset(toIndex: mark.index, term: termAfterRestoring(mark))
-            configurations.reset(to: configured(mark))
+            log.reset(toIndex: metadata.index, term: metadata.term)
+            configurations.reset(to: metadata)
         }
-        snapshot = mark
+        snapshot = metadata
         useLatestConfiguration()
-        commitIndex = mark.index
-        deliveredIndex = mark.index
-        appliedIndex = mark.index
-    }
-
-    private func isInLog(_ mark: SnapshotMetadata) -> Bool {
-        log.term(at: mark.index) == mark.term
-    }
-
-    private func configured(_ mark: SnapshotMetadata) -> SnapshotMetadata {
-        mark
-    }
-
-    private func termAfterRestoring(_ mark: SnapshotMetadata) -> Term {
-        mark.term
+        commitIndex = metadata.index
+        deliveredIndex = metadata.index
+        appliedIndex = metadata.index
     }
 
     /// Reports that the leader's host has finished or aborted streaming a snapshot to `replica`.

@@ -35,15 +35,7 @@ public import MartletModel
 public struct Raft: Sendable {
     public let replica: ReplicaID
     let settings: RaftSettings
-    var random: SeededRandom
-
-    /// The current term and vote; `writtenState` is the copy last handed out for writing.
-    ///
-    /// Its term and vote are durable once write number `stateWrite` completes.
-    var state: HardState
-    var writtenState: HardState
-    var stateWrite: UInt64 = 0
-
+    var state: TermState
     var log: RaftLog
     var configurations: ConfigurationHistory
 
@@ -56,17 +48,7 @@ public struct Raft: Sendable {
 
     public internal(set) var leader: ReplicaID?
 
-    /// The repair in progress, or nil if this replica is intact.
-    var repair: Repair?
-
-    /// The point of a repair completed in this term, which acknowledgements must cover.
-    var repairedIndex: LogIndex?
-
-    /// The latest acknowledgement to a leader, which a commit notice need not repeat.
-    var acknowledged = (term: Term.zero, index: LogIndex.zero)
-
-    /// Whether a repair has ended and the host has yet to record that with a write.
-    var isNewlyWhole = false
+    var repair: RepairState
 
     /// The candidate state; at most one of `campaign` and `leadership` is set.
     ///
@@ -78,28 +60,18 @@ public struct Raft: Sendable {
     public internal(set) var commitIndex: LogIndex
 
     /// The current term and vote, which may not be durable yet.
-    public var hardState: HardState { state }
+    public var hardState: HardState { state.current }
 
     /// The last index returned in `Ready.committed`, in `appliedIndex...commitIndex`.
     var deliveredIndex: LogIndex
     public internal(set) var appliedIndex: LogIndex
 
-    /// The ticks since the election timer was reset or, on a leader, since the last quorum check.
-    var ticksElapsed = 0
-
-    /// The current randomized election timeout.
-    var electionTimeoutTicks = 0
+    var timer: ElectionTimer
 
     /// Whether the group is idle and `tick` has no effect.
     public internal(set) var isQuiescent = false
 
-    /// The ticks since a leader's last request; starts at `quiesceTicks`.
-    var quietTicks = 0
-
-    /// The messages that can be sent immediately, unlike `guardedMessages`, which need durable
-    /// state.
-    var messages: [Message] = []
-    var guardedMessages: [Message] = []
+    var outbox: Outbox
     var readable: [ReadableRound] = []
     var droppedReads: [ReadRequest] = []
 
@@ -115,7 +87,8 @@ public struct Raft: Sendable {
         )
         self.replica = replica
         self.settings = settings
-        random = SeededRandom(seed: seed)
+        timer = ElectionTimer(electionTicks: settings.electionTicks, seed: seed)
+        outbox = Outbox(source: replica)
         snapshot = restored.snapshot
         configurations = ConfigurationHistory(restored.snapshot)
         configuration = restored.snapshot.configuration
@@ -125,28 +98,22 @@ public struct Raft: Sendable {
             baseTerm: restored.snapshot.term,
             entries: restored.entries
         )
-        // A snapshot can become durable before its term does. No vote was sent in such a term,
-        // because votes are synced first.
-        state = restored.hardState
-        if log.lastTerm > state.term {
-            state = HardState(term: log.lastTerm, votedFor: nil, commitIndex: state.commitIndex)
-        }
-        writtenState = restored.hardState
+        state = TermState(restored: restored.hardState, lastLogTerm: log.lastTerm)
         commitIndex = max(snapshot.index, min(restored.hardState.commitIndex, log.lastIndex))
         deliveredIndex = snapshot.index
         appliedIndex = snapshot.index
-        repair = restored.repair.map { Repair(id: $0) }
-        resetElectionTimer()
+        repair = RepairState(restored.repair)
+        timer.reset(isOnlyVoter: isOnlyVoter)
         adopt(configurationsOf: restored.entries[...])
     }
 
     /// Advances the logical clock by one tick.
     public mutating func tick() {
         guard !isQuiescent else { return }
-        ticksElapsed += 1
+        timer.tick()
         if leadership != nil {
             tickLeader()
-        } else if ticksElapsed >= electionTimeoutTicks, !awaitsOnlyOwnVote {
+        } else if timer.hasExpired, !awaitsOnlyOwnVote {
             if mayLead { campaign(.preVote) } else if isDamaged { seekLeader() }
         }
     }
@@ -177,7 +144,7 @@ public struct Raft: Sendable {
         case .appendReply(let reply): learn(reply, from: message.source)
         case .heartbeat(let heartbeat): accept(heartbeat, from: message.source)
         case .heartbeatReply(let reply): learn(reply, from: message.source)
-        case .installSnapshot(let mark): expectSnapshot(mark, from: message.source)
+        case .installSnapshot(let metadata): expectSnapshot(metadata, from: message.source)
         case .timeoutNow: succeed(message.source)
         case .repairing(let progress): learn(progress, from: message.source)
         case .repairPoint(let point): accept(point, from: message.source)

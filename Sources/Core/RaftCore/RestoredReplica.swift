@@ -4,13 +4,13 @@ internal import MartletModel
 public struct RestoredReplica: Sendable {
     public var hardState: HardState
 
-    /// The latest snapshot; for a new group the mark at index 0 with its first configuration.
+    /// The latest snapshot; for a new group an empty one at index 0 with its first configuration.
     public var snapshot: SnapshotMetadata
 
     /// The log, which must be contiguous from `snapshot.index + 1` with nondecreasing terms.
     public var entries: [Entry]
 
-    /// Set if durable data was lost, so that the replica must be repaired first (`Raft+Repair`).
+    /// Set if durable data was lost, so that the replica must be repaired first (`RepairState`).
     public var repair: RepairID?
 
     public init(hardState: HardState, snapshot: SnapshotMetadata, entries: [Entry]) {

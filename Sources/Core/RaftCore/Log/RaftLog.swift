@@ -77,7 +77,7 @@ extension RaftLog {
         storage.removeSubrange(position(of: index)...)
         durableIndex = min(durableIndex, index.previous)
         writtenIndex = min(writtenIndex, index.previous)
-        writes.cut(to: index.previous)
+        writes.truncate(to: index.previous)
     }
 
     /// Discards the entries through `index`, in amortized constant time per entry.
@@ -107,7 +107,7 @@ extension RaftLog {
         baseTerm = term
         durableIndex = index
         writtenIndex = index
-        writes.cut(to: index)
+        writes.truncate(to: index)
     }
 }
 
@@ -163,6 +163,13 @@ extension RaftLog {
             count += 1
         }
         return count
+    }
+
+    /// Returns the reply to a mismatched append, with a hint that skips whole terms (thesis §3.5).
+    func rejection(of append: AppendEntries) -> AppendReply {
+        let previous = append.previousIndex
+        let hint = lastPossibleAgreement(at: min(previous, lastIndex), term: append.previousTerm)
+        return .rejected(previousIndex: previous, hintIndex: hint.index, hintTerm: hint.term)
     }
 
     /// The last entry at or before `index` whose term is not above `term`.

@@ -35,7 +35,7 @@ struct WritesInFlight: Sendable {
     }
 
     /// Limits every pending write to `index` after the log was truncated.
-    mutating func cut(to index: LogIndex) {
+    mutating func truncate(to index: LogIndex) {
         for position in writes.indices {
             writes[position].coveredIndex = min(writes[position].coveredIndex, index)
         }

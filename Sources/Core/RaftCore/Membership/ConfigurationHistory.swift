@@ -13,8 +13,8 @@ struct ConfigurationHistory: Sendable {
     /// The changes in index order; never empty, and the first is always committed.
     private var changes: [Change]
 
-    init(_ mark: SnapshotMetadata) {
-        changes = [Change(index: mark.index, configuration: mark.configuration)]
+    init(_ metadata: SnapshotMetadata) {
+        changes = [Change(index: metadata.index, configuration: metadata.configuration)]
     }
 
     var latest: Change { changes[changes.count - 1] }
@@ -43,5 +43,5 @@ struct ConfigurationHistory: Sendable {
         while changes.count > 1, changes[1].index <= index { changes.removeFirst() }
     }
 
-    mutating func reset(to mark: SnapshotMetadata) { self = ConfigurationHistory(mark) }
+    mutating func reset(to metadata: SnapshotMetadata) { self = ConfigurationHistory(metadata) }
 }

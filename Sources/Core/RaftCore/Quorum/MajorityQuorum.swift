@@ -19,12 +19,12 @@ public struct MajorityQuorum: Sendable, Equatable {
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: voters.count) { numbers in
             for (count, voter) in voters.enumerated() {
                 let new = number(voter)
-                var place = count
-                while place > 0 && numbers[place - 1] > new {
-                    numbers[place] = numbers[place - 1]
-                    place -= 1
+                var position = count
+                while position > 0 && numbers[position - 1] > new {
+                    numbers[position] = numbers[position - 1]
+                    position -= 1
                 }
-                numbers[place] = new
+                numbers[position] = new
             }
             return numbers[voters.count - size]
         }

@@ -37,11 +37,6 @@ struct Broadcast: Sendable {
         messages.append(Message(source: source, target: target, term: term, body: body))
     }
 
-    /// Returns the commit index, capped at the follower's match index.
-    func commitIndex(heldBy follower: Progress) -> LogIndex {
-        min(follower.matchIndex, commitIndex)
-    }
-
     /// Entries from `first` on, as many as one append may carry.
     mutating func entries(from first: LogIndex, of log: RaftLog) -> EntryBatch {
         if batch.first != first || batch.entries.isEmpty {

@@ -41,7 +41,9 @@ struct Progress: Sendable {
     ///
     /// The previous interval's value is in `wasRecentlyActive`.
     var isRecentlyActive = false
-    private(set) var wasRecentlyActive = false
+    private var wasRecentlyActive = false
+
+    var isResponsive: Bool { isRecentlyActive || wasRecentlyActive }
 
     /// Whether the follower has declined a leadership transfer since the last quorum check.
     private(set) var hasDeclined = false
@@ -59,6 +61,13 @@ struct Progress: Sendable {
         self.replica = replica
         self.nextIndex = nextIndex
         self.window = window
+    }
+
+    /// Whether the follower is intact, recently active and durable through `lastIndex`.
+    ///
+    /// Activity is required because a restarted node may have lost data without the leader knowing.
+    func isSettled(at lastIndex: LogIndex) -> Bool {
+        mode == .replicate && matchIndex == lastIndex && repairState.point == nil && isResponsive
     }
 
     var isWaiting: Bool {
