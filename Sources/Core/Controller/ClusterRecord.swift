@@ -158,7 +158,7 @@ public struct NodeRecord: Sendable, Equatable {
     public var clientURLs: [String]
 
     /// Its disk when it started, as far as it was written then.
-    public var life: DiskWatermark
+    public var watermark: DiskWatermark
 
     /// The last batches that peers saw of its other journals, from shard 1 on, when it fell silent.
     public var shardBatches: [UInt64] = []
@@ -191,7 +191,7 @@ public struct NodeRecord: Sendable, Equatable {
         name: String,
         peerAddress: String,
         clientURLs: [String],
-        life: DiskWatermark = .unknown,
+        watermark: DiskWatermark = .unknown,
         kafkaAddress: String = "",
         rack: String = "",
         broker: BrokerID = .none,
@@ -201,7 +201,7 @@ public struct NodeRecord: Sendable, Equatable {
         self.name = name
         self.peerAddress = peerAddress
         self.clientURLs = clientURLs
-        self.life = life
+        self.watermark = watermark
         self.kafkaAddress = kafkaAddress
         self.rack = rack
         self.broker = broker

@@ -53,14 +53,10 @@ extension Keyspace {
     mutating func expireLeases(_ leases: [LeaseID]) -> KeyspaceResponse {
         guard !alarms.isCorrupt else { return .none }
         for id in leases {
-            guard let lease = leaseTable.lease(id), isExpired(lease) else { continue }
+            guard let lease = leaseTable.lease(id), lease.deadline <= time else { continue }
             _ = revoke(id)
         }
         return .none
-    }
-
-    private func isExpired(_ lease: Lease) -> Bool {
-        lease.deadline <= time
     }
 
     /// Removes a lease and deletes its keys in their order; false if there is no such lease.

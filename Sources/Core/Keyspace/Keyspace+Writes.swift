@@ -46,7 +46,6 @@ extension Keyspace {
         // Capturing the whole request would add reference counting at every tree level.
         let value = request.ignoreValue ? nil : isCopying ? request.value.compacted : request.value
         let givenLease = request.ignoreLease ? nil : LeaseID(request.lease)
-        let firstVersion = firstVersion(of: key)
         var lease = LeaseID.none
         let replaced = history.add(key) { newest, ancestry in
             let previous = newest?.isTombstone == false ? newest : nil
@@ -55,7 +54,7 @@ extension Keyspace {
                 value: value ?? previous?.value ?? .empty,
                 position: position,
                 createRevision: previous?.createRevision ?? position.revision,
-                version: previous.map { $0.version + 1 } ?? firstVersion,
+                version: previous.map { $0.version + 1 } ?? 1,
                 lease: givenLease ?? previous?.lease ?? .none,
                 ancestry: ancestry
             )
@@ -70,11 +69,6 @@ extension Keyspace {
         }
         let header = ResponseHeader(revision: position.revision.number)
         return PutResponse(header: header, prevKv: request.prevKv ? previous?.keyValue : nil)
-    }
-
-    /// Returns the version number of a created or recreated key.
-    private func firstVersion(of key: ByteSlice) -> Int64 {
-        1
     }
 
     mutating func deleteRange(

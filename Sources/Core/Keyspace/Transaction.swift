@@ -92,7 +92,7 @@ extension Keyspace {
         _ choice: inout Int,
         _ writes: inout Writes
     ) throws(KeyspaceError) -> TxnResponse {
-        let succeeded = takes(request, branches, choice)
+        let succeeded = branches[choice]
         choice += 1
         let operations = succeeded ? request.success : request.failure
         writes.isCopyingBytes =
@@ -122,10 +122,6 @@ extension Keyspace {
             .responseTxn(try run(request, branches, &choice, &writes))
         case nil: nil
         }
-    }
-
-    private func takes(_ request: TxnRequest, _ branches: [Bool], _ choice: Int) -> Bool {
-        branches[choice]
     }
 }
 

@@ -12,7 +12,7 @@ public enum ProposeOutcome: Sendable, Equatable {
     case tooManyUncommittedBytes(limit: Int)
 
     /// Nothing was appended; retry after the leadership transfer completes or is aborted.
-    case handingOver(to: ReplicaID)
+    case transferringLeadership(to: ReplicaID)
 }
 
 /// The result of `Raft.transferLeadership`.

@@ -34,7 +34,7 @@ extension Raft {
     ) -> ProposeOutcome {
         precondition(kind == .command, "an entry of kind \(kind) is Raft's own")
         guard let uncommitted = leadership?.uncommittedBytes else { return .notLeader(leader) }
-        if let successor { return .handingOver(to: successor) }
+        if let successor { return .transferringLeadership(to: successor) }
         let weight = payload.count + Limits.entryOverheadBytes
         guard uncommitted == 0 || weight <= settings.uncommittedBytesMax - uncommitted else {
             return .tooManyUncommittedBytes(limit: settings.uncommittedBytesMax)

@@ -49,23 +49,23 @@ public final class ControlPlane {
         var map: ShardMap
         var peers: [NodeID]
         var level: FeatureLevel
-        var life: DiskWatermark
+        var watermark: DiskWatermark
         var nonce: UInt64
 
-        /// `life` is the journal's watermark; `nonce` is a random number that differs for every start.
+        /// `watermark` is the journal's watermark; `nonce` is a random number that differs for every start.
         public init(
             shard: ShardID,
             map: ShardMap,
             peers: [NodeID],
             level: FeatureLevel,
-            life: DiskWatermark,
+            watermark: DiskWatermark,
             nonce: UInt64
         ) {
             self.shard = shard
             self.map = map
             self.peers = peers
             self.level = level
-            self.life = life
+            self.watermark = watermark
             self.nonce = nonce
         }
     }
@@ -89,7 +89,7 @@ public final class ControlPlane {
             cluster: cluster,
             requests: requests,
             output: output,
-            life: start.life,
+            watermark: start.watermark,
             start: start.nonce
         )
         monitor = PeerMonitor(engine, cluster: cluster, disks: disks)

@@ -31,16 +31,16 @@ extension EffectBuffer: ReplicationOutput {
 
     func submit(_ request: SnapshotRequest) {
         switch request {
-        case .save(let group, let mark, let snapshot):
-            submit(snapshotJob: .save(group, mark, SnapshotSource(snapshot)))
-        case .read(let group, let mark, let offset, let target):
-            submit(snapshotJob: .read(group, mark, offset: offset, target: target))
+        case .save(let group, let metadata, let snapshot):
+            submit(snapshotJob: .save(group, metadata, SnapshotSource(snapshot)))
+        case .read(let group, let metadata, let offset, let target):
+            submit(snapshotJob: .read(group, metadata, offset: offset, target: target))
         case .receive(let group, let range, let bytes):
             let (offset, total) = (range.offset, range.totalBytes)
             submit(
                 snapshotJob: .receive(
                     group,
-                    range.mark,
+                    range.metadata,
                     offset: offset,
                     totalBytes: total,
                     bytes: bytes
@@ -94,8 +94,8 @@ extension EffectBuffer: PartitionOutput {
 
     func submit(_ job: SegmentJob) {
         switch job {
-        case .flush(let group, let mark, let replica):
-            submit(snapshotJob: .flush(group, mark, replica))
+        case .flush(let group, let metadata, let replica):
+            submit(snapshotJob: .flush(group, metadata, replica))
         case .sweep(let group, let manifest): submit(snapshotJob: .sweep(group, manifest))
         case .examine(let read): submit(snapshotJob: .examine(read))
         case .reclaim: submit(snapshotJob: .reclaim)

@@ -83,7 +83,7 @@ extension Shard {
     }
 
     /// How the replica can be read; nil if the client must go to the leader.
-    public func standing(of group: GroupID, mayFollow: Bool) -> ReplicaFreshness? {
+    public func status(of group: GroupID, mayFollow: Bool) -> ReplicaFreshness? {
         if let term = servingTerm(group) { return .serves(term) }
         guard let status = status(group), status.leader != nil, !status.isDamaged,
             status.isLeader || mayFollow
@@ -125,7 +125,7 @@ extension Shard {
 extension Shard {
     public var peers: [NodeID] { controlPlane.cluster.peers }
     public var removedNodes: [NodeID] { controlPlane.cluster.removedNodes }
-    public var life: DiskWatermark { controlPlane.disks.life }
+    public var watermark: DiskWatermark { controlPlane.disks.watermark }
     public var isJournalConfirmed: Bool { controlPlane.disks.isConfirmed }
     public var downMembers: [NodeID] { controlPlane.monitor.downMembers }
     public var reachesMajority: Bool { controlPlane.monitor.reachesMajority }

@@ -44,7 +44,7 @@ public final class Shard {
     ///   - settings: The same for all shards of the node.
     ///   - recovered: The groups that a cluster begins with; empty except on the home shard.
     ///   - held: All other groups in this shard's storage.
-    ///   - life: The watermark of this shard's journal. If it is unknown, peers are not asked to confirm it.
+    ///   - watermark: The watermark of this shard's journal. If it is unknown, peers are not asked to confirm it.
     ///   - seed: A random number that differs for every start.
     ///   - id: This shard's number.
     ///   - map: The node's shards.
@@ -56,7 +56,7 @@ public final class Shard {
         settings: ShardSettings,
         recovered: [RecoveredReplica],
         held: HeldReplicas = HeldReplicas(),
-        life: DiskWatermark = .unknown,
+        watermark: DiskWatermark = .unknown,
         seed: UInt64,
         id: ShardID = .home,
         map: ShardMap = .single,
@@ -78,7 +78,7 @@ public final class Shard {
                 map: map,
                 peers: peers,
                 level: settings.level,
-                life: life,
+                watermark: watermark,
                 nonce: seed
             ),
             catalog: MachineFactory.catalog(with: settings.machines),

@@ -32,7 +32,7 @@ public struct ShardSettings: Sendable {
     /// Of how many dropped groups the files are deleted before snapshots and segments have their turn again.
     public var groupsDeletedTogether = 16
 
-    /// Bytes of cold data that are read again in a second, to find what has rotted; zero: none.
+    /// Bytes of cold data that are read again in a second, to find silent corruption; zero: none.
     public var scrubBytesPerSecond = Limits.scrubBytesPerSecond
 
     /// How long the scrubber rests once it has been through everything.

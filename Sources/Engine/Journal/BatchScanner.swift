@@ -16,7 +16,7 @@ struct LastBatch {
     var unproven: [(number: UInt64, file: Int, position: Int)] = []
 
     /// Adds a batch to `unproven` and removes those that its header records as durable.
-    mutating func note(_ header: BatchHeader, file: Int, position: Int) {
+    mutating func record(_ header: BatchHeader, file: Int, position: Int) {
         unproven.removeAll { $0.number <= header.synced }
         unproven.append((header.number, file, position))
     }
@@ -65,10 +65,10 @@ final class BatchScanner {
         }
         guard let body = try bytes(at: start, count: header.length) else { return nil }
         let found = Found(header: header, checksum: checksum, body: body)
-        return isWhole(found) ? found : nil
+        return isIntact(found) ? found : nil
     }
 
-    private func isWhole(_ found: Found) -> Bool {
+    private func isIntact(_ found: Found) -> Bool {
         var checksum = seed
         checksum.add(found.body)
         return checksum.value == found.header.bodyChecksum

@@ -29,12 +29,8 @@ extension Journal {
                 path: path(file.name),
                 header: file.header,
                 size: file.size,
-                stretches: stretches(of: file)
+                stretches: file.stretches
             )
         }
-    }
-
-    private func stretches(of file: JournalFile) -> [BatchStretch] {
-        file.stretches
     }
 }

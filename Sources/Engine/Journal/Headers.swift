@@ -10,7 +10,7 @@ struct FileHeader {
     /// The size in bytes at creation; a smaller file has been truncated.
     var size: Int
 
-    /// The record format: version 2 added cuts and standings, and version 3 added links.
+    /// The record format: version 2 added truncations and damage statuses, and version 3 added links.
     var format: UInt32
 
     static let byteCount = 64
@@ -151,6 +151,9 @@ struct BatchHeader {
         self.length = length
         self.bodyChecksum = bodyChecksum
     }
+
+    /// Whether the header refers only to earlier batches and files; asserted on writing.
+    var isConsistent: Bool { synced < number && number < Limits.brokenLink && oldestFile <= file }
 
     /// Decodes a header; returns nil if it is invalid or was written before the file was recycled.
     static func read(

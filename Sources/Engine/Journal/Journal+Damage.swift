@@ -3,7 +3,7 @@ internal import MartletModel
 
 // Recovery from corruption: finds where durable batches are missing and where the log resumes.
 //
-// An affected group's entries after the damage are ignored until its next cut, because they may
+// An affected group's entries after the damage are ignored until its next truncation, because they may
 // follow lost entries. New batches go to a new file, so the damaged file is not overwritten.
 //
 // Later batches distinguish corruption from a torn write (Alagappan et al., Protocol-Aware Recovery
@@ -14,7 +14,7 @@ struct ReadLog {
     var last = LastBatch()
 
     /// The index in `Journal.files` of the file that holds the last valid batch.
-    var lastPlace = 0
+    var lastFileIndex = 0
 
     /// Whether the tail is damaged, so that the true end of the log is unknown.
     var hasLostEnd = false
@@ -24,15 +24,15 @@ extension Journal {
     /// Reads all batches into `groups`, continuing past damage if `settings.isRepairable`.
     func readAll(into groups: inout RecoveredGroups) throws(StorageError) -> ReadLog {
         var log = ReadLog()
-        var start: (place: Int, batch: UInt64)?
-        var end: (place: Int, position: Int)?
+        var start: (fileIndex: Int, batch: UInt64)?
+        var end: (fileIndex: Int, position: Int)?
         var next: Int? = 0
         while let from = next {
-            for place in files.indices.dropFirst(from) {
+            for fileIndex in files.indices.dropFirst(from) {
                 let known = log.last.number
-                guard let first = try read(place, &log.last, into: &groups) else { continue }
-                if known == 0 { start = (place, first) }
-                end = (place, files[place].position)
+                guard let first = try read(fileIndex, &log.last, into: &groups) else { continue }
+                if known == 0 { start = (fileIndex, first) }
+                end = (fileIndex, files[fileIndex].position)
             }
             next = nil
             guard let damage = try damage(after: end, log.last) else { continue }
@@ -41,11 +41,11 @@ extension Journal {
             next = try resume(behind: end, &log)
             log.hasLostEnd = next == nil
         }
-        log.lastPlace = end?.place ?? 0
+        log.lastFileIndex = end?.fileIndex ?? 0
         try checkFiles(log.last, start, &groups)
-        let newest = end.map { files[$0.place].header.number } ?? 0
+        let newest = end.map { files[$0.fileIndex].header.number } ?? 0
         // The log may end before the newest file, which can still be empty.
-        let isCutOff = files.dropFirst(end?.place ?? 0).contains { $0.size < $0.header.size }
+        let isCutOff = files.dropFirst(end?.fileIndex ?? 0).contains { $0.size < $0.header.size }
         if isCutOff || unreadable.contains(where: { Self.number(of: $0) > newest }) {
             groups.suspend()
             log.hasLostEnd = true
@@ -61,19 +61,19 @@ extension Journal {
 
     /// Returns an error if a batch after `end` proves that durable batches are missing.
     private func damage(
-        after end: (place: Int, position: Int)?,
+        after end: (fileIndex: Int, position: Int)?,
         _ last: LastBatch
     ) throws(StorageError) -> StorageError? {
-        for place in files.indices.dropFirst(end?.place ?? 0) {
-            let scanner = scanner(of: files[place])
-            let start = files[place].position
+        for fileIndex in files.indices.dropFirst(end?.fileIndex ?? 0) {
+            let scanner = scanner(of: files[fileIndex])
+            let start = files[fileIndex].position
             guard let later = try scanner.batch(thatProvesMoreThan: last, from: start) else {
                 continue
             }
             // The damage is either where reading stopped or at the start of a later file.
             var isInNext = false
-            if let end, end.place < place { isInNext = try isBlank(at: end) }
-            let (damaged, position) = isInNext ? (place, start) : end ?? (place, start)
+            if let end, end.fileIndex < fileIndex { isInNext = try isBlank(at: end) }
+            let (damaged, position) = isInNext ? (fileIndex, start) : end ?? (fileIndex, start)
             return damage(
                 damaged,
                 position,
@@ -86,22 +86,22 @@ extension Journal {
     /// Seeks to the first valid batch after the damage and returns its file's index, or nil if
     /// none.
     private func resume(
-        behind end: (place: Int, position: Int)?,
+        behind end: (fileIndex: Int, position: Int)?,
         _ log: inout ReadLog
     ) throws(StorageError) -> Int? {
-        for place in files.indices.dropFirst(end?.place ?? 0) {
-            let scanner = scanner(of: files[place])
+        for fileIndex in files.indices.dropFirst(end?.fileIndex ?? 0) {
+            let scanner = scanner(of: files[fileIndex])
             guard
                 let (found, position) = try scanner.batch(
                     newerThan: log.last,
-                    from: files[place].position
+                    from: files[fileIndex].position
                 )
             else { continue }
-            files[place].position = position
+            files[fileIndex].position = position
             log.last.number = found.header.number - 1
             log.last.checksum = found.header.previous
             log.last.oldestFile = found.header.oldestFile
-            return place
+            return fileIndex
         }
         return nil
     }
@@ -111,23 +111,23 @@ extension Journal {
     /// Without this check, a batch in a later file would be mistaken for the start of the log.
     private func checkFiles(
         _ last: LastBatch,
-        _ start: (place: Int, batch: UInt64)?,
+        _ start: (fileIndex: Int, batch: UInt64)?,
         _ groups: inout RecoveredGroups
     ) throws(StorageError) {
         try deleteUnreadable(before: last.oldestFile)
         var damage = missingFile(last)
-        if damage == nil, let start { damage = damagedStart(start.place, start.batch, last) }
+        if damage == nil, let start { damage = damagedStart(start.fileIndex, start.batch, last) }
         guard let damage else { return }
         try tell(damage)
         groups.loseStart()
     }
 
     private func damagedStart(
-        _ place: Int,
+        _ fileIndex: Int,
         _ firstBatch: UInt64,
         _ last: LastBatch
     ) -> StorageError? {
-        guard firstBatch > 1, files[place].header.number > last.oldestFile,
+        guard firstBatch > 1, files[fileIndex].header.number > last.oldestFile,
             let unread = files.firstIndex(where: { $0.header.number >= last.oldestFile })
         else { return nil }
         return damage(
@@ -163,8 +163,8 @@ extension Journal {
     }
 
     /// Whether `end` looks unwritten: it is at the end of the file, or its next 8 bytes are zero.
-    private func isBlank(at end: (place: Int, position: Int)) throws(StorageError) -> Bool {
-        let file = files[end.place]
+    private func isBlank(at end: (fileIndex: Int, position: Int)) throws(StorageError) -> Bool {
+        let file = files[end.fileIndex]
         guard end.position < file.size else { return true }
         let bytes = try mortal { (disk) throws(DiskError) in
             try disk.read(file.id, at: end.position, count: 8)

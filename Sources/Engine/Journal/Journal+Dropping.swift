@@ -18,7 +18,7 @@ extension Journal {
     /// Removes groups that were deleted or moved, so that their entries no longer pin files.
     ///
     /// Files are released oldest first, so part of a group's log can outlive the rest. A tombstone
-    /// mark is therefore written first, with one sync for all groups. After a restart the caller
+    /// marker is therefore written first, with one sync for all groups. After a restart the caller
     /// sees `RecoveredGroup.isDropped` and must drop the group again.
     ///
     /// Returns true once the drop is durable, or false if the disk is full and the caller must
@@ -28,18 +28,18 @@ extension Journal {
         var batch = JournalBatch()
         for dropping in groups where !dropped.contains(dropping.group) {
             let group = dropping.group
-            guard holdsEntries(of: group) || lastMarks[group] != nil || lastStates[group] != nil
+            guard holdsEntries(of: group) || lastMarkers[group] != nil || lastStates[group] != nil
             else { continue }
-            batch.marks.append(SnapshotMarker(ofDropped: group, in: dropping.change))
+            batch.markers.append(SnapshotMarker(ofDropped: group, in: dropping.change))
         }
-        if !batch.marks.isEmpty {
+        if !batch.markers.isEmpty {
             do throws(StorageError) {
                 try append(batch)
             } catch .full {
                 return false
             }
             try sync()
-            dropped.formUnion(batch.marks.map(\.group))
+            dropped.formUnion(batch.markers.map(\.group))
         }
         for dropping in groups {
             lastStates[dropping.group] = nil
@@ -54,25 +54,25 @@ extension Journal {
     /// Stops repeating the tombstones of those `groups` that no longer have entries in any file.
     func forgetDropped(among groups: Set<GroupID>) {
         for group in groups.sorted() where !holdsEntries(of: group) {
-            lastMarks[group] = nil
+            lastMarkers[group] = nil
             released[group] = nil
         }
     }
 
-    /// Writes a reset mark for each dropped group that `batch` recreates, voiding its old records.
+    /// Writes a reset marker for each dropped group that `batch` recreates, voiding its old records.
     func beginAnew(groupsIn batch: JournalBatch) throws(StorageError) {
         for state in batch.states where dropped.contains(state.group) { try reset(state.group) }
-        for mark in batch.marks where dropped.contains(mark.group) { try reset(mark.group) }
+        for marker in batch.markers where dropped.contains(marker.group) { try reset(marker.group) }
     }
 
     private func reset(_ group: GroupID) throws(StorageError) {
         var beginning = JournalBatch()
-        beginning.marks = [SnapshotMarker(ofReturned: group)]
-        try write(whole: RecordCodec.encode(beginning))
+        beginning.markers = [SnapshotMarker(ofReturned: group)]
+        try writeRolling(RecordCodec.encode(beginning))
         dropped.remove(group)
-        lastMarks[group] = SnapshotMarker(ofReturned: group)
+        lastMarkers[group] = SnapshotMarker(ofReturned: group)
         released[group] = nil
-        for place in files.indices { files[place].lastIndexes[group] = nil }
+        for fileIndex in files.indices { files[fileIndex].lastIndexes[group] = nil }
     }
 
     private func holdsEntries(of group: GroupID) -> Bool {
@@ -81,15 +81,15 @@ extension Journal {
 }
 
 extension SnapshotMarker {
-    /// The index of a tombstone mark, which is above every valid log index.
+    /// The index of a tombstone marker, which is above every valid log index.
     static let indexOfDropped = LogIndex(.max - 1)
 
-    /// Creates a tombstone mark, which stores the replica-set change in its term field.
+    /// Creates a tombstone marker, which stores the replica-set change in its term field.
     init(ofDropped group: GroupID, in change: UInt64) {
         self.init(group: group, index: Self.indexOfDropped, term: Term(change), replacesLog: true)
     }
 
-    /// Creates the mark at index zero that cancels a tombstone.
+    /// Creates the marker at index zero that cancels a tombstone.
     init(ofReturned group: GroupID) {
         self.init(group: group, index: .zero, term: .zero, replacesLog: true)
     }
@@ -97,10 +97,10 @@ extension SnapshotMarker {
 
 extension RecoveredGroup {
     /// Whether the group was dropped, in which case its snapshots are obsolete and may be missing.
-    public var isDropped: Bool { mark?.index == SnapshotMarker.indexOfDropped }
+    public var isDropped: Bool { marker?.index == SnapshotMarker.indexOfDropped }
 
     /// The replica-set change that dropped the group, or nil if it was not dropped.
-    public var changeOfDrop: UInt64? { isDropped ? mark?.term.number : nil }
+    public var changeOfDrop: UInt64? { isDropped ? marker?.term.number : nil }
 }
 
 extension SnapshotStore {

@@ -34,7 +34,7 @@ struct JournalFile {
         position = FileHeader.byteCount
     }
 
-    mutating func note(_ group: GroupID, _ index: LogIndex) {
+    mutating func record(_ group: GroupID, _ index: LogIndex) {
         lastIndexes[group] = max(lastIndexes[group] ?? .zero, index)
     }
 
@@ -45,7 +45,7 @@ struct JournalFile {
     }
 
     /// Records a batch of `byteCount` bytes, including its header, and advances `position` past it.
-    mutating func note(batch number: UInt64, byteCount: Int) {
+    mutating func record(batch number: UInt64, byteCount: Int) {
         precondition(position == BatchHeader.aligned(position), "a batch must be aligned")
         precondition(
             position >= (stretches.last?.end ?? FileHeader.byteCount),

@@ -31,12 +31,14 @@ extension Journal {
             return true
         }
         var groups = index.groups
-        for place in groups.indices { groups[place].entries = logs[groups[place].group] ?? [] }
+        for position in groups.indices {
+            groups[position].entries = logs[groups[position].group] ?? []
+        }
         return (journal, groups)
     }
 
     private func takeIndexedFiles() -> [IndexedFile] {
-        defer { for place in files.indices { files[place].scannedIndexes = [:] } }
+        defer { for fileIndex in files.indices { files[fileIndex].scannedIndexes = [:] } }
         return files.map { file in
             IndexedFile(
                 path: path(file.name),
@@ -65,7 +67,7 @@ extension Journal {
         mayLackGroups = groups.mayLackGroups
         for group in recovered {
             lastStates[group.group] = group.state
-            lastMarks[group.group] = group.mark
+            lastMarkers[group.group] = group.marker
             if group.isDropped { dropped.insert(group.group) }
             if group.isDamaged { damagedGroups.insert(group.group) }
         }
@@ -90,8 +92,8 @@ extension Journal {
     /// A damaged file may contain later batches, and can be released only once a new file lists the
     /// damaged groups. A file in an older format must not receive newer record types.
     private func leaveLastFile() {
-        guard let place = files.indices.last else { return }
-        files[place].position = max(files[place].position, files[place].size)
+        guard let fileIndex = files.indices.last else { return }
+        files[fileIndex].position = max(files[fileIndex].position, files[fileIndex].size)
     }
 
     /// Makes everything that recovery read durable before the caller relies on it.
@@ -99,12 +101,12 @@ extension Journal {
     /// A process crash can leave unsynced data in the page cache. After a failed sync, ext4 and XFS
     /// may even mark such pages clean, so every batch not proven durable is rewritten first.
     private func makeDurable(_ log: ReadLog) throws(StorageError) {
-        if !log.hasLostEnd { try eraseTornTail(from: log.lastPlace) }
+        if !log.hasLostEnd { try eraseTornTail(from: log.lastFileIndex) }
         try mortal { (disk) throws(DiskError) in
-            for place in files.indices {
-                guard let start = log.last.unproven.first(where: { $0.file == place })?.position
+            for fileIndex in files.indices {
+                guard let start = log.last.unproven.first(where: { $0.file == fileIndex })?.position
                 else { continue }
-                let file = files[place]
+                let file = files[fileIndex]
                 let end = min(file.position, file.size)
                 for position in stride(from: start, to: end, by: Limits.rewriteBytes) {
                     let count = min(Limits.rewriteBytes, end - position)
@@ -121,9 +123,9 @@ extension Journal {
     ///
     /// A torn tail can hold a valid batch after a lost one. If the lost batch were rewritten
     /// identically, as a seal can be, the stale batch would rejoin the chain and hide newer files.
-    private func eraseTornTail(from place: Int) throws(StorageError) {
+    private func eraseTornTail(from fileIndex: Int) throws(StorageError) {
         let nothing = ByteSlice([UInt8](repeating: 0, count: BatchHeader.byteCount))
-        for file in files.dropFirst(place) {
+        for file in files.dropFirst(fileIndex) {
             for position in try scanner(of: file).headers(from: file.position) {
                 try mortal { (disk) throws(DiskError) in
                     try disk.write(file.id, at: position, [nothing])
@@ -207,34 +209,33 @@ extension Journal {
 
     /// Reads a file up to its first invalid batch; returns the first batch number read, if any.
     func read(
-        _ place: Int,
+        _ fileIndex: Int,
         _ last: inout LastBatch,
         into groups: inout RecoveredGroups
     ) throws(StorageError) -> UInt64? {
-        let scanner = scanner(of: files[place])
+        let scanner = scanner(of: files[fileIndex])
         var first: UInt64?
-        while let found = try scanner.batch(at: files[place].position, after: last) {
-            let position = files[place].position
+        while let found = try scanner.batch(at: files[fileIndex].position, after: last) {
+            let position = files[fileIndex].position
             do throws(RecoveryGap) {
-                let batch = try decode(found, in: files[place].header)
+                let batch = try decode(found, in: files[fileIndex].header)
                 try groups.apply(
                     batch,
                     number: found.header.number,
-                    checksLinks: checksLinks,
                     startsFile: position == FileHeader.byteCount
                 )
                 for entry in batch.entries {
-                    note(entry, in: place, isWhole: groups.isWhole(entry.group))
+                    record(entry, in: fileIndex, isIntact: groups.isIntact(entry.group))
                 }
             } catch {
-                throw damage(place, position, error.description)
+                throw damage(fileIndex, position, error.description)
             }
             first = first ?? found.header.number
             last.number = found.header.number
             last.checksum = found.checksum
             last.oldestFile = found.header.oldestFile
-            last.note(found.header, file: place, position: position)
-            files[place].note(
+            last.record(found.header, file: fileIndex, position: position)
+            files[fileIndex].record(
                 batch: found.header.number,
                 byteCount: BatchHeader.byteCount + found.header.length
             )
@@ -243,26 +244,25 @@ extension Journal {
     }
 
     /// Records that a file holds `entry`; a damaged group's entry never releases earlier ones.
-    private func note(_ entry: JournalEntry, in place: Int, isWhole: Bool) {
-        if files[place].scannedIndexes[entry.group].map({ $0 < entry.index }) ?? true {
-            files[place].scannedIndexes[entry.group] = entry.index
+    private func record(_ entry: JournalEntry, in fileIndex: Int, isIntact: Bool) {
+        if files[fileIndex].scannedIndexes[entry.group].map({ $0 < entry.index }) ?? true {
+            files[fileIndex].scannedIndexes[entry.group] = entry.index
         }
-        if isWhole {
-            note(entry.group, entry.index...entry.index, in: place)
+        if isIntact {
+            record(entry.group, entry.index...entry.index, in: fileIndex)
         } else {
             disorderedGroups.insert(entry.group)
-            files[place].note(entry.group, entry.index)
+            files[fileIndex].record(entry.group, entry.index)
         }
-    }
-
-    private var checksLinks: Bool {
-        true
     }
 
     private func decode(
         _ found: BatchScanner.Found,
         in file: FileHeader
     ) throws(RecoveryGap) -> JournalBatch {
+        guard found.header.isConsistent else {
+            throw RecoveryGap(description: "a batch header refers to a later batch or file")
+        }
         guard let body = settings.opened(found, in: file) else {
             throw RecoveryGap(
                 description: "a batch with a valid checksum cannot be decrypted: "
@@ -288,7 +288,7 @@ extension Journal {
         }
     }
 
-    func damage(_ place: Int, _ position: Int, _ reason: String) -> StorageError {
-        .damaged(path: path(files[place].name), offset: position, reason: reason)
+    func damage(_ fileIndex: Int, _ position: Int, _ reason: String) -> StorageError {
+        .damaged(path: path(files[fileIndex].name), offset: position, reason: reason)
     }
 }

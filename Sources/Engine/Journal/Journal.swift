@@ -31,7 +31,7 @@ public import MartletModel
 // A failed sync is fatal. The kernel may mark unwritten pages clean, so a retry proves nothing
 // (Rebello et al., Can Applications Recover from fsync Failures?, ATC '20).
 //
-// Each file starts with a batch that repeats every group's state and mark, so older files are
+// Each file starts with a batch that repeats every group's state and marker, so older files are
 // needed only for their entries.
 
 /// The write-ahead log of all groups of one shard, owned by a single thread.
@@ -60,9 +60,9 @@ public final class Journal<Storage: Disk> {
     var syncedBatchNumber: UInt64 = 0
     var previousChecksum: UInt32 = 0
 
-    /// Each group's latest state, which the first batch of a new file repeats along with its mark.
+    /// Each group's latest state, which the first batch of a new file repeats along with its marker.
     var lastStates: [GroupID: JournalState] = [:]
-    var lastMarks: [GroupID: SnapshotMarker] = [:]
+    var lastMarkers: [GroupID: SnapshotMarker] = [:]
     /// For each group, the last index that a durable snapshot covers.
     ///
     /// This is empty after a restart. A marked snapshot may be corrupt, so the caller must read it
@@ -133,12 +133,12 @@ public final class Journal<Storage: Disk> {
     public func append(_ batch: JournalBatch) throws(StorageError) {
         try checkAlive()
         if !dropped.isEmpty { try beginAnew(groupsIn: batch) }
-        try write(whole: RecordCodec.encode(batch), entries: batch.entries)
-        note(batch)
+        try writeRolling(RecordCodec.encode(batch), entries: batch.entries)
+        record(batch)
     }
 
     /// Writes a batch, first rolling to a new file if it does not fit.
-    func write(whole encoded: EncodedBatch, entries: [JournalEntry] = []) throws(StorageError) {
+    func writeRolling(_ encoded: EncodedBatch, entries: [JournalEntry] = []) throws(StorageError) {
         let length = settings.storedByteCount(of: encoded)
         if let file = files.last, file.position + headLength(of: file) + length > file.size {
             try roll(toHold: length)
@@ -147,7 +147,7 @@ public final class Journal<Storage: Disk> {
         try writeHeadIfNew()
         let (header, position) = (files[files.count - 1].header, files[files.count - 1].position)
         try write(encoded)
-        offers?.note(
+        offers?.record(
             entries,
             batch: nextBatchNumber - 1,
             bodyBytes: encoded.byteCount,
@@ -178,14 +178,14 @@ public final class Journal<Storage: Disk> {
             return
         }
         let isCounted = lastBatches.count <= Limits.censusGroupsMax
-        try write(whole: RecordCodec.census(of: isCounted ? lastBatches.keys.sorted() : []))
+        try writeRolling(RecordCodec.census(of: isCounted ? lastBatches.keys.sorted() : []))
         isSealed = true
     }
 
     /// Releases a group's entries through `index`, and recycles the files that are no longer
     /// pinned.
     ///
-    /// The caller must first make both the snapshot and its mark durable.
+    /// The caller must first make both the snapshot and its marker durable.
     public func release(_ group: GroupID, upTo index: LogIndex) throws(StorageError) {
         try checkAlive()
         released[group] = max(released[group] ?? .zero, index)
@@ -201,7 +201,7 @@ public final class Journal<Storage: Disk> {
         guard count > 0 else { return }
         do throws(StorageError) {
             oldestNeeded = files[count].header.number
-            try write(whole: RecordCodec.encode(JournalBatch()))
+            try writeRolling(RecordCodec.encode(JournalBatch()))
         } catch .full {
             // The next release retries.
             return
@@ -210,6 +210,7 @@ public final class Journal<Storage: Disk> {
         var leaving: Set<GroupID> = []
         for _ in 0..<count {
             let file = files.removeFirst()
+            precondition(file.header.number < oldestNeeded, "recovery would miss a retired file")
             leaving.formUnion(dropped.filter { file.lastIndexes[$0] != nil })
             try retire(file)
         }
@@ -244,14 +245,20 @@ public final class Journal<Storage: Disk> {
 
     private func write(_ unlinked: EncodedBatch) throws(StorageError) {
         precondition(!files.isEmpty, "an open journal must have a file")
-        precondition(syncedBatchNumber < nextBatchNumber, "an unwritten batch cannot be durable")
-        let linked = RecordCodec.link(unlinked) {
-            lastBatches[$0] ?? (mayLackGroups ? Limits.brokenLink : 0)
+        let linked = RecordCodec.link(unlinked) { group in
+            let previous = lastBatches[group] ?? (mayLackGroups ? Limits.brokenLink : 0)
+            let link = JournalLink(group: group, previous: previous)
+            precondition(link.isValid(inBatch: nextBatchNumber), "a link must point backwards")
+            return previous
         }
-        let place = files.count - 1
-        let file = files[place]
+        let fileIndex = files.count - 1
+        let file = files[fileIndex]
         let encoded = settings.sealed(linked, number: nextBatchNumber, in: file.header)
-        precondition(oldestNeeded <= file.header.number, "the current file cannot be released")
+        precondition(file.position == BatchHeader.aligned(file.position), "a batch must be aligned")
+        precondition(
+            encoded.slices.reduce(0) { $0 + $1.bytes.count } == encoded.byteCount,
+            "a body must have the length that its header states"
+        )
         precondition(
             file.position + BatchHeader.byteCount + encoded.byteCount <= file.size,
             "a batch must fit in the preallocated file"
@@ -265,6 +272,7 @@ public final class Journal<Storage: Disk> {
             length: encoded.byteCount,
             bodyChecksum: encoded.checksum(from: file.seed)
         )
+        precondition(header.isConsistent, "a batch cannot vouch for itself or release its own file")
         let head = header.encoded(from: file.seed)
         do throws(DiskError) {
             try disk.append(file.id, at: file.position, [head.bytes] + encoded.slices.map(\.bytes))
@@ -275,14 +283,14 @@ public final class Journal<Storage: Disk> {
         }
         for group in encoded.groups { lastBatches[group] = nextBatchNumber }
         let byteCount = BatchHeader.byteCount + encoded.byteCount
-        files[place].note(batch: nextBatchNumber, byteCount: byteCount)
+        files[fileIndex].record(batch: nextBatchNumber, byteCount: byteCount)
         nextBatchNumber += 1
         previousChecksum = head.checksum
         writtenByteCount += UInt64(byteCount)
         isSealed = false
     }
 
-    /// Writes every group's state and mark if the current file is empty.
+    /// Writes every group's state and marker if the current file is empty.
     ///
     /// This also covers an empty file left by a crash, so that older files can be released.
     private func writeHeadIfNew() throws(StorageError) {
@@ -299,7 +307,12 @@ public final class Journal<Storage: Disk> {
         let needed =
             FileHeader.byteCount + BatchHeader.aligned(length)
             + BatchHeader.aligned(settings.storedByteCount(of: carriedBatch))
-        files.append(try makeFile(toHold: needed))
+        let file = try makeFile(toHold: needed)
+        precondition(
+            file.header.number > files.last?.header.number ?? 0,
+            "recovery reads files in the order of their numbers"
+        )
+        files.append(file)
         isSpaceShort = false
     }
 
@@ -309,15 +322,9 @@ public final class Journal<Storage: Disk> {
         let least = max(min(Limits.firstFileBytes, settings.fileBytes), needed)
         do throws(StorageError) {
             return try makeNextFile(size: wanted)
-        } catch .full(let path) where isFullDiskFatal {
-            throw die(.failed(path: path, reason: "no space left"))
         } catch .full where least < wanted {
             return try makeNextFile(size: least)
         }
-    }
-
-    private var isFullDiskFatal: Bool {
-        false
     }
 
     /// The preferred size of the next file, which doubles up to `fileBytes` to spare small disks.
@@ -334,22 +341,22 @@ public final class Journal<Storage: Disk> {
         var batch = JournalBatch()
         batch.states = lastStates.sorted { $0.key < $1.key }
             .map { JournalGroupState(group: $0.key, state: $0.value) }
-        batch.marks = lastMarks.values.sorted { $0.group < $1.group }
-        batch.standings = damagedGroups.sorted().map {
-            DamageStatus(group: $0, isWhole: false)
+        batch.markers = lastMarkers.values.sorted { $0.group < $1.group }
+        batch.damageStatuses = damagedGroups.sorted().map {
+            DamageStatus(group: $0, isIntact: false)
         }
         return RecordCodec.encode(batch)
     }
 
-    private func note(_ batch: JournalBatch) {
+    private func record(_ batch: JournalBatch) {
         for change in batch.states { lastStates[change.group] = change.state }
-        for mark in batch.marks { lastMarks[mark.group] = mark }
-        for cut in batch.cuts { note(cut) }
-        for standing in batch.standings {
-            if standing.isWhole {
-                damagedGroups.remove(standing.group)
+        for marker in batch.markers { lastMarkers[marker.group] = marker }
+        for truncation in batch.truncations { record(truncation) }
+        for status in batch.damageStatuses {
+            if status.isIntact {
+                damagedGroups.remove(status.group)
             } else {
-                damagedGroups.insert(standing.group)
+                damagedGroups.insert(status.group)
             }
         }
         guard var first = batch.entries.first?.index else { return }
@@ -362,17 +369,17 @@ public final class Journal<Storage: Disk> {
             {
                 continue
             }
-            note(group, first...batch.entries[position].index, in: files.count - 1)
+            record(group, first...batch.entries[position].index, in: files.count - 1)
             if next < batch.entries.count { first = batch.entries[next].index }
         }
     }
 
-    /// Pins `files[place]` for the entries in `row`, and unpins the entries that they overwrite.
-    func note(_ group: GroupID, _ row: ClosedRange<LogIndex>, in place: Int) {
-        let last = files[place].lastIndexes[group]
-        files[place].lastIndexes[group] = row.upperBound
+    /// Pins `files[fileIndex]` for the entries in `row`, and unpins the entries that they overwrite.
+    func record(_ group: GroupID, _ row: ClosedRange<LogIndex>, in fileIndex: Int) {
+        let last = files[fileIndex].lastIndexes[group]
+        files[fileIndex].lastIndexes[group] = row.upperBound
         if let last, row.lowerBound > last { return }
-        for earlier in files.indices.prefix(place).reversed() {
+        for earlier in files.indices.prefix(fileIndex).reversed() {
             guard let known = files[earlier].lastIndexes[group] else { continue }
             // Indexes increase from file to file, so earlier files hold no overwritten entries.
             guard known >= row.lowerBound || disorderedGroups.contains(group) else { return }
@@ -380,16 +387,20 @@ public final class Journal<Storage: Disk> {
         }
     }
 
-    /// Marks the group as damaged and discards its entries and mark beyond the cut.
-    private func note(_ cut: JournalCut) {
-        damagedGroups.insert(cut.group)
-        for place in files.indices { files[place].void(cut.group, from: cut.index.next) }
-        // Mirror recovery: after a cut at zero, even a repeated reset mark would look new and
+    /// Marks the group as damaged and discards its entries and marker beyond the truncation.
+    private func record(_ truncation: JournalTruncation) {
+        damagedGroups.insert(truncation.group)
+        for fileIndex in files.indices {
+            files[fileIndex].void(truncation.group, from: truncation.index.next)
+        }
+        // Mirror recovery: after a truncation at zero, even a repeated reset marker would look new and
         // replace the log.
-        guard let mark = lastMarks[cut.group], cut.index < mark.index || cut.index == .zero else {
+        guard let marker = lastMarkers[truncation.group],
+            truncation.index < marker.index || truncation.index == .zero
+        else {
             return
         }
-        lastMarks[cut.group] = cut.mark
+        lastMarkers[truncation.group] = truncation.marker
     }
 
     func checkAlive() throws(StorageError) {

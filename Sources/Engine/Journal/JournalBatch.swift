@@ -62,7 +62,7 @@ public struct SnapshotMarker: Sendable, Equatable {
     public var term: Term
 
     /// Whether the snapshot replaces a conflicting log, voiding all entries written before the
-    /// mark.
+    /// marker.
     public var replacesLog: Bool
 
     public init(group: GroupID, index: LogIndex, term: Term, replacesLog: Bool = false) {
@@ -75,9 +75,9 @@ public struct SnapshotMarker: Sendable, Equatable {
 
 /// A record that truncates a group's log after `index`, because later entries are lost or suspect.
 ///
-/// The group is damaged until a `DamageStatus` records its repair. A cut at index zero discards
+/// The group is damaged until a `DamageStatus` records its repair. A truncation at index zero discards
 /// the whole log and its snapshots.
-public struct JournalCut: Sendable, Equatable {
+public struct JournalTruncation: Sendable, Equatable {
     public var group: GroupID
     public var index: LogIndex
     public var term: Term
@@ -88,8 +88,8 @@ public struct JournalCut: Sendable, Equatable {
         self.term = term
     }
 
-    /// The snapshot mark at the position of the cut, or nil at index zero.
-    var mark: SnapshotMarker? {
+    /// The snapshot marker at the position of the truncation, or nil at index zero.
+    var marker: SnapshotMarker? {
         index > .zero ? SnapshotMarker(group: group, index: index, term: term) : nil
     }
 }
@@ -97,11 +97,11 @@ public struct JournalCut: Sendable, Equatable {
 /// A record of whether a group is intact or must be repaired from its peers.
 public struct DamageStatus: Sendable, Equatable {
     public var group: GroupID
-    public var isWhole: Bool
+    public var isIntact: Bool
 
-    public init(group: GroupID, isWhole: Bool) {
+    public init(group: GroupID, isIntact: Bool) {
         self.group = group
-        self.isWhole = isWhole
+        self.isIntact = isIntact
     }
 }
 
@@ -113,18 +113,23 @@ struct JournalLink: Sendable, Equatable {
 
     /// The number of a batch; zero if there was none, `Limits.brokenLink` if it is not known.
     var previous: UInt64
+
+    /// Whether the link may be part of that batch; asserted on writing.
+    func isValid(inBatch number: UInt64) -> Bool {
+        previous < number || previous == Limits.brokenLink
+    }
 }
 
 /// A set of records that the journal writes atomically.
 ///
-/// Records apply in this order: links, states, marks, cuts, standings, entries. An entry overwrites
-/// its group's log from its index on. A mark discards a log that conflicts with it or ends before
+/// Records apply in this order: links, states, markers, truncations, damage statuses, entries. An entry overwrites
+/// its group's log from its index on. A marker discards a log that conflicts with it or ends before
 /// it, and discards any log if `replacesLog` is set.
 public struct JournalBatch: Sendable, Equatable {
     public var states: [JournalGroupState] = []
-    public var marks: [SnapshotMarker] = []
-    public var cuts: [JournalCut] = []
-    public var standings: [DamageStatus] = []
+    public var markers: [SnapshotMarker] = []
+    public var truncations: [JournalTruncation] = []
+    public var damageStatuses: [DamageStatus] = []
     public var entries: [JournalEntry] = []
 
     /// The links of a decoded batch; the journal generates them when it writes.
@@ -133,18 +138,19 @@ public struct JournalBatch: Sendable, Equatable {
     public init() {}
 
     public var isEmpty: Bool {
-        states.isEmpty && marks.isEmpty && entries.isEmpty && cuts.isEmpty && standings.isEmpty
+        states.isEmpty && markers.isEmpty && entries.isEmpty && truncations.isEmpty
+            && damageStatuses.isEmpty
     }
 
     /// The distinct groups that have records in this batch, in ascending order.
     var groups: [GroupID] {
         var found: [GroupID] = []
-        func note(_ group: GroupID) { if found.last != group { found.append(group) } }
-        for state in states { note(state.group) }
-        for mark in marks { note(mark.group) }
-        for cut in cuts { note(cut.group) }
-        for standing in standings { note(standing.group) }
-        for entry in entries { note(entry.group) }
+        func record(_ group: GroupID) { if found.last != group { found.append(group) } }
+        for state in states { record(state.group) }
+        for marker in markers { record(marker.group) }
+        for truncation in truncations { record(truncation.group) }
+        for status in damageStatuses { record(status.group) }
+        for entry in entries { record(entry.group) }
         guard found.count > 1 else { return found }
         found.sort()
         var groups: [GroupID] = []
@@ -152,13 +158,13 @@ public struct JournalBatch: Sendable, Equatable {
         return groups
     }
 
-    /// Adds the mark of a snapshot that came from the leader and replaced the group's log.
+    /// Adds the marker of a snapshot that came from the leader and replaced the group's log.
     ///
-    /// The group's entries already in this batch are removed. Marks apply before entries, so
+    /// The group's entries already in this batch are removed. Markers apply before entries, so
     /// recovery would otherwise treat them as following the snapshot.
-    public mutating func install(_ mark: SnapshotMarker) {
-        entries.removeAll { $0.group == mark.group }
-        marks.append(mark)
+    public mutating func install(_ marker: SnapshotMarker) {
+        entries.removeAll { $0.group == marker.group }
+        markers.append(marker)
     }
 }
 
@@ -166,9 +172,9 @@ public struct JournalBatch: Sendable, Equatable {
 public struct RecoveredGroup: Sendable, Equatable {
     public var group: GroupID
     public var state: JournalState?
-    public var mark: SnapshotMarker?
+    public var marker: SnapshotMarker?
 
-    /// The part of the log that was read, without gaps; it can begin before or after the mark.
+    /// The part of the log that was read, without gaps; it can begin before or after the marker.
     public var entries: [JournalEntry]
 
     /// Whether durable entries, a term or a vote may have been lost; the recovered data is valid.
@@ -177,12 +183,12 @@ public struct RecoveredGroup: Sendable, Equatable {
     public init(
         group: GroupID,
         state: JournalState? = nil,
-        mark: SnapshotMarker? = nil,
+        marker: SnapshotMarker? = nil,
         entries: [JournalEntry] = []
     ) {
         self.group = group
         self.state = state
-        self.mark = mark
+        self.marker = marker
         self.entries = entries
     }
 

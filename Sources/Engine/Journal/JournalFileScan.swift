@@ -44,7 +44,7 @@ struct JournalFileScan {
                 try disk.read(id, at: start, count: min(count, stretch.end - start))
             )
             switch check(bytes, from: start, in: stretch) {
-            case .whole:
+            case .intact:
                 let read = position - start
                 if position >= stretch.end { leaveStretch() }
                 return .read(read)
@@ -57,7 +57,7 @@ struct JournalFileScan {
 
     private enum Verdict {
         /// At least one batch was verified, and `position` has advanced past it.
-        case whole
+        case intact
 
         /// The first batch needs a read of this many bytes.
         case longer(Int)
@@ -84,7 +84,7 @@ struct JournalFileScan {
                 ), follows(batch, in: stretch)
             else { return .damaged("invalid batch header") }
             guard body + batch.length <= bytes.count else {
-                return position > start ? .whole : .longer(body + batch.length)
+                return position > start ? .intact : .longer(body + batch.length)
             }
             var found = seed
             found.add(bytes[body..<body + batch.length])
@@ -94,7 +94,7 @@ struct JournalFileScan {
             last = (batch.number, checksum)
             position = BatchHeader.aligned(position + BatchHeader.byteCount + batch.length)
         }
-        return position > start ? .whole : .longer(BatchHeader.byteCount)
+        return position > start ? .intact : .longer(BatchHeader.byteCount)
     }
 
     /// Whether the file has not been released.

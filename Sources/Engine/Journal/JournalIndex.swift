@@ -136,7 +136,9 @@ private struct LogCursor {
 
     /// Returns whether the record is the log's next entry, and if so advances.
     mutating func take(_ entry: JournalEntry, at position: RecordPosition) -> Bool {
-        guard let run = runs.first, entry.index == next, position >= run.start else { return false }
+        guard let run = runs.first, entry.index == next, entry.term == run.term,
+            position >= run.start
+        else { return false }
         if next == run.last { runs.removeFirst() }
         if !isAtEnd { next = next.next }
         return true

@@ -44,6 +44,7 @@ struct LogOutline: Sendable {
         if isRunOpen, runs.last?.term == entry.term {
             runs[runs.count - 1].last = entry.index
         } else {
+            precondition(runs.last.map { $0.start < position } ?? true, "records are read in order")
             runs.append(
                 Run(first: entry.index, last: entry.index, term: entry.term, start: position)
             )

@@ -30,19 +30,19 @@ struct EncodedBatch {
 /// The records of a batch.
 ///
 ///     1 state   group · term · vote · commit index            8 bytes each, little-endian
-///     2 mark    group · index · term
+///     2 marker  group · index · term
 ///     3 entry   group · index · term · kind: 1 byte · length: UInt32 · payload
-///     4 mark that replaces the log before it: as 2
-///     5 cut     group · index · term
-///     6 standing  group · 1 whole, 0 damaged: 1 byte
+///     4 marker that replaces the log before it: as 2
+///     5 truncation  group · index · term
+///     6 damage status  group · 1 intact, 0 damaged: 1 byte
 ///     7 link    group · the number of the batch before that held something of it
 enum RecordCodec {
     private static let state: UInt8 = 1
-    private static let mark: UInt8 = 2
+    private static let marker: UInt8 = 2
     private static let entry: UInt8 = 3
     private static let replacement: UInt8 = 4
-    private static let cut: UInt8 = 5
-    private static let standing: UInt8 = 6
+    private static let truncation: UInt8 = 5
+    private static let status: UInt8 = 6
     private static let link: UInt8 = 7
     static let linkBytes = 17
 
@@ -55,21 +55,27 @@ enum RecordCodec {
             capacity: 64 + batch.states.count * 33 + batch.entries.count * entryHeadBytes + copied
         )
         for group in batch.states { encode(group, into: &writer) }
-        for mark in batch.marks {
-            let kind = mark.replacesLog ? replacement : Self.mark
-            encode(kind, mark.group, mark.index, mark.term, into: &writer)
+        for marker in batch.markers {
+            let kind = marker.replacesLog ? replacement : Self.marker
+            encode(kind, marker.group, marker.index, marker.term, into: &writer)
         }
-        for cut in batch.cuts {
-            encode(Self.cut, cut.group, cut.index, cut.term, into: &writer)
+        for truncation in batch.truncations {
+            encode(
+                Self.truncation,
+                truncation.group,
+                truncation.index,
+                truncation.term,
+                into: &writer
+            )
         }
-        for standing in batch.standings {
-            writer.byte(Self.standing)
-            writer.integer(standing.group.number)
-            writer.byte(standing.isWhole ? 1 : 0)
+        for status in batch.damageStatuses {
+            writer.byte(Self.status)
+            writer.integer(status.group.number)
+            writer.byte(status.isIntact ? 1 : 0)
         }
         // Headers and short payloads share one buffer; long payloads are spliced in without
         // copying.
-        var cuts: [(end: Int, payload: EncodedBatch.Slice)] = []
+        var splices: [(end: Int, payload: EncodedBatch.Slice)] = []
         for entry in batch.entries {
             encode(entry, into: &writer)
             if isCopied(entry) {
@@ -79,17 +85,17 @@ enum RecordCodec {
                     bytes: entry.payload,
                     checksum: entry.payloadChecksum
                 )
-                cuts.append((writer.count, payload))
+                splices.append((writer.count, payload))
             }
         }
         let heads = writer.slice
         var slices: [EncodedBatch.Slice] = []
-        slices.reserveCapacity(cuts.count * 2 + 2)
+        slices.reserveCapacity(splices.count * 2 + 2)
         var start = 0
-        for cut in cuts {
-            slices.append(EncodedBatch.Slice(bytes: heads[start..<cut.end]))
-            slices.append(cut.payload)
-            start = cut.end
+        for splice in splices {
+            slices.append(EncodedBatch.Slice(bytes: heads[start..<splice.end]))
+            slices.append(splice.payload)
+            start = splice.end
         }
         if start < heads.count {
             slices.append(EncodedBatch.Slice(bytes: heads[start..<heads.count]))
@@ -177,8 +183,8 @@ enum RecordCodec {
                     commitIndex: LogIndex(try reader.integer())
                 )
                 batch.states.append(JournalGroupState(group: group, state: state))
-            case mark, replacement:
-                batch.marks.append(
+            case marker, replacement:
+                batch.markers.append(
                     SnapshotMarker(
                         group: group,
                         index: LogIndex(try reader.integer()),
@@ -186,17 +192,17 @@ enum RecordCodec {
                         replacesLog: kind == replacement
                     )
                 )
-            case cut:
-                batch.cuts.append(
-                    JournalCut(
+            case truncation:
+                batch.truncations.append(
+                    JournalTruncation(
                         group: group,
                         index: LogIndex(try reader.integer()),
                         term: Term(try reader.integer())
                     )
                 )
-            case standing:
-                batch.standings.append(
-                    DamageStatus(group: group, isWhole: try reader.byte() != 0)
+            case status:
+                batch.damageStatuses.append(
+                    DamageStatus(group: group, isIntact: try reader.byte() != 0)
                 )
             case entry: batch.entries.append(try decodeEntry(of: group, from: &reader))
             case link:

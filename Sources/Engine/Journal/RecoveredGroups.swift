@@ -21,7 +21,7 @@ struct RecoveredGroups {
 
     /// The suspended groups as they would be if the journal began with a file after the damage.
     ///
-    /// A file's first batch repeats every state, mark and damage status, so earlier files matter only
+    /// A file's first batch repeats every state, marker and damage status, so earlier files matter only
     /// for their entries. Once a snapshot covers those, the group has lost nothing (ADR 83).
     private var successors: [GroupID: ScannedGroup] = [:]
 
@@ -41,9 +41,9 @@ struct RecoveredGroups {
     }
 
     /// Resumes a suspended group if its link points to the last batch that was read for it.
-    private mutating func resume(_ link: JournalLink, isChecked: Bool) {
+    private mutating func resume(_ link: JournalLink) {
         let wasDamaged = interrupted.removeValue(forKey: link.group)
-        guard link.previous == lastBatches[link.group] ?? 0 || !isChecked else {
+        guard link.previous == lastBatches[link.group] ?? 0 else {
             // All earlier records of the group are lost. Mark it now, because its next link will be
             // valid.
             if mayLackGroups, groups[link.group] == nil {
@@ -66,12 +66,12 @@ struct RecoveredGroups {
         }
     }
 
-    func isWhole(_ group: GroupID) -> Bool { !(groups[group]?.isDamaged ?? true) }
+    func isIntact(_ group: GroupID) -> Bool { !(groups[group]?.isDamaged ?? true) }
 
-    /// Marks every group without a cut as damaged, because a required part of the journal is
+    /// Marks every group without a truncation as damaged, because a required part of the journal is
     /// missing.
     mutating func loseStart() {
-        for id in groups.keys.sorted() where !(groups[id]?.isCut ?? true) {
+        for id in groups.keys.sorted() where !(groups[id]?.isTruncated ?? true) {
             groups[id]?.isDamaged = true
         }
     }
@@ -79,10 +79,14 @@ struct RecoveredGroups {
     mutating func apply(
         _ batch: JournalBatch,
         number: UInt64,
-        checksLinks: Bool = true,
         startsFile: Bool = false
     ) throws(RecoveryGap) {
-        for link in batch.links { resume(link, isChecked: checksLinks) }
+        for link in batch.links {
+            guard link.isValid(inBatch: number) else {
+                throw RecoveryGap(description: "group \(link.group) links to a later batch")
+            }
+            resume(link)
+        }
         // Older formats have no links, so they cannot prove that a group was unaffected.
         for group in batch.groups where batch.links.isEmpty { interrupted[group] = nil }
         for group in batch.links.isEmpty ? batch.groups : batch.links.map(\.group) {
@@ -93,13 +97,13 @@ struct RecoveredGroups {
             if groups[id]?.isSuspended ?? true { successors[id] = ScannedGroup(group: id) }
         }
         for state in batch.states { change(state.group) { $0.apply(state.state) } }
-        for mark in batch.marks { change(mark.group) { $0.apply(mark) } }
-        for cut in batch.cuts {
-            let hasState = batch.states.contains { $0.group == cut.group }
-            successors[cut.group] = nil
-            change(cut.group) { $0.apply(cut, hasState: hasState) }
+        for marker in batch.markers { change(marker.group) { $0.apply(marker) } }
+        for truncation in batch.truncations {
+            let hasState = batch.states.contains { $0.group == truncation.group }
+            successors[truncation.group] = nil
+            change(truncation.group) { $0.apply(truncation, hasState: hasState) }
         }
-        for standing in batch.standings { change(standing.group) { $0.apply(standing) } }
+        for status in batch.damageStatuses { change(status.group) { $0.apply(status) } }
         let isDamaged = mayLackGroups
         for (ordinal, entry) in batch.entries.enumerated() {
             let position = RecordPosition(batch: number, ordinal: ordinal)
@@ -127,11 +131,11 @@ struct RecoveredGroups {
         }
     }
 
-    /// Without an entry after the damage, it is unknown whether the lost batches had any beyond the mark.
+    /// Without an entry after the damage, it is unknown whether the lost batches had any beyond the marker.
     private mutating func promoteSuccessor(of id: GroupID) {
         guard groups[id]?.isSuspended == true else { return successors[id] = nil }
-        guard let successor = successors[id], !successor.isDamaged, let mark = successor.mark,
-            let first = successor.log.firstIndex, first <= mark.index.next
+        guard let successor = successors[id], !successor.isDamaged, let marker = successor.marker,
+            let first = successor.log.firstIndex, first <= marker.index.next
         else { return }
         (groups[id], successors[id], interrupted[id]) = (successor, nil, nil)
     }
@@ -143,7 +147,7 @@ struct RecoveredGroups {
         return group
     }
 
-    /// Returns the groups in ascending order, checking for a gap between each mark and its log.
+    /// Returns the groups in ascending order, checking for a gap between each marker and its log.
     ///
     /// A gap throws `StorageError.damaged`, unless `toleratesDamage` is set or the group is already
     /// damaged. In that case the log is discarded.
@@ -152,15 +156,15 @@ struct RecoveredGroups {
         toleratesDamage: Bool
     ) throws(StorageError) -> [ScannedGroup] {
         var sorted = groups.values.sorted { $0.group < $1.group }
-        for place in sorted.indices {
-            sorted[place].joinLog()
-            let group = sorted[place]
+        for position in sorted.indices {
+            sorted[position].joinLog()
+            let group = sorted[position]
             guard let first = group.log.firstIndex else { continue }
-            let covered = group.mark?.index ?? .zero
+            let covered = group.marker?.index ?? .zero
             guard first.number <= covered.number + 1 else {
                 if toleratesDamage || group.isDamaged {
-                    sorted[place].isDamaged = true
-                    sorted[place].log = LogOutline()
+                    sorted[position].isDamaged = true
+                    sorted[position].log = LogOutline()
                     continue
                 }
                 throw .damaged(
@@ -176,11 +180,11 @@ struct RecoveredGroups {
     }
 }
 
-/// A log set aside because it lacks the entry that a later cut refers to.
+/// A log set aside because it lacks the entry that a later truncation refers to.
 ///
 /// The entries in between were either released after a snapshot or lost.
 struct DetachedLog {
-    /// The index of the cut, which a later mark must cover.
+    /// The index of the truncation, which a later marker must cover.
     var end: LogIndex
     var log: LogOutline
     var commitIndex: LogIndex
@@ -190,7 +194,7 @@ struct DetachedLog {
 struct ScannedGroup {
     let group: GroupID
     var state: JournalState?
-    var mark: SnapshotMarker?
+    var marker: SnapshotMarker?
     var log = LogOutline()
 
     /// See `RecoveredGroup.isDamaged`.
@@ -200,42 +204,42 @@ struct ScannedGroup {
     /// may follow entries that are lost.
     var isSuspended = false
 
-    /// Whether a cut record has been replayed for this group.
-    var isCut = false
+    /// Whether a truncation record has been replayed for this group.
+    var isTruncated = false
 
-    /// The log before a cut that does not follow it; `log` begins after the cut.
+    /// The log before a truncation that does not follow it; `log` begins after the truncation.
     var detached: DetachedLog?
 
-    var isDropped: Bool { mark?.index == SnapshotMarker.indexOfDropped }
+    var isDropped: Bool { marker?.index == SnapshotMarker.indexOfDropped }
 
     /// The group without its entries.
     var recovered: RecoveredGroup {
-        var recovered = RecoveredGroup(group: group, state: state, mark: mark)
+        var recovered = RecoveredGroup(group: group, state: state, marker: marker)
         recovered.isDamaged = isDamaged
         return recovered
     }
 
-    fileprivate mutating func apply(_ mark: SnapshotMarker) {
-        if isDropped, mark.index < SnapshotMarker.indexOfDropped {
+    fileprivate mutating func apply(_ marker: SnapshotMarker) {
+        if isDropped, marker.index < SnapshotMarker.indexOfDropped {
             // The group was recreated, so its earlier records are void.
             log = LogOutline()
             state = nil
             detached = nil
-            self.mark = mark
+            self.marker = marker
             return
         }
-        // Every file repeats the current marks, so ignore any that is not newer.
-        if let old = self.mark, old.index >= mark.index { return }
-        self.mark = mark
-        if let detached, mark.replacesLog || mark.index.next >= startOfLog(behind: detached) {
+        // Every file repeats the current markers, so ignore any that is not newer.
+        if let old = self.marker, old.index >= marker.index { return }
+        self.marker = marker
+        if let detached, marker.replacesLog || marker.index.next >= startOfLog(behind: detached) {
             self.detached = nil
         }
-        if mark.replacesLog { log = LogOutline() }
+        if marker.replacesLog { log = LogOutline() }
         guard let first = log.firstIndex else { return }
-        let isAgreed = log.term(at: mark.index) == mark.term
-        // An installed snapshot voids a conflicting log. A mark before the first entry is merely
-        // old: a later mark released the entries in between.
-        if !isAgreed, mark.index >= first { log = LogOutline() }
+        let isAgreed = log.term(at: marker.index) == marker.term
+        // An installed snapshot voids a conflicting log. A marker before the first entry is merely
+        // old: a later marker released the entries in between.
+        if !isAgreed, marker.index >= first { log = LogOutline() }
     }
 
     /// Applies a state record, without advancing the commit index of a suspended group.
@@ -248,30 +252,30 @@ struct ScannedGroup {
         if isSuspended { self.state?.commitIndex = min(committed, state.commitIndex) }
     }
 
-    /// Applies a cut; a suspended group resumes only if the same batch restates its term and vote.
+    /// Applies a truncation; a suspended group resumes only if the same batch restates its term and vote.
     ///
-    /// The entry at the cut may be missing because a later snapshot released its file. The log is
-    /// then detached until that snapshot's mark is replayed.
-    fileprivate mutating func apply(_ cut: JournalCut, hasState: Bool) {
-        isCut = true
+    /// The entry at the truncation may be missing because a later snapshot released its file. The log is
+    /// then detached until that snapshot's marker is replayed.
+    fileprivate mutating func apply(_ truncation: JournalTruncation, hasState: Bool) {
+        isTruncated = true
         isDamaged = true
         guard hasState || !isSuspended else { return }
         isSuspended = false
-        let covered = mark?.index ?? .zero
-        if cut.index < covered || cut.index == .zero {
-            mark = cut.mark
+        let covered = marker?.index ?? .zero
+        if truncation.index < covered || truncation.index == .zero {
+            marker = truncation.marker
             log = LogOutline()
             detached = nil
-        } else if cut.index == covered || log.term(at: cut.index) == cut.term {
-            log.truncate(after: cut.index)
-        } else if let before = detached?.log, before.term(at: cut.index) == cut.term {
+        } else if truncation.index == covered || log.term(at: truncation.index) == truncation.term {
+            log.truncate(after: truncation.index)
+        } else if let before = detached?.log, before.term(at: truncation.index) == truncation.term {
             log = before
-            log.truncate(after: cut.index)
+            log.truncate(after: truncation.index)
             detached = nil
         } else {
             let committed = state?.commitIndex ?? .zero
             detached = DetachedLog(
-                end: cut.index,
+                end: truncation.index,
                 log: detached?.log ?? log,
                 commitIndex: min(committed, detached?.commitIndex ?? committed)
             )
@@ -279,24 +283,24 @@ struct ScannedGroup {
         }
     }
 
-    /// Returns the index of the first entry, or the index after the cut if the log is empty.
+    /// Returns the index of the first entry, or the index after the truncation if the log is empty.
     private func startOfLog(behind before: DetachedLog) -> LogIndex {
         log.firstIndex ?? before.end.next
     }
 
-    /// Falls back to the detached log and marks the group as damaged if no mark covers the gap.
+    /// Falls back to the detached log and marks the group as damaged if no marker covers the gap.
     fileprivate mutating func joinLog() {
         guard let detached else { return }
         self.detached = nil
-        guard (mark?.index ?? .zero).next < startOfLog(behind: detached) else { return }
+        guard (marker?.index ?? .zero).next < startOfLog(behind: detached) else { return }
         log = detached.log
         state?.commitIndex = detached.commitIndex
         isSuspended = true
         isDamaged = true
     }
 
-    fileprivate mutating func apply(_ standing: DamageStatus) {
-        isDamaged = isSuspended || !standing.isWhole
+    fileprivate mutating func apply(_ status: DamageStatus) {
+        isDamaged = isSuspended || !status.isIntact
     }
 
     fileprivate mutating func apply(

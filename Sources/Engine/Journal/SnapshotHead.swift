@@ -91,7 +91,7 @@ struct SnapshotFoot {
     }
 
     /// Whether `bytes` is exactly one footer with a valid checksum.
-    static func isWhole(_ bytes: ByteSlice) -> Bool {
+    static func isIntact(_ bytes: ByteSlice) -> Bool {
         guard bytes.count == byteCount else { return false }
         var reader = ByteReader(bytes)
         do throws(DecodeError) {

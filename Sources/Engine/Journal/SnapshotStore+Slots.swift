@@ -7,7 +7,7 @@ internal import MartletModel
 // earlier ones.
 //
 // The newest valid snapshot is current. Data after it is either a torn write or a corrupt snapshot.
-// Only the journal's mark, which names the last durable snapshot, can distinguish them.
+// Only the journal's marker, which names the last durable snapshot, can distinguish them.
 //
 // A redundant snapshot fills two slots in a row, so the same rule finds it if either is corrupt.
 

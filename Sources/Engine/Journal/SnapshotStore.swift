@@ -293,7 +293,7 @@ public final class SnapshotStore<Storage: Disk> {
         let (head, foot, size) = try ends(of: path)
         switch SnapshotHead.read(head) {
         case .head(let head):
-            guard SnapshotFoot.isWhole(foot) else {
+            guard SnapshotFoot.isIntact(foot) else {
                 throw .damaged(
                     path: path,
                     offset: max(0, size - SnapshotFoot.byteCount),
@@ -386,8 +386,7 @@ public final class SnapshotStore<Storage: Disk> {
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
         try attempt { (disk) throws(DiskError) in
-            let unsynced = snapshots
-            try disk.sync(unsynced.map(\.id), [])
+            try disk.sync(snapshots.map(\.id), [])
             for snapshot in named { try disk.rename(snapshot.path, to: snapshot.target) }
             try disk.sync([], named.map { folder(of: $0.group) })
         }

@@ -147,7 +147,7 @@ public final class SnapshotReceiver<Storage: Disk> {
     }
 
     /// Verifies the received header, footer and identity; reading the contents verifies the chunks.
-    public func whole() throws(StorageError) -> SnapshotDescriptor {
+    public func verified() throws(StorageError) -> SnapshotDescriptor {
         let received = try store.describe(file.path)
         guard received.group == expected.group, received.index == expected.index,
             received.term == expected.term

@@ -42,7 +42,7 @@ struct NodeRegistration {
         // A proposal that lacked a leader is retried as soon as there is one.
         if currentLeader != leader { (leader, ticksUntilDue) = (currentLeader, 0) }
         // The record states how far the journal was at startup; later batches are not registered.
-        if !record.life.isKnown { record.life = shard.life }
+        if !record.watermark.isKnown { record.watermark = shard.watermark }
         guard ticksUntilDue <= 0, let image = shard.metadata else { return nil }
         ticksUntilDue = Self.ticksBetweenProposals
         proposeFounders(to: shard)

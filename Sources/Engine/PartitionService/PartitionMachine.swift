@@ -140,7 +140,7 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func prepareSave(
-        at mark: SnapshotMetadata,
+        at metadata: SnapshotMetadata,
         isSnapshotRequired: Bool,
         in replica: Replica
     ) -> SaveKind {
@@ -154,7 +154,7 @@ final class PartitionMachine: BulkStateMachine {
             isRepairSubmitted = repair != nil
             return .snapshot
         }
-        service.output.submit(.flush(replica.id, mark, value))
+        service.output.submit(.flush(replica.id, metadata, value))
         return .flush
     }
 

@@ -149,19 +149,19 @@ public final class PartitionService {
     ///
     /// `snapshotBytes` is nil for a flush.
     public func didSave(
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         segments: SegmentManifest,
         snapshotBytes: Int?,
         in replica: Replica
     ) -> Bool {
         guard let machine = table[replica] else { return false }
         // The save may be that of a replica which has been replaced since.
-        guard replica.snapshots.saving?.mark == mark else { return true }
+        guard replica.snapshots.saving?.metadata == metadata else { return true }
         machine.adopt(segments, isInSnapshot: snapshotBytes != nil)
         if let snapshotBytes {
-            engine.snapshots.didSave(mark, byteCount: snapshotBytes, in: replica)
+            engine.snapshots.didSave(metadata, byteCount: snapshotBytes, in: replica)
         } else {
-            engine.snapshots.didFlush(mark, in: replica)
+            engine.snapshots.didFlush(metadata, in: replica)
         }
         memory.didSave(machine, in: replica)
         repairs.didEndSave(of: machine, isSaved: true)

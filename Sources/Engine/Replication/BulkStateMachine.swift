@@ -14,12 +14,12 @@ public protocol BulkStateMachine: ReplicatedStateMachine {
     /// Whether an incoming copy of `byteCount` bytes fits on the disk in place of the local one.
     func hasSpace(forCopyOf byteCount: Int) -> Bool
 
-    /// Prepares to write the state up to `mark`.
+    /// Prepares to write the state up to `metadata`.
     ///
     /// Unless `isSnapshotRequired`, the machine may start a flush of its files instead and return
     /// `.flush`. It then reports the outcome with `SnapshotScheduler.didFlush` or `didFail`.
     func prepareSave(
-        at mark: SnapshotMetadata,
+        at metadata: SnapshotMetadata,
         isSnapshotRequired: Bool,
         in replica: Replica
     ) -> SaveKind

@@ -123,7 +123,7 @@ public final class Replica {
 
     /// Whether a request waits for the leader, so that the replica must notice a lost leader itself.
     var waitsForLeader: Bool {
-        proposals.openCount > 0 || !reads.isIdle || !forwarding.heldBack.isEmpty
+        proposals.openCount > 0 || !reads.isIdle || !forwarding.queued.isEmpty
     }
 
     /// Whether nothing but Raft needs ticks.

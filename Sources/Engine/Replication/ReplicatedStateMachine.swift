@@ -82,7 +82,7 @@ public struct MachineTraits: Sendable {
 
     /// Whether commands depend on state that only the leader of one term has.
     ///
-    /// Such commands are never forwarded, held back or proposed again in a later term.
+    /// Such commands are never forwarded, queued or proposed again in a later term.
     public var isBoundToTerm: Bool
 
     public init(isReadOnFollowers: Bool = true, isBoundToTerm: Bool = false) {

@@ -120,7 +120,7 @@ public final class ReplicationEngine {
             context.report(.snapshotLost(id, log.snapshot.index))
             return replica
         }
-        // A crash between a snapshot's rename and its mark would leave a gap before new entries, and the
+        // A crash between a snapshot's rename and its marker would leave a gap before new entries, and the
         // journal may hold entries of a log that the snapshot replaced.
         if raft.snapshot.index > .zero {
             let replacesLog = raft.lastIndex == raft.snapshot.index
@@ -183,13 +183,15 @@ public final class ReplicationEngine {
         case .readReply(_, let sequence, let index):
             reads.finishRound(sequence, at: index, in: replica)
         case .snapshotChunk(_, let chunk):
-            if chunk.term >= replica.raft.term, chunk.mark.index > replica.raft.commitIndex {
+            // Raft would ignore such a snapshot after the state machine had been replaced.
+            guard chunk.metadata.isPlausible(in: chunk.term) else { return }
+            if chunk.term >= replica.raft.term, chunk.metadata.index > replica.raft.commitIndex {
                 readiness.didFallBehind(replica)
             }
             snapshotInstaller.receive(chunk, from: node, in: replica)
         case .snapshotProgress(_, let progress):
             snapshotSender.receive(progress, from: node, in: replica)
-        case .greeting, .promise, .leads, .note:
+        case .nodeHeartbeat, .watermark, .leads, .note:
             preconditionFailure("node-level items belong to the control plane")
         }
         replicas.touch(replica)
@@ -228,8 +230,8 @@ public final class ReplicationEngine {
 
     private func send(_ messages: [Message], in replica: Replica) {
         for message in messages {
-            if case .installSnapshot(let mark) = message.body {
-                snapshotSender.begin(mark, to: message.target, in: replica)
+            if case .installSnapshot(let metadata) = message.body {
+                snapshotSender.begin(metadata, to: message.target, in: replica)
             } else {
                 peers.send(.raft(replica.id, message), to: NodeID(message.target.number))
             }
@@ -370,6 +372,11 @@ extension ReplicationEngine {
 
     private func apply(_ entries: [Entry], in replica: Replica) {
         guard let last = entries.last else { return }
+        precondition(last.index <= replica.raft.commitIndex, "only committed entries are applied")
+        precondition(
+            last.index == replica.raft.appliedIndex + entries.count || context.isStopped,
+            "each entry is applied once, in order"
+        )
         let cluster = context.cluster
         var byteCount = 0
         for entry in entries {
@@ -412,7 +419,7 @@ extension ReplicationEngine {
         let (previous, current) = (replica.reportedLeadership, Leadership(replica.raft))
         guard current != previous else { return }
         replica.reportedLeadership = current
-        replica.forwarding.heldBackUntil = .zero
+        replica.forwarding.queuedUntil = .zero
         replica.reportedConfiguration.index = nil
         if previous.leader != nil, !previous.isLeader {
             // The former leader may never answer.

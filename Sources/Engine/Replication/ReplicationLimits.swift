@@ -13,11 +13,11 @@ public enum ReplicationLimits {
     /// An entry must fit in one peer frame, with room for other items.
     public static let commandBytesMax = 48 << 20
 
-    /// Proposals held back while no leader is known.
+    /// Proposals queued while no leader is known.
     public static let proposalsQueuedMax = 10_000
 
-    /// The bytes of the proposals held back; a single one may exceed it.
-    public static let bytesHeldBackMax = 64 << 20
+    /// The bytes of the proposals queued; a single one may exceed it.
+    public static let queuedCommandBytesMax = 64 << 20
 
     /// Bytes queued for the journal beyond which a leader rejects proposals.
     ///

@@ -61,12 +61,12 @@ public enum SnapshotRequest: Sendable {
 
 /// The position of a chunk in a snapshot transfer.
 public struct SnapshotChunkRange: Sendable {
-    public var mark: SnapshotMetadata
+    public var metadata: SnapshotMetadata
     public var offset: UInt64
     public var totalBytes: UInt64
 
-    public init(mark: SnapshotMetadata, offset: UInt64, totalBytes: UInt64) {
-        self.mark = mark
+    public init(metadata: SnapshotMetadata, offset: UInt64, totalBytes: UInt64) {
+        self.metadata = metadata
         self.offset = offset
         self.totalBytes = totalBytes
     }

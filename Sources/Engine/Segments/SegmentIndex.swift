@@ -106,10 +106,14 @@ extension SegmentIndex {
     /// Decodes an index; returns nil if it is corrupt or does not match `state`.
     init?(_ bytes: ByteSlice, of state: SegmentState) {
         self.init(bytes)
-        guard let first = blocks.first, let last = blocks.last,
-            first.firstOffset >= state.baseOffset, last.firstOffset < state.endOffset,
-            last.end == state.byteCount, checksum == state.checksum
-        else { return nil }
+        guard matches(state) else { return nil }
+    }
+
+    /// Whether this indexes exactly that segment; asserted on writing.
+    func matches(_ state: SegmentState) -> Bool {
+        guard let first = blocks.first, let last = blocks.last else { return false }
+        return first.firstOffset >= state.baseOffset && last.firstOffset < state.endOffset
+            && last.end == state.byteCount && checksum == state.checksum
     }
 
     /// Decodes an index; returns nil if it is corrupt.

@@ -16,8 +16,8 @@ public final class SegmentIndexCache: Sendable {
 
     func index(at path: String, of state: SegmentState) -> SegmentIndex? {
         entries.withLock { entries in
-            guard let place = entries.lastIndex(where: { $0.path == path }) else { return nil }
-            let entry = entries.remove(at: place)
+            guard let index = entries.lastIndex(where: { $0.path == path }) else { return nil }
+            let entry = entries.remove(at: index)
             // A recreated partition can reuse a file name.
             guard entry.index.checksum == state.checksum else { return nil }
             entries.append(entry)

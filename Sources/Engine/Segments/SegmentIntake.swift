@@ -100,6 +100,7 @@ public final class SegmentIntake<Storage: Disk> {
     /// Syncs the directory and returns the manifest for the next snapshot; `missing` must be nil.
     public func finished() throws(StorageError) -> SegmentManifest {
         precondition(state == nil, "segments are missing")
+        precondition(taken.areInOrder, "received segments must not overlap")
         try segments.mortal { (disk) throws(DiskError) in
             if !taken.isEmpty { try disk.syncDirectory(segments.files.folder) }
         }

@@ -125,13 +125,8 @@ public struct SegmentManifest: Sendable, Equatable {
         guard flags <= 3,
             Int(count) * Self.stateByteCount <= reader.remaining
         else { throw .malformed("\(count) segments do not fit in \(reader.remaining) bytes") }
-        var end = Offset.zero
-        for _ in 0..<count {
-            let segment = try SegmentState(&reader)
-            guard segment.baseOffset >= end else { throw .malformed("segments out of order") }
-            end = segment.endOffset
-            segments.append(segment)
-        }
+        for _ in 0..<count { segments.append(try SegmentState(&reader)) }
+        guard segments.areInOrder else { throw .malformed("segments out of order") }
         let isLastActive = flags & 1 != 0
         guard isLastActive, let last = segments.last else {
             guard !isLastActive, reader.isAtEnd else {
@@ -144,6 +139,11 @@ public struct SegmentManifest: Sendable, Equatable {
         }
         activeIndex = index
     }
+}
+
+extension [SegmentState] {
+    /// Whether the segments ascend without overlaps; asserted when some are replaced.
+    var areInOrder: Bool { zip(self, dropFirst()).allSatisfy { $0.endOffset <= $1.baseOffset } }
 }
 
 extension SegmentState {

@@ -126,7 +126,7 @@ public final class SegmentReader<Storage: Disk> {
         return index
     }
 
-    /// Reads a block's batches; throws `.damaged` if its checksum does not match.
+    /// Reads a block's batches; throws `.damaged` if they are corrupt or out of order.
     func batches(
         of block: SegmentIndex.Block,
         in state: SegmentState
@@ -138,7 +138,18 @@ public final class SegmentReader<Storage: Disk> {
         guard bytes.count == block.byteCount, CRC32C.of(bytes) == block.checksum.value else {
             throw block.damage(in: path)
         }
-        return StoredBatch.all(in: bytes)
+        let batches = StoredBatch.all(in: bytes)
+        var (position, next) = (block.position, block.firstOffset)
+        for batch in batches {
+            guard batch.baseOffset >= next else {
+                throw .damaged(path: path, offset: position, reason: "offsets are out of order")
+            }
+            (position, next) = (position + batch.byteCount, batch.lastOffset.next)
+        }
+        guard position == block.end else {
+            throw .damaged(path: path, offset: position, reason: "invalid record batch header")
+        }
+        return batches
     }
 
     // Unlike a failed write, a failed read changes nothing on disk and is not fatal.

@@ -119,6 +119,7 @@ extension Segments {
         )
         condemned += rewrite.old
         sealed.replaceSubrange(0..<rewrite.old.count, with: rewrite.output.finished)
+        precondition(manifest.segments.areInOrder, "compacted segments must not overlap")
         compaction = rewrite.compactor.compaction
     }
 

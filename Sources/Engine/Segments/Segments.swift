@@ -21,7 +21,7 @@ public import MartletStreams
 // manifest lists but the disk lacks is reported as damage.
 //
 // A flush appends, syncs, and saves a snapshot that has the manifest in place of the batches. Once
-// that is durable, the caller writes the journal's mark and calls `sweep(behind:)`.
+// that is durable, the caller writes the journal's marker and calls `sweep(behind:)`.
 //
 // As in the journal, a failed sync is fatal because the contents of the disk are unknown.
 
@@ -311,6 +311,7 @@ public final class Segments<Storage: Disk> {
 
     /// Writes a segment's index file atomically and durably.
     func write(_ index: SegmentIndex, of state: SegmentState) throws(StorageError) {
+        precondition(index.matches(state), "an index must match its segment")
         let target = files.indexPath(of: state)
         let source = target + SegmentFiles.temporarySuffix
         try mortal { (disk) throws(DiskError) in
@@ -385,6 +386,7 @@ struct ActiveSegment {
 
     /// Records a written batch; the caller must update `state.checksum` afterwards.
     mutating func add(_ batch: StoredBatch, _ stamp: ByteSlice) {
+        precondition(batch.baseOffset >= state.endOffset, "batches must not overlap")
         index.add(batch, stamp, at: state.byteCount, isChecked: true)
         state.byteCount += batch.byteCount
         state.endOffset = batch.lastOffset.next

@@ -93,8 +93,8 @@ final class InboundConnectionState: Sendable {
     }
 
     /// Ends the examination of a node, whose next connections get the usual answer.
-    func finishExamining(_ node: NodeID, greeting: NodeHeartbeat?) {
-        if let greeting, let fact = directories?.recognition(in: greeting, from: node) {
+    func finishExamining(_ node: NodeID, heartbeat: NodeHeartbeat?) {
+        if let heartbeat, let fact = directories?.recognition(in: heartbeat, from: node) {
             tell(fact)
         }
         _ = examined.withLock { $0.isNews(node.hex, at: .now()) }

@@ -28,7 +28,7 @@ public enum Limits {
 
     /// Connections of one peer: the one in use, and those before it that time out.
     ///
-    /// Each may hold a frame that has not come in whole.
+    /// Each may hold a frame that is incomplete.
     static let connectionsPerPeerMax = 4
 
     /// Different sentences about refused connections that are remembered so as not to repeat them.

@@ -230,8 +230,8 @@ final class PeerReceiver: ChannelInboundHandler {
             return false
         }
         if case .examining = state {
-            guard let greeting = PeerScreen.greeting(in: frame) else { return true }
-            finishExamining(node, greeting: greeting, context)
+            guard let heartbeat = PeerScreen.nodeHeartbeat(in: frame) else { return true }
+            finishExamining(node, heartbeat: heartbeat, context)
             return false
         }
         switch screen?.examine(frame, from: node, office.directories) {
@@ -253,17 +253,17 @@ final class PeerReceiver: ChannelInboundHandler {
     /// The heartbeat can stop this node, so it counts only if the certificate is that of a node.
     private func finishExamining(
         _ node: NodeID,
-        greeting: NodeHeartbeat,
+        heartbeat: NodeHeartbeat,
         _ context: ChannelHandlerContext
     ) {
         let office = self.office
         let hosts = office.hosts + [office.advertisedHost].compactMap(\.self)
         if hasCertificate(for: hosts, context) {
-            office.finishExamining(node, greeting: greeting)
+            office.finishExamining(node, heartbeat: heartbeat)
         } else if let certificate = tls?.peerCertificate, let source = context.remoteAddress {
             // An empty directory knows no member's host name.
             CertificateNames(certificate).resolves(to: source, on: context.eventLoop).whenSuccess {
-                office.finishExamining(node, greeting: $0 ? greeting : nil)
+                office.finishExamining(node, heartbeat: $0 ? heartbeat : nil)
             }
         }
         state = .closed

@@ -28,18 +28,20 @@ public struct ClusterDirectories: Sendable {
     }
 
     /// Whether the sender has another directory than the member, or knows this node with another.
-    func isForeign(_ greeting: NodeHeartbeat, from node: NodeID) -> Bool {
-        if let heard = greeting.heard?.life, heard.isKnown, heard.incarnation != own { return true }
-        guard greeting.life.isKnown, let expected = registered[node] else { return false }
-        return greeting.life.incarnation != expected
+    func isForeign(_ heartbeat: NodeHeartbeat, from node: NodeID) -> Bool {
+        if let heard = heartbeat.heard?.watermark, heard.isKnown, heard.incarnation != own {
+            return true
+        }
+        guard heartbeat.watermark.isKnown, let expected = registered[node] else { return false }
+        return heartbeat.watermark.incarnation != expected
     }
 
     /// Whether a node that is not a peer may prove that this one has lost its data.
     var examinesUnknownNodes: Bool { isProvisionalFounder || hasAlwaysBeenAlone }
 
     /// The reason to stop, if the heartbeat of a node that is not a peer gives one.
-    func recognition(in greeting: NodeHeartbeat, from node: NodeID) -> PeerEvent? {
-        guard let heard = greeting.heard?.life, heard.isKnown else { return nil }
+    func recognition(in heartbeat: NodeHeartbeat, from node: NodeID) -> PeerEvent? {
+        guard let heard = heartbeat.heard?.watermark, heard.isKnown else { return nil }
         let isSame = heard.incarnation == own
         guard isSame ? hasAlwaysBeenAlone : isProvisionalFounder else { return nil }
         return .recognized(by: node, withSameDirectory: isSame)
@@ -73,20 +75,20 @@ struct PeerScreen {
         _ directories: ClusterDirectories?
     ) -> Outcome {
         guard let directories, directories.isEstablished else { return .admitted(held + [frame]) }
-        guard let greeting = Self.greeting(in: frame) else {
+        guard let heartbeat = Self.nodeHeartbeat(in: frame) else {
             heldBytes += frame.count
             if heldBytes <= Limits.screenedBytesMax { held.append(frame) }
             return .undecided
         }
         defer { self = PeerScreen() }
-        return directories.isForeign(greeting, from: node) ? .foreign : .admitted(held + [frame])
+        return directories.isForeign(heartbeat, from: node) ? .foreign : .admitted(held + [frame])
     }
 
     /// The first heartbeat in a frame whose checksum was verified.
-    static func greeting(in frame: ByteSlice) -> NodeHeartbeat? {
+    static func nodeHeartbeat(in frame: ByteSlice) -> NodeHeartbeat? {
         guard var reader = try? PeerFrameReader(frame, isSound: true) else { return nil }
         while let item = try? reader.next() {
-            if case .greeting(let greeting) = item { return greeting }
+            if case .nodeHeartbeat(let heartbeat) = item { return heartbeat }
         }
         return nil
     }

@@ -1,9 +1,9 @@
 public import MartletBytes
 
-/// Cuts a connection's bytes into a hello and frames: four bytes of length, little-endian, then the frame.
+/// Splits a connection's bytes into a hello and frames: four bytes of length, little-endian, then the frame.
 ///
 /// A length of zero is a ping. A frame's bytes are copied once, from the socket's buffer into the array
-/// that it keeps. Memory is taken as bytes arrive, not as a length promises them, unless as long a frame
+/// that it keeps. Memory is taken as bytes arrive, not as a length announces them, unless as long a frame
 /// has come before.
 public struct FrameAssembler: Sendable {
     /// What has come of the hello, or of a frame of `wanted` bytes; none is under way if that is zero.
@@ -14,8 +14,8 @@ public struct FrameAssembler: Sendable {
     private var length = 0
     private var lengthBytes = 0
 
-    /// The longest frame that has come whole.
-    private var provenBytes = Limits.promisedBytesMax
+    /// The longest frame that has arrived completely.
+    private var provenBytes = Limits.announcedBytesMax
 
     public enum Item: Equatable, Sendable {
         case frame(ByteSlice)

@@ -13,7 +13,7 @@ public enum Limits {
     public static let frameBytesGoal = 64 << 10
 
     /// Room that a frame gets before its bytes have come, if its peer has sent no longer one.
-    static let promisedBytesMax = 64 << 10
+    static let announcedBytesMax = 64 << 10
 
     /// Entries of one append: an entry takes 40 bytes of memory for 3 on the line.
     public static let entriesPerAppendMax = 1 << 20

@@ -8,7 +8,7 @@ public struct NodeHeartbeat: Sendable, Equatable {
     /// A random number of this start, which answers repeat.
     public var start: UInt64
 
-    public var life: DiskWatermark
+    public var watermark: DiskWatermark
 
     /// What the sender has heard of the receiver; nil if nothing.
     public var heard: ObservedWatermark?
@@ -16,12 +16,12 @@ public struct NodeHeartbeat: Sendable, Equatable {
     public init(
         boots: UInt64,
         start: UInt64 = 0,
-        life: DiskWatermark = .unknown,
+        watermark: DiskWatermark = .unknown,
         heard: ObservedWatermark? = nil
     ) {
         self.boots = boots
         self.start = start
-        self.life = life
+        self.watermark = watermark
         self.heard = heard
     }
 }
@@ -32,10 +32,10 @@ public struct ObservedWatermark: Sendable, Equatable {
     public var start: UInt64
 
     /// The furthest that it has ever heard of.
-    public var life: DiskWatermark
+    public var watermark: DiskWatermark
 
-    public init(start: UInt64, life: DiskWatermark) {
+    public init(start: UInt64, watermark: DiskWatermark) {
         self.start = start
-        self.life = life
+        self.watermark = watermark
     }
 }

@@ -11,7 +11,7 @@ internal import MartletModel
 ///     head: UInt8 (kind in bits 0–4, flags in bits 5–7) · group: zigzag varint of the difference
 ///     from the item before · fields, as varints or bytes
 ///
-/// A greeting, a promise and a note are of no group: their difference is zero.
+/// A node heartbeat, a watermark and a note belong to no group: their difference is zero.
 ///
 /// A raft item has source replica, target replica and term next; if both replicas are those of the
 /// raft item before, a flag stands for them. So the heartbeat of each further group between two
@@ -48,8 +48,8 @@ enum PeerFrameFormat {
         case snapshotChunk = 20
         case snapshotProgress = 21
         case proposalReturned = 22
-        case greeting = 23
-        case promise = 24
+        case nodeHeartbeat = 23
+        case watermark = 24
         case leads = 25
         case note = 26
         case appendReceived = 27

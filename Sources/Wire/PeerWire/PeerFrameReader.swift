@@ -49,9 +49,9 @@ public struct PeerFrameReader: Sendable {
         context.group &+= PeerFrameFormat.unzigzag(try reader.varint())
         let group = GroupID(context.group)
         switch kind {
-        case .greeting:
-            return .greeting(try greeting(hasHeard: head & PeerFrameFormat.first != 0))
-        case .promise: return .promise(try life())
+        case .nodeHeartbeat:
+            return .nodeHeartbeat(try nodeHeartbeat(hasHeard: head & PeerFrameFormat.first != 0))
+        case .watermark: return .watermark(try watermark())
         case .leads: return .leads(group, try term())
         case .proposal:
             return .proposal(group, try proposal())
@@ -80,19 +80,22 @@ public struct PeerFrameReader: Sendable {
         }
     }
 
-    private mutating func greeting(hasHeard: Bool) throws(DecodeError) -> NodeHeartbeat {
-        var greeting = NodeHeartbeat(
+    private mutating func nodeHeartbeat(hasHeard: Bool) throws(DecodeError) -> NodeHeartbeat {
+        var heartbeat = NodeHeartbeat(
             boots: try reader.varint(),
             start: try reader.integer(),
-            life: try life()
+            watermark: try watermark()
         )
         if hasHeard {
-            greeting.heard = ObservedWatermark(start: try reader.integer(), life: try life())
+            heartbeat.heard = ObservedWatermark(
+                start: try reader.integer(),
+                watermark: try watermark()
+            )
         }
-        return greeting
+        return heartbeat
     }
 
-    private mutating func life() throws(DecodeError) -> DiskWatermark {
+    private mutating func watermark() throws(DecodeError) -> DiskWatermark {
         DiskWatermark(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
     }
 
@@ -155,7 +158,7 @@ public struct PeerFrameReader: Sendable {
         case .heartbeatReply:
             return .heartbeatReply(HeartbeatReply(round: first ? try round() : nil))
         case .installSnapshot:
-            return .installSnapshot(try mark())
+            return .installSnapshot(try metadata())
         case .timeoutNow:
             return .timeoutNow
         case .repairing:
@@ -164,7 +167,8 @@ public struct PeerFrameReader: Sendable {
         case .repairPoint:
             let repair = RepairID(try reader.varint())
             return .repairPoint(RepairPoint(repair: repair, index: try index()))
-        case .greeting, .promise, .leads, .proposal, .proposalRefused, .proposalReturned, .read,
+        case .nodeHeartbeat, .watermark, .leads, .proposal, .proposalRefused, .proposalReturned,
+            .read,
             .readReply, .snapshotChunk, .snapshotProgress, .note:
             throw .malformed("item is not a Raft message")
         }
@@ -235,7 +239,7 @@ extension PeerFrameReader {
 
     private mutating func chunk() throws(DecodeError) -> SnapshotChunk {
         SnapshotChunk(
-            mark: try mark(),
+            metadata: try metadata(),
             term: try term(),
             leader: ReplicaID(try reader.varint()),
             offset: try bounded(try reader.varint()),
@@ -254,7 +258,7 @@ extension PeerFrameReader {
         return SnapshotProgress(index: index, received: received, verdict: verdict)
     }
 
-    private mutating func mark() throws(DecodeError) -> SnapshotMetadata {
+    private mutating func metadata() throws(DecodeError) -> SnapshotMetadata {
         let index = try index()
         let term = try term()
         let configuration = GroupConfiguration(

@@ -96,29 +96,29 @@ public struct PeerFrameWriter: Sendable {
         self.payload(payload, isCommand: isCommand)
     }
 
-    private mutating func append(_ greeting: NodeHeartbeat) {
-        let flags = greeting.heard == nil ? 0 : PeerFrameFormat.first
-        head(.greeting, GroupID(context.group), flags: flags)
-        writer.varint(greeting.boots)
-        writer.integer(greeting.start)
-        append(greeting.life)
-        guard let heard = greeting.heard else { return }
+    private mutating func append(_ heartbeat: NodeHeartbeat) {
+        let flags = heartbeat.heard == nil ? 0 : PeerFrameFormat.first
+        head(.nodeHeartbeat, GroupID(context.group), flags: flags)
+        writer.varint(heartbeat.boots)
+        writer.integer(heartbeat.start)
+        append(heartbeat.watermark)
+        guard let heard = heartbeat.heard else { return }
         writer.integer(heard.start)
-        append(heard.life)
+        append(heard.watermark)
     }
 
-    private mutating func append(_ life: DiskWatermark) {
-        writer.integer(life.incarnation.number)
-        writer.varint(life.batch)
+    private mutating func append(_ watermark: DiskWatermark) {
+        writer.integer(watermark.incarnation.number)
+        writer.varint(watermark.batch)
     }
 
     public mutating func append(_ item: PeerItem) {
         itemCount += 1
         switch item {
-        case .greeting(let greeting): append(greeting)
-        case .promise(let life):
-            head(.promise, GroupID(context.group))
-            append(life)
+        case .nodeHeartbeat(let heartbeat): append(heartbeat)
+        case .watermark(let watermark):
+            head(.watermark, GroupID(context.group))
+            append(watermark)
         case .leads(let group, let term):
             head(.leads, group)
             writer.varint(term.number)
@@ -230,9 +230,9 @@ public struct PeerFrameWriter: Sendable {
         case .heartbeatReply(let reply):
             head(.heartbeatReply, group, message, flags: flag(reply.round))
             if let round = reply.round { writer.varint(round.number) }
-        case .installSnapshot(let mark):
+        case .installSnapshot(let metadata):
             head(.installSnapshot, group, message)
-            append(mark)
+            append(metadata)
         case .timeoutNow:
             head(.timeoutNow, group, message)
         case .repairing(let progress):
@@ -280,7 +280,7 @@ public struct PeerFrameWriter: Sendable {
     }
 
     private mutating func append(_ chunk: SnapshotChunk) {
-        append(chunk.mark)
+        append(chunk.metadata)
         writer.varint(chunk.term.number)
         writer.varint(chunk.leader.number)
         writer.varint(chunk.offset)
@@ -288,12 +288,12 @@ public struct PeerFrameWriter: Sendable {
         lengthPrefixed(chunk.bytes)
     }
 
-    private mutating func append(_ mark: SnapshotMetadata) {
-        writer.varint(mark.index.number)
-        writer.varint(mark.term.number)
-        append(mark.configuration.voters)
-        append(mark.configuration.outgoingVoters)
-        append(mark.configuration.learners)
+    private mutating func append(_ metadata: SnapshotMetadata) {
+        writer.varint(metadata.index.number)
+        writer.varint(metadata.term.number)
+        append(metadata.configuration.voters)
+        append(metadata.configuration.outgoingVoters)
+        append(metadata.configuration.learners)
     }
 
     private mutating func append(_ replicas: [ReplicaID]) {

@@ -7,11 +7,11 @@ public import MartletRaftCore
 /// A frame (`PeerFrameWriter`, `PeerFrameReader`) carries many, of any groups. Nothing is answered
 /// within the protocol: frames may be lost, doubled or late, and whoever asked repeats itself.
 public enum PeerItem: Sendable, Equatable {
-    /// The sender lives, in this start of its own; speaks for all its groups at once.
-    case greeting(NodeHeartbeat)
+    /// Shows that the sender is up, on behalf of all its groups.
+    case nodeHeartbeat(NodeHeartbeat)
 
-    /// What follows in the frame promises nothing that rests on a later batch of the sender's journal.
-    case promise(DiskWatermark)
+    /// The rest of the frame depends on no later batch of the sender's journal.
+    case watermark(DiskWatermark)
 
     /// The sender leads the group; for nodes that hold no replica of it, and so would not know.
     case leads(GroupID, Term)
@@ -40,7 +40,7 @@ public enum PeerItem: Sendable, Equatable {
     /// What a front says to the same front of another node, which alone understands it; of no group.
     case note(ByteSlice)
 
-    public var isGreeting: Bool { if case .greeting = self { true } else { false } }
+    public var isNodeHeartbeat: Bool { if case .nodeHeartbeat = self { true } else { false } }
 }
 
 /// A command on its way to the leader.
@@ -74,7 +74,7 @@ public enum ProposalRefusal: UInt8, Sendable, CaseIterable {
 
 /// A part of a snapshot's file, as the leader streams it to a follower.
 public struct SnapshotChunk: Sendable, Equatable {
-    public var mark: SnapshotMetadata
+    public var metadata: SnapshotMetadata
     public var term: Term
     public var leader: ReplicaID
 
@@ -85,14 +85,14 @@ public struct SnapshotChunk: Sendable, Equatable {
     public var bytes: ByteSlice
 
     public init(
-        mark: SnapshotMetadata,
+        metadata: SnapshotMetadata,
         term: Term,
         leader: ReplicaID,
         offset: UInt64,
         totalBytes: UInt64,
         bytes: ByteSlice
     ) {
-        self.mark = mark
+        self.metadata = metadata
         self.term = term
         self.leader = leader
         self.offset = offset

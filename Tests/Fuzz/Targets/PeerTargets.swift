@@ -79,7 +79,7 @@ extension FuzzTarget {
             return PeerItem.raft(group, message)
         }
         let chunk = SnapshotChunk(
-            mark: mark,
+            metadata: mark,
             term: Term(2),
             leader: ReplicaID(1),
             offset: 0,

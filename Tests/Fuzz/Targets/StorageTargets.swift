@@ -230,7 +230,7 @@ extension FuzzTarget {
         let group = GroupID(1)
         let state = JournalState(term: Term(2), votedFor: 1, commitIndex: LogIndex(4))
         batch.states = [JournalGroupState(group: group, state: state)]
-        batch.marks = [SnapshotMarker(group: group, index: LogIndex(3), term: Term(1))]
+        batch.markers = [SnapshotMarker(group: group, index: LogIndex(3), term: Term(1))]
         batch.entries = [
             JournalEntry(
                 group: group,
@@ -272,7 +272,7 @@ extension FuzzTarget {
 
     /// As it came, and as if its checksum were right.
     private static func snapshotHead(_ input: ByteSlice, _ run: FuzzRun) {
-        _ = SnapshotFoot.isWhole(input)
+        _ = SnapshotFoot.isIntact(input)
         let promised = SnapshotHead.metadataByteCount(input)
         // Journal's `Limits.metadataBytesMax`; a class hides the module's name.
         run.expect(promised <= 1 << 20, "\(promised) bytes to be read")

@@ -205,7 +205,7 @@ private final class SplicedStory {
     func releaseAll() throws {
         _ = try write([ByteSlice(rig.payload(32_768))])
         var batch = JournalBatch()
-        batch.marks = [SnapshotMarker(group: log, index: index, term: Term(1))]
+        batch.markers = [SnapshotMarker(group: log, index: index, term: Term(1))]
         try journal.append(batch)
         try journal.sync()
         try journal.release(log, upTo: index)
@@ -221,7 +221,7 @@ private final class SplicedStory {
         let (journal, disk, found) = try Self.open(rig, isEncrypted: isEncrypted)
         self.journal = journal
         self.disk = disk
-        index = found.indexes(of: log)?.upperBound ?? found.groups.first?.mark?.index ?? .zero
+        index = found.indexes(of: log)?.upperBound ?? found.groups.first?.marker?.index ?? .zero
         files = [:]
         for group in 0..<3 where contents[group].isEmpty { try delete(group) }
         for group in 0..<3 where !contents[group].isEmpty && group != skipped {

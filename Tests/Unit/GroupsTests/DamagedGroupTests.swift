@@ -28,8 +28,8 @@ import Testing
     /// The next damage may take what the disk knew of them before.
     @Test func aCutSaysTermAndVoteAnew() throws {
         cluster.tick(1)
-        let batch = try #require(cluster[1].appended.first { !$0.cuts.isEmpty })
-        #expect(batch.cuts.map(\.group) == [.defaultKeyspace])
+        let batch = try #require(cluster[1].appended.first { !$0.truncations.isEmpty })
+        #expect(batch.truncations.map(\.group) == [.defaultKeyspace])
         #expect(batch.states.map(\.group).contains(.defaultKeyspace))
     }
 
@@ -37,10 +37,10 @@ import Testing
     @Test func theEndOfARepairIsWrittenWithTheStateThatRaftWaitsFor() throws {
         let sound = TestCluster(nodes: 3)
         let follower = sound.follower(of: sound.electLeader())
-        sound.restart(follower, life: .unknown, damaged: [.defaultKeyspace])
+        sound.restart(follower, watermark: .unknown, damaged: [.defaultKeyspace])
         sound.tick(RaftSettings().electionTicks * 5)
-        let batch = try #require(sound[follower].appended.last { !$0.standings.isEmpty })
-        #expect(batch.standings.map(\.group) == [.defaultKeyspace])
+        let batch = try #require(sound[follower].appended.last { !$0.damageStatuses.isEmpty })
+        #expect(batch.damageStatuses.map(\.group) == [.defaultKeyspace])
         #expect(batch.states.map(\.group).contains(.defaultKeyspace))
     }
 

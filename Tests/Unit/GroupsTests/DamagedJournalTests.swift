@@ -66,7 +66,7 @@ import Testing
             .snapshotChunk(
                 .control,
                 SnapshotChunk(
-                    mark: mark,
+                    metadata: mark,
                     term: Term(1),
                     leader: ReplicaID(1),
                     offset: 0,

@@ -10,10 +10,10 @@ import Testing
 
 /// A node whose disk has forgotten promises is told so by the others before it can make new ones.
 @Suite struct DiskRecognitionTests {
-    private static let lives = (1...3).map {
+    private static let watermarks = (1...3).map {
         DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5)
     }
-    private let cluster = TestCluster(nodes: 3, lives: lives)
+    private let cluster = TestCluster(nodes: 3, watermarks: watermarks)
     private let patience = RaftSettings().electionTicks
 
     /// What a node has said of groups.
@@ -22,7 +22,7 @@ import Testing
         for frame in cluster[node].sent {
             var reader = try PeerFrameReader(frame.bytes.joined)
             while let item = try reader.next() {
-                if case .greeting = item { continue }
+                if case .nodeHeartbeat = item { continue }
                 count += 1
             }
         }
@@ -49,8 +49,8 @@ import Testing
     @Test func nodesWithTheirOwnDisksTakePart() {
         let node = follower()
         #expect((1...3).allSatisfy { cluster[$0].shard.isJournalConfirmed })
-        let life = cluster[node].shard.life
-        cluster.restart(node, life: life)
+        let watermark = cluster[node].shard.watermark
+        cluster.restart(node, watermark: watermark)
         cluster.tick(3)
         #expect(cluster[node].shard.isJournalConfirmed)
         #expect(refusals(of: node) == 0)
@@ -58,7 +58,7 @@ import Testing
 
     @Test func aNodeWithAWipedDiskIsRefused() throws {
         let node = follower()
-        cluster.restart(node, life: DiskWatermark(incarnation: Incarnation(99), batch: 0))
+        cluster.restart(node, watermark: DiskWatermark(incarnation: Incarnation(99), batch: 0))
         cluster.tick(100)
         #expect(refusals(of: node) == 1)
         #expect(try promises(of: node) == 0)
@@ -69,10 +69,10 @@ import Testing
 
     @Test func aNodeWithAnOlderCopyOfItsDiskIsRefused() throws {
         let node = follower()
-        let life = cluster[node].shard.life
+        let watermark = cluster[node].shard.watermark
         cluster.restart(
             node,
-            life: DiskWatermark(incarnation: life.incarnation, batch: life.batch - 1)
+            watermark: DiskWatermark(incarnation: watermark.incarnation, batch: watermark.batch - 1)
         )
         cluster.tick(100)
         #expect(refusals(of: node) == 1)
@@ -83,7 +83,7 @@ import Testing
     @Test func newBatchesDoNotHideThatOldOnesAreMissing() {
         let incarnation = Incarnation(11)
         var rollbackGuard = DiskRollbackGuard(
-            life: DiskWatermark(incarnation: incarnation, batch: 4)
+            watermark: DiskWatermark(incarnation: incarnation, batch: 4)
         )
         rollbackGuard.advance(to: 6)
         let witnessed = DiskWatermark(incarnation: incarnation, batch: 5)
@@ -93,7 +93,7 @@ import Testing
 
     @Test func untilTheOthersAnswerANodeOnlyGreets() throws {
         let node = follower()
-        cluster.restart(node, life: cluster[node].shard.life)
+        cluster.restart(node, watermark: cluster[node].shard.watermark)
         cluster[node].isCutOff = true
         cluster.tick(100)
         #expect(!cluster[node].shard.isJournalConfirmed)
@@ -113,7 +113,7 @@ import Testing
             return
         }
         cluster[away].isCutOff = true
-        cluster.restart(node, life: cluster[node].shard.life)
+        cluster.restart(node, watermark: cluster[node].shard.watermark)
         cluster.tick(patience / 2)
         #expect(!cluster[node].shard.isJournalConfirmed)
         cluster.tick(patience)
@@ -123,8 +123,8 @@ import Testing
     /// Nodes 5 to 8 stand for members that were lost for good after node 4 was admitted.
     @Test(arguments: [FeatureLevel.newest, .recovery])
     func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters(level: FeatureLevel) {
-        let lives = (1...8).map { DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5) }
-        let cluster = TestCluster(nodes: 3, spares: 5, lives: lives)
+        let watermarks = (1...8).map { DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5) }
+        let cluster = TestCluster(nodes: 3, spares: 5, watermarks: watermarks)
         for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
         cluster.tick(4 * patience)
         let members = (1...4).map { MemberRecord(id: NodeID($0), peerURLs: ["http://n\($0):1"]) }
@@ -150,13 +150,15 @@ import Testing
     @Test func anAnswerToAnEarlierStartProvesNothing() {
         let node = follower()
         let others = (1...3).filter { $0 != node }
-        let life = cluster[node].shard.life
-        cluster.restart(node, life: life)
+        let watermark = cluster[node].shard.watermark
+        cluster.restart(node, watermark: watermark)
         cluster[node].isCutOff = true
         for other in others {
             var writer = PeerFrameWriter(source: NodeID(other))
-            let heard = ObservedWatermark(start: 12_345, life: life)
-            writer.append(.greeting(NodeHeartbeat(boots: 1, life: Self.lives[0], heard: heard)))
+            let heard = ObservedWatermark(start: 12_345, watermark: watermark)
+            writer.append(
+                .nodeHeartbeat(NodeHeartbeat(boots: 1, watermark: Self.watermarks[0], heard: heard))
+            )
             cluster[node].shard.receive(writer.finish().joined, from: NodeID(other))
         }
         cluster.tick(3 * patience)
@@ -170,28 +172,28 @@ import Testing
         member.isDiskHanging = true
         cluster.put("k", "v", at: cluster.follower(of: node), as: 9)
         cluster.settle()
-        let life = member.shard.life
+        let watermark = member.shard.watermark
         member.sent = []
         // A greeting that is answered: the frame says how far the journal is as yet.
         let other = NodeID(cluster.follower(of: node))
         var writer = PeerFrameWriter(source: other)
         let itself = DiskWatermark(incarnation: Incarnation(other.number * 11), batch: 5)
-        writer.append(.greeting(NodeHeartbeat(boots: 1, start: 4_711, life: itself)))
+        writer.append(.nodeHeartbeat(NodeHeartbeat(boots: 1, start: 4_711, watermark: itself)))
         member.shard.receive(writer.finish().joined, from: other)
-        member.shard.completed(.appended(upTo: life.batch + 1))
+        member.shard.completed(.appended(upTo: watermark.batch + 1))
         cluster.settle()
         var acknowledgements = 0
         for frame in member.sent {
             var said: UInt64 = 0
             var reader = try PeerFrameReader(frame.bytes.joined)
             while let item = try reader.next() {
-                if case .greeting(let greeting) = item { said = greeting.life.batch }
-                if case .promise(let life) = item { said = life.batch }
+                if case .nodeHeartbeat(let heartbeat) = item { said = heartbeat.watermark.batch }
+                if case .watermark(let watermark) = item { said = watermark.batch }
                 guard case .raft(_, let message) = item, case .appendReply = message.body else {
                     continue
                 }
                 acknowledgements += 1
-                #expect(said == life.batch + 1)
+                #expect(said == watermark.batch + 1)
             }
         }
         #expect(acknowledgements > 0)
@@ -203,7 +205,7 @@ import Testing
             name: "n\(number)",
             peerAddress: "",
             clientURLs: [],
-            life: DiskWatermark(incarnation: Incarnation(incarnation), batch: batch)
+            watermark: DiskWatermark(incarnation: Incarnation(incarnation), batch: batch)
         )
     }
 
@@ -221,7 +223,7 @@ import Testing
         let heard = cluster[leader].shard.observedWatermark(of: NodeID(node))
         #expect(heard.map { $0.batch > 5 } == true)
         for other in (1...3).filter({ $0 != node }) {
-            #expect(cluster[other].shard.metadata?.node(NodeID(node))?.life == heard)
+            #expect(cluster[other].shard.metadata?.node(NodeID(node))?.watermark == heard)
         }
     }
 
@@ -247,10 +249,10 @@ import Testing
             boots: 2,
             settings: ShardSettings(),
             recovered: [replica],
-            life: Self.lives[0],
+            watermark: Self.watermarks[0],
             seed: 1
         )
-        #expect(shard.observedWatermark(of: NodeID(3)) == record.life)
+        #expect(shard.observedWatermark(of: NodeID(3)) == record.watermark)
     }
 
     /// All have restarted, and only the cluster's metadata knows the disk that was.
@@ -259,7 +261,7 @@ import Testing
         let voters = GroupConfiguration(voters: (1...3).map { ReplicaID($0) })
         var seeds = GroupSeed.ofNewCluster(voters)
         seeds[0].source = .control(MetadataImage(nodes: nodes))
-        let cluster = TestCluster(nodes: 3, seeds: seeds, lives: Self.lives)
+        let cluster = TestCluster(nodes: 3, seeds: seeds, watermarks: Self.watermarks)
         cluster.tick(3)
         #expect((1...3).map { cluster[$0].shard.isJournalConfirmed } == [true, true, false])
         #expect(cluster[3].shard.isStopped)

@@ -136,9 +136,9 @@ import Testing
 
     @Test func aDamagedReplicaKeepsWhatItHas() async throws {
         var batch = JournalBatch()
-        batch.standings = [DamageStatus(group: partitions[0], isWhole: false)]
+        batch.damageStatuses = [DamageStatus(group: partitions[0], isIntact: false)]
         // The journal names a snapshot that is missing.
-        batch.marks = [SnapshotMarker(group: partitions[1], index: LogIndex(9), term: Term(2))]
+        batch.markers = [SnapshotMarker(group: partitions[1], index: LogIndex(9), term: Term(2))]
         try own.write(batch)
         let outcomes = try await force()
         #expect(outcomes["partition orders/0"] == .incomplete)

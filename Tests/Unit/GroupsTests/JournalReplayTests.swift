@@ -70,7 +70,7 @@ import Testing
         }
         let state = JournalState(term: Term(2), votedFor: 0, commitIndex: LogIndex(committed))
         batch.states = partitions.map { JournalGroupState(group: $0, state: state) }
-        batch.standings = partitions.map { DamageStatus(group: $0, isWhole: !isDamaged) }
+        batch.damageStatuses = partitions.map { DamageStatus(group: $0, isIntact: !isDamaged) }
         try journal.append(batch)
         try journal.sync()
     }

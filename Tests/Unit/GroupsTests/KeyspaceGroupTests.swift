@@ -166,9 +166,11 @@ import Testing
             let first = try #require(
                 member.appended.first { $0.states.contains { $0.group == orders } }
             )
-            #expect(first.cuts == [JournalCut(group: orders, index: .zero, term: .zero)])
-            #expect(first.standings == [DamageStatus(group: orders, isWhole: true)])
-            #expect(member.appended.flatMap(\.cuts).count == 1)
+            #expect(
+                first.truncations == [JournalTruncation(group: orders, index: .zero, term: .zero)]
+            )
+            #expect(first.damageStatuses == [DamageStatus(group: orders, isIntact: true)])
+            #expect(member.appended.flatMap(\.truncations).count == 1)
         }
     }
 
@@ -176,7 +178,9 @@ import Testing
         let cluster = foundedCluster()
         propose(.keyspaceCreated("orders"), to: cluster, as: 1)
         for member in cluster.members {
-            #expect(member.appended.allSatisfy { $0.cuts.isEmpty && $0.standings.isEmpty })
+            #expect(
+                member.appended.allSatisfy { $0.truncations.isEmpty && $0.damageStatuses.isEmpty }
+            )
         }
     }
 
@@ -186,7 +190,7 @@ import Testing
         propose(.keyspaceCreated("orders"), to: cluster, as: 1)
         cluster.tick(30)
         let lost = [GroupID.control, .defaultKeyspace]
-        cluster.restart(3, life: .unknown, damaged: lost, held: lossy)
+        cluster.restart(3, watermark: .unknown, damaged: lost, held: lossy)
         cluster.tick(RaftSettings().electionTicks * 10)
         #expect(cluster[3].facts.contains(.damaged(orders, .zero)))
         #expect(cluster[3].shard.damagedGroupCount == 0)

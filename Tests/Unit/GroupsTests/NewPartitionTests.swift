@@ -14,7 +14,7 @@ import Testing
     }
 
     /// What the node was asked to save since the last look.
-    private func takeSaves(of node: UInt64) -> [(group: GroupID, mark: SnapshotMetadata)] {
+    private func takeSaves(of node: UInt64) -> [(group: GroupID, metadata: SnapshotMetadata)] {
         defer { cluster[node].snapshotJobs = [] }
         return cluster[node].snapshotJobs.compactMap {
             if case .save(let group, let mark, .partition) = $0 { (group, mark) } else { nil }

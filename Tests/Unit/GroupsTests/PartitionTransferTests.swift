@@ -92,7 +92,7 @@ import Testing
         let shard = cluster[1].shard
         let replica = try #require(shard.engine.replicas[partition])
         replica.snapshots.incoming = IncomingSnapshot(
-            mark: mark,
+            metadata: mark,
             leader: ReplicaID(2),
             term: mark.term,
             received: 0,
@@ -140,7 +140,7 @@ import Testing
         var mark = group.raft.snapshot
         mark.index = group.raft.lastIndex + 100
         let chunk = SnapshotChunk(
-            mark: mark,
+            metadata: mark,
             term: group.raft.term,
             leader: ReplicaID(1),
             offset: 0,

@@ -152,7 +152,7 @@ import Testing
         var mark = group.raft.snapshot
         mark.index = group.raft.lastIndex + 100
         let chunk = SnapshotChunk(
-            mark: mark,
+            metadata: mark,
             term: group.raft.term,
             leader: ReplicaID(1),
             offset: 0,

@@ -38,11 +38,11 @@ import Testing
         let sentBefore = cluster[leader].sent.count
         cluster.tick(30)
         let sent = try items(of: cluster[leader].sent[sentBefore...])
-        let greetings = sent.filter {
-            if case .greeting(let said) = $0 { said.boots == 1 } else { false }
+        let heartbeats = sent.filter {
+            if case .nodeHeartbeat(let said) = $0 { said.boots == 1 } else { false }
         }
         // Two peers, five times in each of three election timeouts.
-        #expect(greetings.count == 30)
+        #expect(heartbeats.count == 30)
         #expect(sent.count == 30)
         #expect(cluster[leader].shard.status(.defaultKeyspace)?.isLeader == true)
     }
@@ -60,7 +60,7 @@ import Testing
             cluster.tick(10)
         }
         let sent = try items(of: cluster[follower].sent[sentBefore...])
-        #expect(sent.count { if case .greeting = $0 { true } else { false } } == 60)
+        #expect(sent.count { if case .nodeHeartbeat = $0 { true } else { false } } == 60)
     }
 
     @Test func whoIsAloneRestsAsWell() {
@@ -135,7 +135,7 @@ import Testing
         let node = cluster.follower(of: leader)
         #expect(cluster[node].shard.awakeGroupCount == 0)
         var writer = PeerFrameWriter(source: NodeID(leader))
-        writer.append(.greeting(NodeHeartbeat(boots: 2)))
+        writer.append(.nodeHeartbeat(NodeHeartbeat(boots: 2)))
         cluster[node].shard.receive(writer.finish().joined, from: NodeID(leader))
         #expect(cluster[node].shard.awakeGroupCount == 2)
         // The same greeting again, or one from before, is no news.
@@ -143,7 +143,7 @@ import Testing
         rest(cluster)
         #expect(awake(cluster) == [0, 0, 0])
         for boots: UInt64 in [1, 2] {
-            writer.append(.greeting(NodeHeartbeat(boots: boots)))
+            writer.append(.nodeHeartbeat(NodeHeartbeat(boots: boots)))
             cluster[node].shard.receive(writer.finish().joined, from: NodeID(leader))
         }
         #expect(cluster[node].shard.awakeGroupCount == 0)

@@ -98,7 +98,7 @@ import Testing
         let leader = NodeID(cluster.electLeader())
         let raft = try #require(cluster[node].shard.engine.replicas[.defaultKeyspace]).raft
         let chunk = SnapshotChunk(
-            mark: SnapshotMetadata(
+            metadata: SnapshotMetadata(
                 index: LogIndex(1_000),
                 term: raft.term,
                 configuration: raft.configuration

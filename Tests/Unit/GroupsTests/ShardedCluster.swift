@@ -19,7 +19,7 @@ final class ShardedCluster {
 
         init(_ shard: Shard) {
             self.shard = shard
-            batch = shard.life.batch
+            batch = shard.watermark.batch
         }
     }
 
@@ -39,13 +39,13 @@ final class ShardedCluster {
         let members = ids.map { MemberRecord(id: $0, peerURLs: ["http://127.0.0.1:\($0)"]) }
         self[1].shard.propose(.membersFounded(members))
         for id in ids {
-            let life = self[Int(id.number)].shard.life
+            let watermark = self[Int(id.number)].shard.watermark
             let record = NodeRecord(
                 id: id,
                 name: "n\(id)",
                 peerAddress: "",
                 clientURLs: [],
-                life: life
+                watermark: watermark
             )
             self[1].shard.propose(.nodeRegistered(record))
         }
@@ -144,7 +144,7 @@ final class ShardedCluster {
                     boots: boots,
                     settings: ShardSettings(),
                     recovered: id == .home ? seeds.map(RecoveredReplica.init(new:)) : [],
-                    life: DiskWatermark(
+                    watermark: DiskWatermark(
                         incarnation: Incarnation(UInt64(number)),
                         batch: batches[id.number]
                     ),

@@ -49,7 +49,7 @@ import Testing
     }
 
     /// What node 1 has begun to send, once it has.
-    private func begun() -> [(group: GroupID, mark: SnapshotMetadata)] {
+    private func begun() -> [(group: GroupID, metadata: SnapshotMetadata)] {
         for _ in 0..<60 {
             cluster.tick()
             let found = cluster[1].snapshotJobs.compactMap { job -> (GroupID, SnapshotMetadata)? in
@@ -61,7 +61,7 @@ import Testing
         return []
     }
 
-    private func end(_ sent: [(group: GroupID, mark: SnapshotMetadata)]) {
+    private func end(_ sent: [(group: GroupID, metadata: SnapshotMetadata)]) {
         for (group, mark) in sent {
             let progress = SnapshotProgress(index: mark.index, received: 0, verdict: .done)
             let engine = cluster[1].shard.engine
@@ -94,7 +94,7 @@ import Testing
         end(first)
         let second = begun()
         #expect(second.count == Self.places)
-        #expect(second.allSatisfy { $0.mark == newest[$0.group] })
+        #expect(second.allSatisfy { $0.metadata == newest[$0.group] })
     }
 
     @Test func aHalfSentPartitionGoesBeforeAKeyspace() throws {

@@ -136,7 +136,7 @@ import Testing
     private func chunk(_ leader: UInt64, offset: UInt64 = 0, term: Term = Term(1 << 40)) -> PeerItem
     {
         let chunk = SnapshotChunk(
-            mark: transferred,
+            metadata: transferred,
             term: term,
             leader: ReplicaID(leader),
             offset: offset,

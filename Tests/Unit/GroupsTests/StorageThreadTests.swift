@@ -132,7 +132,7 @@ import Testing
         bytes[position] ^= 1
         try bytes.write(to: file)
         let found = try Recovery.snapshots(of: [], in: store("groups"), hasPeers: false)
-        #expect(found.loaded.map(\.mark) == [mark(5)])
+        #expect(found.loaded.map(\.metadata) == [mark(5)])
     }
 
     @Test func leasesBeyondOneChunkGoIntoFurtherOnes() throws {

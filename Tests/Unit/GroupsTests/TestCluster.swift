@@ -65,7 +65,7 @@ final class TestCluster {
 
         init(_ shard: Shard) {
             self.shard = shard
-            batch = shard.life.batch
+            batch = shard.watermark.batch
         }
 
         func filter(_ frame: ByteSlice, from source: NodeID) -> ByteSlice {
@@ -111,7 +111,7 @@ final class TestCluster {
         seeds given: [GroupSeed] = [],
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas(),
-        lives: [DiskWatermark] = [],
+        watermarks: [DiskWatermark] = [],
         older: [UInt64] = [],
         timings: [UInt64: RaftTiming] = [:]
     ) {
@@ -138,7 +138,7 @@ final class TestCluster {
                             ? Self.lost(seed) : RecoveredReplica(new: seed)
                     },
                     held: held,
-                    life: lives.isEmpty ? .unknown : lives[Int(node.number) - 1],
+                    watermark: watermarks.isEmpty ? .unknown : watermarks[Int(node.number) - 1],
                     seed: node.number
                 )
             )
@@ -159,14 +159,14 @@ final class TestCluster {
     /// Those in `damaged` it knows as lost.
     func restart(
         _ number: UInt64,
-        life: DiskWatermark,
+        watermark: DiskWatermark,
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas()
     ) {
         let recovered = seeds.map {
             damaged.contains($0.id) ? Self.lost($0) : RecoveredReplica(new: $0)
         }
-        start(number, recovered, held: held, life: life)
+        start(number, recovered, held: held, watermark: watermark)
     }
 
     /// Starts a node anew with what it has given to its journal, but of the groups in `forgotten`.
@@ -176,7 +176,7 @@ final class TestCluster {
             number,
             try Recovery.replicas(of: seeds, journal: journal, snapshots: []),
             held: HeldReplicas(besides: seeds, journal: journal, snapshots: LoadedSnapshots()),
-            life: .unknown
+            watermark: .unknown
         )
     }
 
@@ -184,7 +184,7 @@ final class TestCluster {
         _ number: UInt64,
         _ recovered: [RecoveredReplica],
         held: HeldReplicas,
-        life: DiskWatermark
+        watermark: DiskWatermark
     ) {
         let old = self[number].shard
         let shard = Shard(
@@ -194,7 +194,7 @@ final class TestCluster {
             settings: settings,
             recovered: recovered,
             held: held,
-            life: life,
+            watermark: watermark,
             seed: number + 1_000 * (old.boots + 1)
         )
         members[Int(number) - 1] = Member(shard)

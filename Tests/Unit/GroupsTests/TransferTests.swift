@@ -293,7 +293,9 @@ import Testing
 
     @Test func heldBackWritesAreBoundedInBytes() {
         let cluster = TestCluster(nodes: 3)
-        let large = ByteSlice([UInt8](repeating: 7, count: ReplicationLimits.bytesHeldBackMax / 4))
+        let large = ByteSlice(
+            [UInt8](repeating: 7, count: ReplicationLimits.queuedCommandBytesMax / 4)
+        )
         for request: UInt64 in 1...4 { cluster.put("a", large, at: 2, as: request) }
         cluster.settle()
         #expect(cluster.answer(at: 2, to: 3) == nil)

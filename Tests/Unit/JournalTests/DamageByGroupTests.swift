@@ -47,7 +47,7 @@ import Testing
     func damageThatASnapshotCoversCostsNothing(covered: UInt64, wasDamaged: Bool) throws {
         let journal = try open().journal
         var first = state(1, term: 1, vote: 2)
-        if wasDamaged { first.standings = [DamageStatus(group: GroupID(1), isWhole: false)] }
+        if wasDamaged { first.damageStatuses = [DamageStatus(group: GroupID(1), isIntact: false)] }
         try journal.write(first)
         for index: UInt64 in 1...60 { try journal.write(batch(entry(1, index))) }
         try journal.write(mark(1, covered))
@@ -107,8 +107,8 @@ import Testing
         let nothing = JournalState(term: .zero, votedFor: 0, commitIndex: .zero)
         var beginning = JournalBatch()
         beginning.states = [JournalGroupState(group: GroupID(3), state: nothing)]
-        beginning.cuts = [JournalCut(group: GroupID(3), index: .zero, term: .zero)]
-        beginning.standings = [DamageStatus(group: GroupID(3), isWhole: true)]
+        beginning.truncations = [JournalTruncation(group: GroupID(3), index: .zero, term: .zero)]
+        beginning.damageStatuses = [DamageStatus(group: GroupID(3), isIntact: true)]
         try journal.write(beginning)
         for group: UInt64 in 2...3 { try journal.write(batch(entry(group, 1))) }
         try journal.seal()

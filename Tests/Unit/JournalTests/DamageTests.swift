@@ -25,14 +25,16 @@ import Testing
 
     private func cut(_ index: UInt64, term: UInt64 = 1) -> JournalBatch {
         var batch = JournalBatch()
-        batch.cuts = [JournalCut(group: group, index: LogIndex(index), term: Term(term))]
+        batch.truncations = [
+            JournalTruncation(group: group, index: LogIndex(index), term: Term(term))
+        ]
         batch.states = state(group.number, term: 2, vote: 3).states
         return batch
     }
 
     private var whole: JournalBatch {
         var batch = JournalBatch()
-        batch.standings = [DamageStatus(group: group, isWhole: true)]
+        batch.damageStatuses = [DamageStatus(group: group, isIntact: true)]
         return batch
     }
 
@@ -185,7 +187,7 @@ import Testing
         try journal.write(cut(0, term: 0))
         try journal.write(batch(entry(1, 1, term: 3)))
         let again = try open().recovered[0]
-        #expect(again.mark == nil)
+        #expect(again.marker == nil)
         #expect(again.entries == [entry(1, 1, term: 3)])
     }
 

@@ -103,7 +103,11 @@ import Testing
                 state: JournalState(term: Term(9), votedFor: 0, commitIndex: .zero)
             )
         ]
-        if isCut { beginning.cuts = [JournalCut(group: GroupID(2), index: .zero, term: .zero)] }
+        if isCut {
+            beginning.truncations = [
+                JournalTruncation(group: GroupID(2), index: .zero, term: .zero)
+            ]
+        }
         try journal.write(beginning)
         // So many that the file in which it began anew is not the last.
         for index: UInt64 in 2...200 { try journal.write(batch(entry(2, index, term: 9))) }

@@ -59,7 +59,9 @@ func state(_ group: UInt64, term: UInt64, vote: UInt64 = 0) -> JournalBatch {
 
 func mark(_ group: UInt64, _ index: UInt64, term: UInt64 = 1) -> JournalBatch {
     var batch = JournalBatch()
-    batch.marks = [SnapshotMarker(group: GroupID(group), index: LogIndex(index), term: Term(term))]
+    batch.markers = [
+        SnapshotMarker(group: GroupID(group), index: LogIndex(index), term: Term(term))
+    ]
     return batch
 }
 

@@ -81,7 +81,7 @@ import Testing
         #expect(journal.fileCount <= 2)
         let groups = try recovered()
         #expect(groups[0].state?.term == Term(5))
-        #expect(groups[0].mark?.index == LogIndex(390))
+        #expect(groups[0].marker?.index == LogIndex(390))
         #expect(groups[0].entries.last?.index == LogIndex(400))
         #expect(groups[1].state?.term == Term(9))
     }
@@ -94,7 +94,7 @@ import Testing
         try journal.write(mark(1, 120))
         try journal.release(GroupID(1), upTo: LogIndex(120))
         let group = try recovered()[0]
-        #expect(group.mark?.index == LogIndex(120))
+        #expect(group.marker?.index == LogIndex(120))
         #expect((group.entries.first?.index ?? .zero) <= LogIndex(121))
         #expect(group.entries.last?.index == LogIndex(200))
     }
@@ -166,7 +166,7 @@ import Testing
         }
         let group = try recovered()[0]
         #expect(group.entries.last?.index == LogIndex(600))
-        #expect(group.mark?.index == LogIndex(600))
+        #expect(group.marker?.index == LogIndex(600))
     }
 
     @Test func anInstalledSnapshotDropsALogThatDiffers() throws {
@@ -191,7 +191,7 @@ import Testing
         try journal.write(installed)
         try journal.release(GroupID(1), upTo: last)
         let group = try recovered()[0]
-        #expect(group.mark?.index == last)
+        #expect(group.marker?.index == last)
         #expect(group.entries == [])
     }
 
@@ -338,7 +338,7 @@ import Testing
         #expect(again.fileCount == files)
         try again.release(GroupID(1), upTo: LogIndex(200))
         #expect(again.fileCount <= 2)
-        #expect(try recovered()[0].mark?.index == LogIndex(200))
+        #expect(try recovered()[0].marker?.index == LogIndex(200))
     }
 
     @Test func aFullDiskLosesNothingAndMayBeTriedAgain() throws {

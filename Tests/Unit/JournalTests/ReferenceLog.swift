@@ -6,12 +6,12 @@ import MartletModel
 struct ReferenceLog: Equatable {
     struct Group: Equatable {
         var state: JournalState?
-        var mark: SnapshotMarker?
+        var marker: SnapshotMarker?
 
         /// Behind the mark.
         var entries: [JournalEntry] = []
 
-        var base: UInt64 { mark?.index.number ?? 0 }
+        var base: UInt64 { marker?.index.number ?? 0 }
         var last: UInt64 { base + UInt64(entries.count) }
 
         mutating func apply(_ entry: JournalEntry) {
@@ -19,14 +19,14 @@ struct ReferenceLog: Equatable {
             entries.append(entry)
         }
 
-        mutating func apply(_ mark: SnapshotMarker) {
-            let covered = Int(mark.index.number - base)
-            if covered <= entries.count, covered > 0, entries[covered - 1].term == mark.term {
+        mutating func apply(_ marker: SnapshotMarker) {
+            let covered = Int(marker.index.number - base)
+            if covered <= entries.count, covered > 0, entries[covered - 1].term == marker.term {
                 entries.removeFirst(covered)
             } else {
                 entries = []
             }
-            self.mark = mark
+            self.marker = marker
         }
     }
 
@@ -36,7 +36,7 @@ struct ReferenceLog: Equatable {
 
     mutating func apply(_ batch: JournalBatch) {
         for change in batch.states { groups[place(change.group)].state = change.state }
-        for mark in batch.marks { groups[place(mark.group)].apply(mark) }
+        for marker in batch.markers { groups[place(marker.group)].apply(marker) }
         for entry in batch.entries { groups[place(entry.group)].apply(entry) }
     }
 
@@ -47,7 +47,7 @@ struct ReferenceLog: Equatable {
         groups.enumerated().allSatisfy { place, group in
             let found = recovered.first { $0.group == GroupID(UInt64(place) + 1) }
             let entries = found?.entries.filter { $0.index.number > group.base } ?? []
-            return found?.state == group.state && found?.mark == group.mark
+            return found?.state == group.state && found?.marker == group.marker
                 && entries == group.entries
         }
     }
@@ -70,13 +70,13 @@ struct ReferenceLog: Equatable {
             case 1 where group.last > group.base:
                 let covered = 1 + random.next() % (group.last - group.base)
                 let term = group.entries[Int(covered) - 1].term
-                batch.marks.append(
+                batch.markers.append(
                     SnapshotMarker(group: id, index: LogIndex(group.base + covered), term: term)
                 )
             case 2 where random.next() % 4 == 0:
                 let index = group.base + 1 + random.next() % (group.last - group.base + 5)
                 let term = Term(1000 + random.next() % 1000)
-                batch.marks.append(SnapshotMarker(group: id, index: LogIndex(index), term: term))
+                batch.markers.append(SnapshotMarker(group: id, index: LogIndex(index), term: term))
             default: appendEntries(id, group, to: &batch, &random)
             }
         }
@@ -90,7 +90,7 @@ struct ReferenceLog: Equatable {
         _ random: inout SeededGenerator
     ) {
         var index = group.last + 1
-        var term = group.entries.last?.term.number ?? group.mark?.term.number ?? 1
+        var term = group.entries.last?.term.number ?? group.marker?.term.number ?? 1
         if random.next() % 5 == 0, group.last > group.base {
             index -= random.next() % (group.last - group.base + 1)
             term += 1

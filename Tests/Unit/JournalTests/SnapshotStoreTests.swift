@@ -133,7 +133,7 @@ import Testing
             try receiver.append(bytes)
             offset += bytes.count
         }
-        try target.contents(of: receiver.whole()) { _ in }
+        try target.contents(of: receiver.verified()) { _ in }
         #expect(try target.latest(of: group) == nil)
         let published = try receiver.publish()
         #expect(published.index == latest.index && published.byteCount == latest.byteCount)
@@ -148,10 +148,10 @@ import Testing
         let bytes = try source.read(latest, at: 0, count: latest.byteCount)
         let short = try source.receive(group: group, index: LogIndex(10), term: Term(2))
         try short.append(bytes[0..<bytes.count - 1])
-        #expect(throws: StorageError.self) { try short.whole() }
+        #expect(throws: StorageError.self) { try short.verified() }
         short.abandon()
         let other = try source.receive(group: group, index: LogIndex(11), term: Term(2))
         try other.append(bytes)
-        #expect(throws: StorageError.self) { try other.whole() }
+        #expect(throws: StorageError.self) { try other.verified() }
     }
 }

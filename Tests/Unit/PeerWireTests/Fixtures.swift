@@ -22,21 +22,27 @@ struct RandomItems {
 
     init(seed: UInt64) { numbers = SeededNumbers(state: seed) }
 
-    mutating func life() -> DiskWatermark {
+    mutating func watermark() -> DiskWatermark {
         DiskWatermark(incarnation: Incarnation(anyNumber()), batch: anyNumber())
     }
 
-    mutating func greeting() -> NodeHeartbeat {
+    mutating func nodeHeartbeat() -> NodeHeartbeat {
         let heard =
-            Bool.random(using: &numbers) ? ObservedWatermark(start: anyNumber(), life: life()) : nil
-        return NodeHeartbeat(boots: anyNumber(), start: anyNumber(), life: life(), heard: heard)
+            Bool.random(using: &numbers)
+            ? ObservedWatermark(start: anyNumber(), watermark: watermark()) : nil
+        return NodeHeartbeat(
+            boots: anyNumber(),
+            start: anyNumber(),
+            watermark: watermark(),
+            heard: heard
+        )
     }
 
     mutating func item() -> PeerItem {
         let group = GroupID(anyNumber())
         switch Int.random(in: 0..<19, using: &numbers) {
-        case 15: return .greeting(greeting())
-        case 16: return .promise(life())
+        case 15: return .nodeHeartbeat(nodeHeartbeat())
+        case 16: return .watermark(watermark())
         case 17: return .leads(group, Term(bounded()))
         case 18: return .note(bytes())
         case 0: return .proposal(group, proposal())
@@ -144,7 +150,7 @@ struct RandomItems {
 
     private mutating func chunk() -> SnapshotChunk {
         SnapshotChunk(
-            mark: mark(),
+            metadata: mark(),
             term: Term(bounded()),
             leader: ReplicaID(anyNumber()),
             offset: bounded(),

@@ -146,7 +146,7 @@ import Testing
             configuration: GroupConfiguration(voters: [ReplicaID(1)])
         )
         let chunk = SnapshotChunk(
-            mark: mark,
+            metadata: mark,
             term: Term(1),
             leader: ReplicaID(1),
             offset: 0,

@@ -27,7 +27,7 @@ import Testing
     @Test func aLeaderThatHandsOverTakesNoProposals() {
         var raft = settledLeader()
         _ = raft.transferLeadership(to: two)
-        #expect(raft.propose("a", kind: .command) == .handingOver(to: two))
+        #expect(raft.propose("a", kind: .command) == .transferringLeadership(to: two))
         #expect(raft.lastIndex == LogIndex(1))
     }
 

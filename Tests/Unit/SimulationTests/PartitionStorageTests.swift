@@ -316,7 +316,7 @@ import Testing
         let files = story.disk.files.map(\.path)
         try story.thread.settle(
             story.loaded(),
-            marks: [(story.group, story.mark.index)],
+            markers: [(story.group, story.mark.index)],
             hasPeers: true
         )
         #expect(story.disk.files.map(\.path) == files)

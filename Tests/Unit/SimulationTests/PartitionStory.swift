@@ -154,7 +154,7 @@ struct PartitionStory {
         replica = PartitionReplica()
         if case .partition(let partition)? = found.loaded.first?.source { replica = partition }
         thread = try Self.thread(on: disk, segments)
-        try thread.settle(found, marks: [], hasPeers: false)
+        try thread.settle(found, markers: [], hasPeers: false)
     }
 
     /// What the snapshot lacks comes again from the journal, which has it as it was received.

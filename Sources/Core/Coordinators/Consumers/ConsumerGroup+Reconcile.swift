@@ -63,7 +63,7 @@ extension ConsumerGroup {
         if !member.revoked.isEmpty {
             // The member must acknowledge the revocation before it advances.
             let holdsNone = owned.map { Set($0).isDisjoint(with: member.revoked) }
-            guard holdsNone == true || isHasty(step) else { return }
+            guard holdsNone == true else { return }
             for partition in member.revoked where holders[partition] == id {
                 holders[partition] = nil
             }
@@ -74,10 +74,6 @@ extension ConsumerGroup {
         guard member != former else { return }
         record.members[id] = member
         step.changed.insert(id)
-    }
-
-    private func isHasty(_ step: ConsumerStep) -> Bool {
-        false
     }
 
     private mutating func advance(_ member: inout ConsumerMember, _ step: ConsumerStep) {

@@ -69,14 +69,10 @@ public struct Compactor: Sendable {
             let records = Self.records(in: payload, of: header)
         else { return true }
         for (record, _) in records where record.offset < compaction.end {
-            guard let key = record.key, counts(record, header) else { continue }
+            guard let key = record.key, !isAborted(header, record.offset) else { continue }
             latest.note(key, at: record.offset)
         }
         return true
-    }
-
-    private func counts(_ record: Record, _ header: RecordBatchHeader) -> Bool {
-        !isAborted(header, record.offset)
     }
 
     /// Compacts one batch; `payload` is its decompressed records, or nil if decompression failed.
@@ -107,16 +103,12 @@ public struct Compactor: Sendable {
     private func stays(_ record: Record, _ header: RecordBatchHeader) -> Bool {
         guard record.offset < compaction.end, !isLast(record.offset) else { return true }
         guard let key = record.key, !isAborted(header, record.offset) else { return false }
-        guard record.value != nil || record.offset >= tombstonesEnd else { return false }
+        guard record.value != nil || record.offset >= compaction.tombstonesEnd else { return false }
         return latest[key].map { $0 <= record.offset } ?? true
     }
 
     private func stays(markerAt offset: Offset) -> Bool {
         offset >= compaction.tombstonesEnd || isLast(offset)
-    }
-
-    private var tombstonesEnd: Offset {
-        compaction.tombstonesEnd
     }
 
     private func isLast(_ offset: Offset) -> Bool {

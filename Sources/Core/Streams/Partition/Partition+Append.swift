@@ -44,7 +44,7 @@ extension Partition {
         let header = batch.header
         let id = header.producerID
         let state = producers[id]
-        if let original = try original(of: header, state) {
+        if let original = try state?.original(of: header) {
             return Appended(
                 baseOffset: original.baseOffset,
                 lastOffset: original.baseOffset + Int64(original.lastOffsetDelta),
@@ -66,14 +66,6 @@ extension Partition {
         state?.transactionStart == nil && state?.lastMarker?.offset != marker
     }
 
-    private func original(
-        of header: RecordBatchHeader,
-        _ state: ProducerState?
-    ) throws(PartitionRefusal) -> KeptBatch? {
-        guard let state else { return nil }
-        return try state.original(of: header)
-    }
-
     /// Appends a batch at the high watermark, or throws `offsetsExhausted`.
     private mutating func store(
         _ batch: RecordBatch,
@@ -91,13 +83,9 @@ extension Partition {
     }
 
     mutating func append(_ batch: StoredBatch) {
-        noteEpoch(of: batch)
+        epochs.note(batch.leaderEpoch, at: batch.baseOffset)
         log.append(batch)
         highWatermark = batch.lastOffset.next
-    }
-
-    private mutating func noteEpoch(of batch: StoredBatch) {
-        epochs.note(batch.leaderEpoch, at: batch.baseOffset)
     }
 
     private mutating func remember(

@@ -122,15 +122,11 @@ public struct PartitionChunks: Sendable {
         return taken
     }
 
-    private var logStart: Offset {
-        partition.logStartOffset
-    }
-
     private var header: PartitionSnapshotHeader {
         var first = place
         let batch = partition.log.batch(at: &first)
         return PartitionSnapshotHeader(
-            logStartOffset: logStart,
+            logStartOffset: partition.logStartOffset,
             highWatermark: partition.highWatermark,
             batchesFrom: elsewhereFrom ?? batch?.baseOffset ?? partition.highWatermark,
             time: partition.time,

@@ -192,7 +192,7 @@ enum ControlRecordCodec {
         for member in image.removed { writer.integer(member.id.number) }
         writer.integer(image.lastGroup.number)
         for keyspace in image.keyspaces { encode(founders: keyspace.founders, into: &writer) }
-        for node in image.nodes { encode(node.life, into: &writer) }
+        for node in image.nodes { encode(node.watermark, into: &writer) }
         encodeTopics(of: image, into: &writer)
         for node in image.nodes { writer.byte(node.level.number) }
         encode(image.users, into: &writer)
@@ -238,13 +238,13 @@ enum ControlRecordCodec {
         // Images of before keyspaces could be created end here.
         if !reader.isAtEnd {
             lastGroup = GroupID(try reader.integer())
-            for place in keyspaces.indices {
-                keyspaces[place].founders = try founders(from: &reader)
+            for index in keyspaces.indices {
+                keyspaces[index].founders = try founders(from: &reader)
             }
         }
         // And those of before disks were known.
         if !reader.isAtEnd {
-            for place in nodes.indices { nodes[place].life = try life(from: &reader) }
+            for index in nodes.indices { nodes[index].watermark = try watermark(from: &reader) }
         }
         // And those of before topics here.
         var image = MetadataImage(
@@ -271,7 +271,7 @@ enum ControlRecordCodec {
         }
         // And those of before one knew the levels of former members, and throttles, here.
         guard !reader.isAtEnd else { return image }
-        for place in removed.indices { removed[place].level = FeatureLevel(try reader.byte()) }
+        for index in removed.indices { removed[index].level = FeatureLevel(try reader.byte()) }
         var throttles: [CopyThrottle] = []
         for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax + 1)) {
             throttles.append(try throttle(from: &reader))
@@ -310,7 +310,7 @@ enum ControlRecordCodec {
 
     private static func encode(registration node: NodeRecord, into writer: inout ByteWriter) {
         encode(node, into: &writer)
-        encode(node.life, into: &writer)
+        encode(node.watermark, into: &writer)
         writer.lengthPrefixed(ByteSlice(node.kafkaAddress))
         writer.byte(node.level.number)
         writer.lengthPrefixed(ByteSlice(node.rack))
@@ -324,7 +324,7 @@ enum ControlRecordCodec {
     ) throws(DecodeError) -> NodeRecord {
         var node = try node(from: &reader)
         // A registration written by an older version can end before any of these fields.
-        if !reader.isAtEnd { node.life = try life(from: &reader) }
+        if !reader.isAtEnd { node.watermark = try watermark(from: &reader) }
         if !reader.isAtEnd { node.kafkaAddress = try reader.lengthPrefixed().text }
         if !reader.isAtEnd { node.level = FeatureLevel(try reader.byte()) }
         if !reader.isAtEnd { node.rack = try reader.lengthPrefixed().text }
@@ -376,12 +376,14 @@ enum ControlRecordCodec {
         )
     }
 
-    private static func encode(_ life: DiskWatermark, into writer: inout ByteWriter) {
-        writer.integer(life.incarnation.number)
-        writer.varint(life.batch)
+    private static func encode(_ watermark: DiskWatermark, into writer: inout ByteWriter) {
+        writer.integer(watermark.incarnation.number)
+        writer.varint(watermark.batch)
     }
 
-    private static func life(from reader: inout ByteReader) throws(DecodeError) -> DiskWatermark {
+    private static func watermark(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> DiskWatermark {
         DiskWatermark(incarnation: Incarnation(try reader.integer()), batch: try reader.varint())
     }
 

@@ -18,24 +18,24 @@ struct DiskRollbackGuard {
     /// The journal's watermark.
     ///
     /// Until it is confirmed it stays where recovery found it, so that new batches cannot hide lost ones.
-    private(set) var life: DiskWatermark
+    private(set) var watermark: DiskWatermark
     private var durableBatch: UInt64 = 0
     private var state: State
 
     /// The peers that have heard of this start and have seen nothing beyond this journal.
     private var witnesses: [NodeID] = []
 
-    /// With an unknown `life`, the journal is trusted.
-    init(life: DiskWatermark) {
-        self.life = life
-        state = life.isKnown ? .unconfirmed(since: nil) : .confirmed
+    /// With an unknown `watermark`, the journal is trusted.
+    init(watermark: DiskWatermark) {
+        self.watermark = watermark
+        state = watermark.isKnown ? .unconfirmed(since: nil) : .confirmed
     }
 
     var isConfirmed: Bool { if case .confirmed = state { true } else { false } }
 
     mutating func advance(to batch: UInt64) {
         durableBatch = max(durableBatch, batch)
-        if isConfirmed { life.batch = max(life.batch, durableBatch) }
+        if isConfirmed { watermark.batch = max(watermark.batch, durableBatch) }
     }
 
     /// Compares what a peer has seen with the journal.
@@ -46,8 +46,8 @@ struct DiskRollbackGuard {
         by node: NodeID,
         isForCurrentStart: Bool
     ) -> Bool {
-        guard life.isKnown else { return true }
-        guard life.holds(witnessed) else {
+        guard watermark.isKnown else { return true }
+        guard watermark.holds(witnessed) else {
             state = .rejected
             return false
         }
@@ -72,7 +72,7 @@ struct DiskRollbackGuard {
         let others = voters.filter { $0 != own }
         let hasAll = (others + members).allSatisfy { $0 == own || witnesses.contains($0) }
         let isMajority = witnesses.count + (others.count < voters.count ? 1 : 0) > voters.count / 2
-        // A node that belongs to no group yet has nobody to ask, and nothing to promise.
+        // A node that belongs to no group yet has nobody to ask, and nothing to acknowledge.
         guard hasAll || isMajority && tick >= since + patience, !others.isEmpty || voters == [own]
         else { return }
         state = .confirmed

@@ -26,7 +26,7 @@ public final class DiskVerifier {
     /// On other shards: the batch that was last reported to the home shard.
     private var reportedBatch: UInt64 = 0
 
-    /// The first byte of the notes that promise and change nothing, and so need no confirmed journal.
+    /// The first byte of the notes that acknowledge and change nothing, and so need no confirmed journal.
     public var exemptNoteKind: UInt8?
 
     init(
@@ -34,7 +34,7 @@ public final class DiskVerifier {
         cluster: ClusterState,
         requests: ControlRequests,
         output: any ControlPlaneOutput,
-        life: DiskWatermark,
+        watermark: DiskWatermark,
         start: UInt64
     ) {
         self.engine = engine
@@ -42,22 +42,22 @@ public final class DiskVerifier {
         self.requests = requests
         self.output = output
         self.start = start
-        rollbackGuard = DiskRollbackGuard(life: life)
-        ownShards = ShardWatermarks(incarnation: life.incarnation)
+        rollbackGuard = DiskRollbackGuard(watermark: watermark)
+        ownShards = ShardWatermarks(incarnation: watermark.incarnation)
         updateMessenger()
     }
 
     /// The watermark of this shard's journal.
-    public var life: DiskWatermark { rollbackGuard.life }
+    public var watermark: DiskWatermark { rollbackGuard.watermark }
 
     /// Whether peers have confirmed the journal; until then the shard neither votes nor acknowledges.
     public var isConfirmed: Bool { rollbackGuard.isConfirmed }
 
     /// The highest watermark that the home shard has seen of another node's journal.
     public func witnessedWatermark(of node: NodeID, shard: ShardID) -> DiskWatermark? {
-        guard var life = peers.heard(of: node)?.life else { return nil }
-        if shard != .home { life.batch = peers.shards(of: node)?[shard] ?? 0 }
-        return life
+        guard var watermark = peers.heard(of: node)?.watermark else { return nil }
+        if shard != .home { watermark.batch = peers.shards(of: node)?[shard] ?? 0 }
+        return watermark
     }
 
     /// The journal is durable up to `batch`.
@@ -82,9 +82,9 @@ public final class DiskVerifier {
 
     func tick() {
         confirmIfPossible()
-        guard !cluster.isHome, life.batch > reportedBatch else { return }
-        reportedBatch = life.batch
-        output.send(.durable(batch: life.batch), to: .home)
+        guard !cluster.isHome, watermark.batch > reportedBatch else { return }
+        reportedBatch = watermark.batch
+        output.send(.durable(batch: watermark.batch), to: .home)
     }
 
     func check(_ heartbeat: PeerHeartbeat, from node: NodeID) {
@@ -94,7 +94,7 @@ public final class DiskVerifier {
             return confirmIfPossible()
         }
         updateMessenger()
-        guard witnessed.incarnation == life.incarnation else {
+        guard witnessed.incarnation == watermark.incarnation else {
             return reject(
                 "was wiped or replaced: node \(node) knows this node with a different one. If you are "
                     + "rebuilding the cluster under the same names, stop all of its old nodes, and start "
@@ -105,7 +105,7 @@ public final class DiskVerifier {
         let journal =
             cluster.map.count == 1 ? "its journal" : "the journal of shard \(cluster.shard)"
         reject(
-            "was rolled back or truncated: \(journal) ends at batch \(life.batch), but "
+            "was rolled back or truncated: \(journal) ends at batch \(watermark.batch), but "
                 + "node \(node) has seen batch \(witnessed.batch)"
         )
     }
@@ -150,13 +150,13 @@ public final class DiskVerifier {
 
     private func updateMessenger() {
         engine.peers.isEnabled = isConfirmed
-        guard life.isKnown else { return }
-        var item = PeerItem.promise(life)
+        guard watermark.isKnown else { return }
+        var item = PeerItem.watermark(watermark)
         if !cluster.isHome {
-            ownShards.raise(cluster.shard, to: life.batch)
+            ownShards.raise(cluster.shard, to: watermark.batch)
             item = .note(ownShards.encoded(as: .ownWatermarks))
         }
-        engine.peers.watermark = PeerMessenger.Watermark(batch: life.batch, item: item)
+        engine.peers.watermark = PeerMessenger.Watermark(batch: watermark.batch, item: item)
     }
 }
 
@@ -169,50 +169,52 @@ extension DiskVerifier {
             items.append(.note(shards.encoded(as: .witnessedWatermarks)))
         }
         let boots = engine.context.boots
-        let greeting = NodeHeartbeat(
+        let heartbeat = NodeHeartbeat(
             boots: boots,
             start: start,
-            life: life,
+            watermark: watermark,
             heard: peers.heard(of: node)
         )
-        engine.peers.sendHeartbeat(items + [.greeting(greeting)] + notes, to: node)
+        engine.peers.sendHeartbeat(items + [.nodeHeartbeat(heartbeat)] + notes, to: node)
     }
 
-    /// Records a peer's greeting, and returns the heartbeat for each shard of this node.
+    /// Records a peer's heartbeat, and returns the heartbeat for each shard of this node.
     func receive(
-        _ greeting: NodeHeartbeat,
+        _ heartbeat: NodeHeartbeat,
         witnessed shards: ShardWatermarks?,
         from node: NodeID
     ) -> [PeerHeartbeat] {
         // A node that has just started waits for the answer.
-        if peers.learn(greeting.life, of: node, start: greeting.start) { sendHeartbeat(to: node) }
-        if let shards, shards.incarnation == life.incarnation,
+        if peers.learn(heartbeat.watermark, of: node, start: heartbeat.start) {
+            sendHeartbeat(to: node)
+        }
+        if let shards, shards.incarnation == watermark.incarnation,
             shards.batches.count >= cluster.map.count
         {
             let count = shards.batches.count + 1
             reject("was rolled back: node \(node) has seen it with \(count) shards")
         }
         return cluster.map.shards.map { shard in
-            var witnessed = greeting.heard?.life
+            var witnessed = heartbeat.heard?.watermark
             if shard != .home { witnessed?.batch = shards?[shard] ?? 0 }
             return PeerHeartbeat(
-                boots: greeting.boots,
+                boots: heartbeat.boots,
                 witnessed: witnessed,
-                isForCurrentStart: greeting.heard?.start == start
+                isForCurrentStart: heartbeat.heard?.start == start
             )
         }
     }
 
-    func learn(_ life: DiskWatermark, of node: NodeID) { peers.learn(life, of: node) }
+    func learn(_ watermark: DiskWatermark, of node: NodeID) { peers.learn(watermark, of: node) }
 
     func learn(_ shards: ShardWatermarks, of node: NodeID) { peers.learn(shards, of: node) }
 
     func noteDurable(_ batch: UInt64, on shard: ShardID) { ownShards.raise(shard, to: batch) }
 
     func learn(from record: NodeRecord) {
-        if record.life.isKnown { registered[record.id] = record.life.incarnation }
+        if record.watermark.isKnown { registered[record.id] = record.watermark.incarnation }
         guard record.id != engine.context.node else { return }
-        peers.register(record.life, shardBatches: record.shardBatches, of: record.id)
+        peers.register(record.watermark, shardBatches: record.shardBatches, of: record.id)
     }
 
     /// Learns from registrations in the control group's log, whether or not they are committed.
@@ -237,13 +239,16 @@ extension DiskVerifier {
     func replicateWatermarks(of node: NodeID) {
         let image = cluster.image
         guard !image.isFounded || image.member(node) != nil, var record = image.node(node),
-            let life = peers.heard(of: node)?.life, life.incarnation == record.life.incarnation
+            let watermark = peers.heard(of: node)?.watermark,
+            watermark.incarnation == record.watermark.incarnation
         else { return }
         // An older node drops these from the records that it applies.
         let keepsShards = cluster.commonLevel >= .lifecycle
         let batches = keepsShards ? peers.shards(of: node)?.batches ?? [] : record.shardBatches
-        guard life.batch > record.life.batch || batches != record.shardBatches else { return }
-        record.life = life
+        guard watermark.batch > record.watermark.batch || batches != record.shardBatches else {
+            return
+        }
+        record.watermark = watermark
         record.shardBatches = batches
         requests.propose(.nodeRegistered(record))
     }

@@ -13,7 +13,7 @@ public final class PeerInbox {
     /// The current frame's input for each other shard, indexed by shard.
     private var forwarded: [[PeerInput]]
 
-    /// The note that precedes the current frame's next greeting.
+    /// The note that precedes the current frame's next heartbeat.
     private var witnessed: ShardWatermarks?
 
     /// The first bytes of the notes that this shard's fronts route themselves; others go to the home shard.
@@ -107,12 +107,12 @@ public final class PeerInbox {
         case .note(let note) where !note.isEmpty && localNoteKinds.contains(note[0]):
             if plane.disks.isConfirmed { output.deliver(note, from: node) }
         case _ where !cluster.isHome: send(.forNode(item), from: node, to: .home)
-        case .greeting(let greeting):
-            let heartbeats = plane.disks.receive(greeting, witnessed: witnessed.take(), from: node)
+        case .nodeHeartbeat(let heartbeat):
+            let heartbeats = plane.disks.receive(heartbeat, witnessed: witnessed.take(), from: node)
             for (shard, heartbeat) in heartbeats.enumerated() {
                 send(.heartbeat(heartbeat), from: node, to: ShardID(shard))
             }
-        case .promise(let life): plane.disks.learn(life, of: node)
+        case .watermark(let watermark): plane.disks.learn(watermark, of: node)
         case .note(let note): try route(note: note, from: node)
         case _: preconditionFailure("every other item names a group")
         }
@@ -153,7 +153,7 @@ extension PeerItem {
     /// The group that the item is for; nil if it is for the node.
     fileprivate var group: GroupID? {
         switch self {
-        case .greeting, .promise, .note: nil
+        case .nodeHeartbeat, .watermark, .note: nil
         case .leads(let group, _), .raft(let group, _), .proposal(let group, _),
             .proposalRefused(let group, _, _), .proposalReturned(let group, _, _),
             .read(let group, _), .readReply(let group, _, _), .snapshotChunk(let group, _),

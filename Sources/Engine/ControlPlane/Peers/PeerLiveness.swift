@@ -2,7 +2,7 @@ internal import MartletModel
 
 /// Which of the other nodes are heard of.
 ///
-/// Nodes greet each other several times in an election timeout, once for all their groups; that stands
+/// Nodes exchange heartbeats several times in an election timeout, once for all their groups; that stands
 /// in for the heartbeats of groups that are quiescent.
 struct PeerLiveness {
     private struct Peer {
@@ -16,7 +16,7 @@ struct PeerLiveness {
         /// Its start that it was last heard in; nil if it never was.
         var boots: UInt64?
 
-        /// How often it has greeted since `countAnew`.
+        /// The number of its heartbeats since `countAnew`.
         var heartbeatCount = 0
     }
 
@@ -31,7 +31,7 @@ struct PeerLiveness {
         }
     }
 
-    /// What a greeting changes.
+    /// What a heartbeat changes.
     enum News {
         case none
 
@@ -43,38 +43,38 @@ struct PeerLiveness {
     }
 
     mutating func heard(_ node: NodeID, boots: UInt64, at now: Tick) -> News {
-        guard let place = peers.firstIndex(where: { $0.node == node }) else { return .none }
-        let known = peers[place].boots
-        // A greeting from before its last start was on the way for long.
+        guard let index = peers.firstIndex(where: { $0.node == node }) else { return .none }
+        let known = peers[index].boots
+        // A heartbeat from before its last start was on the way for long.
         if let known, boots < known { return .none }
-        let wasSilent = peers[place].isSilent
-        peers[place].heardAt = now
-        peers[place].isSilent = false
-        peers[place].heartbeatCount += 1
-        peers[place].boots = boots
-        if boots != known || wasSilent { peers[place].steadySince = now }
+        let wasSilent = peers[index].isSilent
+        peers[index].heardAt = now
+        peers[index].isSilent = false
+        peers[index].heartbeatCount += 1
+        peers[index].boots = boots
+        if boots != known || wasSilent { peers[index].steadySince = now }
         if boots != known { return .hasRestarted }
         return wasSilent ? .isBack : .none
     }
 
     mutating func countAnew() {
-        for place in peers.indices { peers[place].heartbeatCount = 0 }
+        for index in peers.indices { peers[index].heartbeatCount = 0 }
     }
 
-    /// Whether a peer has sent over 1.5 times this node's `greetings` heartbeats since `countAnew`.
+    /// Whether a peer has sent over 1.5 times this node's `heartbeats` heartbeats since `countAnew`.
     ///
     /// Idle peers send half as many heartbeats, so beside them this node must be twice as slow.
-    func isOutpaced(greetings: Int) -> Bool {
-        peers.contains { 2 * $0.heartbeatCount > 3 * greetings }
+    func isOutpaced(heartbeats: Int) -> Bool {
+        peers.contains { 2 * $0.heartbeatCount > 3 * heartbeats }
     }
 
     /// The nodes that were heard of until now, and not for `ticks`.
     mutating func fallenSilent(at now: Tick, after ticks: Int) -> [NodeID] {
         var fallen: [NodeID] = []
-        for place in peers.indices
-        where !peers[place].isSilent && now >= peers[place].heardAt + ticks {
-            peers[place].isSilent = true
-            fallen.append(peers[place].node)
+        for index in peers.indices
+        where !peers[index].isSilent && now >= peers[index].heardAt + ticks {
+            peers[index].isSilent = true
+            fallen.append(peers[index].node)
         }
         return fallen
     }

@@ -61,7 +61,7 @@ public final class PeerMonitor {
     ///
     /// When all nodes share the same busy cores, another leader would be no better.
     public var isStarved: Bool {
-        engine.lateTicks >= Limits.lateTicksMax && liveness.isOutpaced(greetings: engine.lateTicks)
+        engine.lateTicks >= Limits.lateTicksMax && liveness.isOutpaced(heartbeats: engine.lateTicks)
     }
 
     public var hasPeerUnderDiskPressure: Bool { !diskPressure.isEmpty }

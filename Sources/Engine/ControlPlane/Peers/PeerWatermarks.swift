@@ -8,21 +8,23 @@ struct PeerWatermarks {
 
         /// The random number of the peer's latest start; zero if only the metadata told of the peer.
         var start: UInt64 = 0
-        var life: DiskWatermark
+        var watermark: DiskWatermark
         var shards: ShardWatermarks
 
-        init(_ node: NodeID, start: UInt64, life: DiskWatermark) {
+        init(_ node: NodeID, start: UInt64, watermark: DiskWatermark) {
             self.node = node
             self.start = start
-            self.life = life
-            shards = ShardWatermarks(incarnation: life.incarnation)
+            self.watermark = watermark
+            shards = ShardWatermarks(incarnation: watermark.incarnation)
         }
     }
 
     private var peers: [Peer] = []
 
     func heard(of node: NodeID) -> ObservedWatermark? {
-        peers.first { $0.node == node }.map { ObservedWatermark(start: $0.start, life: $0.life) }
+        peers.first { $0.node == node }.map {
+            ObservedWatermark(start: $0.start, watermark: $0.watermark)
+        }
     }
 
     func shards(of node: NodeID) -> ShardWatermarks? { peers.first { $0.node == node }?.shards }
@@ -33,14 +35,14 @@ struct PeerWatermarks {
     ///
     /// Of another incarnation only the start is recorded, so that the node can be told that it is refused.
     @discardableResult
-    mutating func learn(_ life: DiskWatermark, of node: NodeID, start: UInt64? = nil) -> Bool {
-        guard life.isKnown else { return false }
+    mutating func learn(_ watermark: DiskWatermark, of node: NodeID, start: UInt64? = nil) -> Bool {
+        guard watermark.isKnown else { return false }
         guard let index = peers.firstIndex(where: { $0.node == node }) else {
-            peers.append(Peer(node, start: start ?? 0, life: life))
+            peers.append(Peer(node, start: start ?? 0, watermark: watermark))
             return start != nil
         }
-        if peers[index].life.incarnation == life.incarnation {
-            peers[index].life.batch = max(peers[index].life.batch, life.batch)
+        if peers[index].watermark.incarnation == watermark.incarnation {
+            peers[index].watermark.batch = max(peers[index].watermark.batch, watermark.batch)
         }
         guard let start, start != peers[index].start else { return false }
         peers[index].start = start
@@ -50,20 +52,20 @@ struct PeerWatermarks {
     mutating func learn(_ shards: ShardWatermarks, of node: NodeID) {
         learn(DiskWatermark(incarnation: shards.incarnation, batch: 0), of: node)
         guard let index = peers.firstIndex(where: { $0.node == node }),
-            peers[index].life.incarnation == shards.incarnation
+            peers[index].watermark.incarnation == shards.incarnation
         else { return }
         peers[index].shards.raise(to: shards.batches)
     }
 
     /// Records watermarks from the metadata, whose incarnation overrides any that was seen first.
-    mutating func register(_ life: DiskWatermark, shardBatches: [UInt64], of node: NodeID) {
-        guard life.isKnown else { return }
+    mutating func register(_ watermark: DiskWatermark, shardBatches: [UInt64], of node: NodeID) {
+        guard watermark.isKnown else { return }
         if let index = peers.firstIndex(where: { $0.node == node }),
-            peers[index].life.incarnation != life.incarnation
+            peers[index].watermark.incarnation != watermark.incarnation
         {
-            peers[index] = Peer(node, start: peers[index].start, life: life)
+            peers[index] = Peer(node, start: peers[index].start, watermark: watermark)
         }
-        learn(life, of: node)
-        learn(ShardWatermarks(incarnation: life.incarnation, batches: shardBatches), of: node)
+        learn(watermark, of: node)
+        learn(ShardWatermarks(incarnation: watermark.incarnation, batches: shardBatches), of: node)
     }
 }

@@ -16,7 +16,7 @@ enum ShardNoteKind: UInt8 {
     /// The watermarks of the sender's journals other than the home shard's.
     case ownWatermarks = 0xd6
 
-    /// The watermarks of the receiver's other journals that the sender has seen; precedes a greeting.
+    /// The watermarks of the receiver's other journals that the sender has seen; precedes a heartbeat.
     case witnessedWatermarks = 0xd7
 
     /// The feature level that the sender's version supports; only nodes that hold a lower one send it.

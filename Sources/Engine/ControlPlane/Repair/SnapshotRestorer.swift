@@ -43,8 +43,8 @@ final class SnapshotRestorer {
         restoration.request = (source, tick)
         replica.restoration = restoration
         var note = GroupMessage.snapshotRequest.writer(for: replica.id)
-        note.integer(restoration.mark.index.number)
-        note.integer(restoration.mark.term.number)
+        note.integer(restoration.metadata.index.number)
+        note.integer(restoration.metadata.term.number)
         engine.peers.send(.note(note.slice), to: source)
     }
 
@@ -53,7 +53,7 @@ final class SnapshotRestorer {
         let group = try GroupMessage.snapshotRequest.group(from: &reader)
         let (index, term) = (LogIndex(try reader.integer()), Term(try reader.integer()))
         guard let replica = engine.replicas[group] else { return }
-        let mark = SnapshotMetadata(index: index, term: term, configuration: .unknown)
-        engine.snapshotSender.replace(mark, on: node, from: replica)
+        let metadata = SnapshotMetadata(index: index, term: term, configuration: .unknown)
+        engine.snapshotSender.replace(metadata, on: node, from: replica)
     }
 }

@@ -26,7 +26,7 @@ public struct ShardMessage: Sendable {
 
     /// Whether the message need not wake its shard, as long as it precedes later inputs.
     ///
-    /// A peer's watermarks matter only once that peer restarts, and then its greeting follows them.
+    /// A peer's watermarks matter only once that peer restarts, and then its heartbeat follows them.
     public var mayWait: Bool {
         guard case .peerInput(let inputs, _) = body else { return false }
         return inputs.allSatisfy {

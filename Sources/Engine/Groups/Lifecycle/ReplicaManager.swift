@@ -187,7 +187,7 @@ final class ReplicaManager {
 
     /// Whether a placed group can be opened although the metadata may be older than the disk.
     ///
-    /// A replica that still has its log and its vote breaks no promise, wherever the group has moved since.
+    /// A replica that still has its log and its vote has forgotten nothing, wherever the group has moved since.
     private func canOpenInReplay(_ wanted: WantedGroup) -> Bool {
         plane.cluster.hasAppliedKnownCommits && wanted.isHeld(by: engine.context.node)
             && held.isIntact(wanted.id)

@@ -23,10 +23,10 @@ extension SnapshotThread {
         hasPeers: Bool,
         didApply: @escaping (GroupID, LogIndex, MartletStreams.Partition) -> Void = { _, _, _ in }
     ) throws(RecoveryError) -> [RecoveredGroup] {
-        let marks = journal.groups.filter { !$0.isDropped }.map {
-            ($0.group, $0.mark?.index ?? .zero)
+        let markers = journal.groups.filter { !$0.isDropped }.map {
+            ($0.group, $0.marker?.index ?? .zero)
         }
-        try settle(found, marks: marks, hasPeers: hasPeers)
+        try settle(found, markers: markers, hasPeers: hasPeers)
         var limit = recordBytes
         while true {
             var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit, didApply)
@@ -94,7 +94,7 @@ private struct JournalReplay<Storage: Disk> {
     /// Reading starts at the snapshot's own entry, whose term shows whether the log continues it.
     mutating func run() throws(StorageError) {
         let journal = journal
-        let covered = latestSnapshots.mapValues(\.mark.index)
+        let covered = latestSnapshots.mapValues(\.metadata.index)
         try journal.readEntries(on: saver.snapshots.disk) { group in
             guard let index = covered[group] else { return .zero }
             return journal.indexes(of: group)?.upperBound ?? .zero > index ? index : nil
@@ -110,17 +110,17 @@ private struct JournalReplay<Storage: Disk> {
         guard let snapshot = latestSnapshots[logged.group], case .partition = snapshot.source,
             let first = journal.indexes(of: logged.group)?.lowerBound
         else { return false }
-        return !logged.isDamaged && logged.mark?.index ?? .zero <= snapshot.mark.index
-            && first <= snapshot.mark.index.next
+        return !logged.isDamaged && logged.marker?.index ?? .zero <= snapshot.metadata.index
+            && first <= snapshot.metadata.index.next
     }
 
     private mutating func add(_ entry: JournalEntry) {
         logs[entry.group, default: []].append(entry)
         guard let end = backlogs[entry.group]?.end, entry.index <= end,
-            let mark = latestSnapshots[entry.group]?.mark
+            let metadata = latestSnapshots[entry.group]?.metadata
         else { return }
-        if entry.index == mark.index {
-            if entry.term != mark.term { backlogs[entry.group] = nil }
+        if entry.index == metadata.index {
+            if entry.term != metadata.term { backlogs[entry.group] = nil }
         } else if ReplayStep(entry) == nil {
             backlogs[entry.group]?.end = entry.index.previous
         } else {
@@ -152,11 +152,11 @@ private struct JournalReplay<Storage: Disk> {
     private mutating func save(_ part: [GroupID]) -> Bool {
         let applied = part.compactMap { applyBacklog(of: $0) }
         let completions = saver.run(
-            applied.map { .save($0.group, $0.mark, .partition($0.replica)) }
+            applied.map { .save($0.group, $0.metadata, .partition($0.replica)) }
         )
         guard completions.count == applied.count else { return false }
-        for ((group, mark, replica), completion) in zip(applied, completions) {
-            guard case .snapshotSaved(group, mark, let byteCount, let segments) = completion,
+        for ((group, metadata, replica), completion) in zip(applied, completions) {
+            guard case .snapshotSaved(group, metadata, let byteCount, let segments) = completion,
                 case .segmentsSwept = saver.run(.sweep(group, segments))
             else { return false }
             var partition = replica.partition
@@ -166,38 +166,38 @@ private struct JournalReplay<Storage: Disk> {
             saved.flawed = replica.flawed
             latestSnapshots[group] = LoadedSnapshot(
                 group: group,
-                mark: mark,
+                metadata: metadata,
                 source: .partition(saved),
                 byteCount: byteCount
             )
-            logs[group]?.removeAll { $0.index <= mark.index }
+            logs[group]?.removeAll { $0.index <= metadata.index }
         }
         return true
     }
 
     private func applyBacklog(
         of group: GroupID
-    ) -> (group: GroupID, mark: SnapshotMetadata, replica: PartitionReplica)? {
+    ) -> (group: GroupID, metadata: SnapshotMetadata, replica: PartitionReplica)? {
         guard let snapshot = latestSnapshots[group], case .partition(var replica) = snapshot.source,
             let end = backlogs[group]?.end
         else { return nil }
         replica.partition.forgetCompacted(before: replica.segments.compaction.end)
-        var mark = snapshot.mark
-        for entry in logs[group] ?? [] where entry.index > mark.index && entry.index <= end {
+        var metadata = snapshot.metadata
+        for entry in logs[group] ?? [] where entry.index > metadata.index && entry.index <= end {
             switch ReplayStep(entry) {
             case .command(let header):
                 replica.replay(header, CommandHeader.body(of: entry.payload), in: entry.term)
-            case .configuration(let configuration): mark.configuration = configuration
+            case .configuration(let configuration): metadata.configuration = configuration
             case .nothing: break
             case nil: preconditionFailure("a backlog ends before an entry that is not understood")
             }
-            (mark.index, mark.term) = (entry.index, entry.term)
+            (metadata.index, metadata.term) = (entry.index, entry.term)
         }
-        didApply(group, mark.index, replica.partition)
+        didApply(group, metadata.index, replica.partition)
         replica.partition.prepareRelease()
         replica.keepsRest = false
         replica.isWorthCaching = replica.segments.compaction.end > .zero
-        return (group, mark, replica)
+        return (group, metadata, replica)
     }
 }
 

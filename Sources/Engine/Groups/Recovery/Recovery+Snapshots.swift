@@ -5,10 +5,10 @@ internal import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
 
-/// A group's newest snapshot that is whole, loaded.
+/// A group's newest snapshot that is intact, loaded.
 public struct LoadedSnapshot: Sendable {
     let group: GroupID
-    let mark: SnapshotMetadata
+    let metadata: SnapshotMetadata
     var source: SnapshotSource
     let byteCount: Int
 }
@@ -28,7 +28,7 @@ public struct LoadedSnapshots: Sendable {
 }
 
 extension Recovery {
-    /// The newest whole snapshot of each group that has any, also of such as are not known yet; takes most of a start's time, and does not need the
+    /// The newest intact snapshot of each group that has any, also of such as are not known yet; takes most of a start's time, and does not need the
     /// journal.
     ///
     /// Where there are peers, a damaged one is set aside, for the next older one or for a repair; else

@@ -179,13 +179,13 @@ public enum Recovery {
         snapshot: LoadedSnapshot?,
         hasPeers: Bool
     ) throws(RecoveryError) -> RecoveredReplica {
-        let mark =
-            snapshot?.mark
+        let metadata =
+            snapshot?.metadata
             ?? SnapshotMetadata(index: .zero, term: .zero, configuration: seed.configuration)
         let log = logged?.entries ?? []
-        let isDamaged = try isDamaged(logged, behind: mark, hasPeers: hasPeers)
-        let isUsable = !isDamaged || follows(log, mark)
-        let entries = isUsable ? try suffix(of: log, after: mark, in: seed.id) : []
+        let isDamaged = try isDamaged(logged, behind: metadata, hasPeers: hasPeers)
+        let isUsable = !isDamaged || follows(log, metadata)
+        let entries = isUsable ? try suffix(of: log, after: metadata, in: seed.id) : []
         var hardState = HardState.initial
         if let state = logged?.state {
             hardState = HardState(
@@ -194,18 +194,18 @@ public enum Recovery {
                 commitIndex: state.commitIndex
             )
         }
-        hardState.term = max(hardState.term, mark.term)
+        hardState.term = max(hardState.term, metadata.term)
         var replica = RecoveredReplica(
             id: seed.id,
             source: snapshot?.source ?? seed.source,
-            restored: RestoredReplica(hardState: hardState, snapshot: mark, entries: entries),
+            restored: RestoredReplica(hardState: hardState, snapshot: metadata, entries: entries),
             snapshotBytes: snapshot?.byteCount ?? 0,
             isDamaged: isDamaged
         )
-        if isDamaged, let logged, !logged.isDamaged, let marked = logged.mark, !logged.isDropped {
+        if isDamaged, let logged, !logged.isDamaged, let marker = logged.marker, !logged.isDropped {
             let lost = SnapshotMetadata(
-                index: marked.index,
-                term: marked.term,
+                index: marker.index,
+                term: marker.term,
                 configuration: .unknown
             )
             replica.intactLog = IntactLog(
@@ -224,7 +224,7 @@ public enum Recovery {
     /// as long as the log reaches back to it.
     private static func isDamaged(
         _ logged: RecoveredGroup?,
-        behind mark: SnapshotMetadata,
+        behind metadata: SnapshotMetadata,
         hasPeers: Bool
     ) throws(RecoveryError) -> Bool {
         guard let logged else { return false }
@@ -232,43 +232,48 @@ public enum Recovery {
             guard hasPeers else { throw .unrepairable(logged.group) }
             return true
         }
-        guard let marked = logged.mark, marked.index > mark.index else { return false }
-        if let last = logged.entries.last, last.index >= marked.index, follows(logged.entries, mark)
+        guard let marker = logged.marker, marker.index > metadata.index else { return false }
+        if let last = logged.entries.last, last.index >= marker.index,
+            follows(logged.entries, metadata)
         {
             return false
         }
-        guard hasPeers else { throw .snapshotMissing(logged.group, marked.index) }
+        guard hasPeers else { throw .snapshotMissing(logged.group, marker.index) }
         return true
     }
 
     /// Whether a log goes on where a snapshot ends, or before.
-    private static func follows(_ log: [JournalEntry], _ mark: SnapshotMetadata) -> Bool {
+    private static func follows(_ log: [JournalEntry], _ metadata: SnapshotMetadata) -> Bool {
         guard let first = log.first else { return true }
-        guard first.index <= mark.index else { return first.index == mark.index.next }
-        let place = mark.index - first.index
-        return place >= log.count || log[place].term == mark.term
+        guard first.index <= metadata.index else { return first.index == metadata.index.next }
+        let position = metadata.index - first.index
+        return position >= log.count || log[position].term == metadata.term
     }
 
     /// The entries behind the snapshot; none of them if the log differs from it at its end, as a
     /// snapshot was then installed over it.
     private static func suffix(
         of logged: [JournalEntry],
-        after mark: SnapshotMetadata,
+        after metadata: SnapshotMetadata,
         in group: GroupID
     ) throws(RecoveryError) -> [Entry] {
-        guard let first = logged.first, let last = logged.last, last.index > mark.index else {
+        guard let first = logged.first, let last = logged.last, last.index > metadata.index else {
             return []
         }
-        guard first.index.number <= mark.index.number + 1 else {
-            throw .gap(group, snapshot: mark.index, firstEntry: first.index)
+        guard first.index.number <= metadata.index.number + 1 else {
+            throw .gap(group, snapshot: metadata.index, firstEntry: first.index)
         }
-        if first.index <= mark.index, logged[mark.index - first.index].term != mark.term {
+        if first.index <= metadata.index, logged[metadata.index - first.index].term != metadata.term
+        {
             return []
         }
         var entries: [Entry] = []
-        for entry in logged where entry.index > mark.index {
+        for entry in logged where entry.index > metadata.index {
             guard let kind = Entry.Kind(rawValue: entry.kind) else {
                 throw .snapshotMalformed(group, "unexpected entry kind \(entry.kind)")
+            }
+            guard entry.term >= entries.last?.term ?? metadata.term else {
+                throw .snapshotMalformed(group, "the log's term decreases at index \(entry.index)")
             }
             entries.append(
                 Entry(index: entry.index, term: entry.term, kind: kind, payload: entry.payload)

@@ -5,19 +5,19 @@ internal import MartletRaftCore
 internal import MartletSegments
 
 // A start deletes the segments that no snapshot lists, and frees the journal files that no segment refers
-// to. Finding no reference does not justify that. The journal's marks say which snapshots must exist, and
+// to. Finding no reference does not justify that. The journal's markers say which snapshots must exist, and
 // the snapshots say which segments must; whatever one of those may have named is kept.
 extension SnapshotThread {
-    /// Deletes what a crash left behind, and loads the references; `marks` are the journal's.
+    /// Deletes what a crash left behind, and loads the references; `markers` are the journal's.
     func settle(
         _ found: LoadedSnapshots,
-        marks: [(group: GroupID, index: LogIndex)],
+        markers: [(group: GroupID, index: LogIndex)],
         hasPeers: Bool
     ) throws(RecoveryError) {
         let indexes = Dictionary(
-            uniqueKeysWithValues: found.loaded.map { ($0.group, $0.mark.index) }
+            uniqueKeysWithValues: found.loaded.map { ($0.group, $0.metadata.index) }
         )
-        let lost = marks.filter { $0.index > indexes[$0.group] ?? .zero }
+        let lost = markers.filter { $0.index > indexes[$0.group] ?? .zero }
         outdated = Set(lost.map(\.group))
         var expected = ExpectedReferences()
         expected.incomplete = lost.map {
@@ -27,9 +27,9 @@ extension SnapshotThread {
             guard case .partition(let replica) = snapshot.source else { continue }
             // The lost snapshot may have replaced these segments, and no peer has their records.
             if !hasPeers, !replica.flawed.isEmpty,
-                let mark = lost.first(where: { $0.group == snapshot.group })
+                let marker = lost.first(where: { $0.group == snapshot.group })
             {
-                throw .snapshotMissing(mark.group, mark.index)
+                throw .snapshotMissing(marker.group, marker.index)
             }
             let files = SegmentFiles(in: snapshots.directory, of: snapshot.group)
             expected.listed += replica.segments.segments.map(files.referencesPath)

@@ -61,7 +61,7 @@ struct SnapshotBundle {
         guard offset >= Self.headByteCount + snapshot.byteCount else {
             return try store.read(snapshot, at: offset - Self.headByteCount, count: count)
         }
-        guard let (number, position) = place(of: offset) else { return .empty }
+        guard let (number, position) = location(of: offset) else { return .empty }
         let reader = SegmentReader(
             on: store.disk,
             in: store.directory,
@@ -73,7 +73,7 @@ struct SnapshotBundle {
     }
 
     /// The segment that has the bundle's byte at `offset`, and the position in its file; nil if none.
-    func place(of offset: Int) -> (segment: Int, position: Int)? {
+    func location(of offset: Int) -> (segment: Int, position: Int)? {
         var position = offset - Self.headByteCount - snapshot.byteCount
         for (number, segment) in segments.segments.enumerated() where position >= 0 {
             if position < segment.byteCount { return (number, position) }
@@ -103,12 +103,12 @@ final class BundleReceiver<Storage: Disk> {
     /// Whether what comes belongs to the snapshot's file.
     var takesSnapshot: Bool { if case .snapshot = state { true } else { false } }
 
-    /// Whether a snapshot's file that has come as far as `received` is whole.
-    func isSnapshotWhole(at received: UInt64) -> Bool { received == snapshotEnd }
+    /// Whether a snapshot's file that has come as far as `received` is complete.
+    func isSnapshotComplete(at received: UInt64) -> Bool { received == snapshotEnd }
 
     /// Whether a chunk of so many bytes agrees with what the head says of the snapshot's file.
     ///
-    /// No checksum covers the head. With a wrong length that file would never be whole, and all
+    /// No checksum covers the head. With a wrong length that file would never be complete, and all
     /// segments would be taken for a part of it.
     func fits(_ byteCount: Int, at offset: UInt64, of totalBytes: UInt64) -> Bool {
         !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd <= totalBytes

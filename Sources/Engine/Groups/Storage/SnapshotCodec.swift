@@ -82,7 +82,7 @@ enum SnapshotCodec {
         }
         return LoadedSnapshot(
             group: group,
-            mark: SnapshotMetadata(
+            metadata: SnapshotMetadata(
                 index: descriptor.index,
                 term: descriptor.term,
                 configuration: configuration

@@ -7,20 +7,20 @@ internal import MartletSegments
 internal import MartletStreams
 
 // The follower's side of a snapshot on its way: chunks are written as they come, and the last makes it
-// whole. Nothing that the node could start from is touched before.
+// complete. Nothing that the node could start from is touched before.
 extension SnapshotThread {
     func receive(
         _ group: GroupID,
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         offset: UInt64,
         totalBytes: UInt64,
         bytes: ByteSlice
     ) -> StorageCompletion {
         do throws(StorageError) {
-            if offset == 0 { try beginReceiving(group, mark, bytes) }
-            guard let receiving = receivers[group], receiving.mark == mark,
+            if offset == 0 { try beginReceiving(group, metadata, bytes) }
+            guard let receiving = receivers[group], receiving.metadata == metadata,
                 receiving.received == offset
-            else { return .snapshotChunkRefused(group, mark, "chunk out of order") }
+            else { return .snapshotChunkRefused(group, metadata, "chunk out of order") }
             if let bundle = receiving.bundle {
                 guard bundle.fits(bytes.count, at: offset, of: totalBytes) else {
                     throw .damaged(
@@ -35,30 +35,34 @@ extension SnapshotThread {
             let received = offset + UInt64(bytes.count)
             receivers[group]?.received = received
             guard received >= totalBytes else {
-                return .snapshotChunkReceived(group, mark, received: received)
+                return .snapshotChunkReceived(group, metadata, received: received)
             }
             receivers.removeValue(forKey: group)
             do throws(StorageError) {
-                return try load(group, mark, receiving.receiver)
+                return try load(group, metadata, receiving.receiver)
             } catch {
                 receiving.abandon()
                 throw error
             }
         } catch {
             receivers.removeValue(forKey: group)?.abandon()
-            return .snapshotChunkRefused(group, mark, "\(error)")
+            return .snapshotChunkRefused(group, metadata, "\(error)")
         }
     }
 
     private func beginReceiving(
         _ group: GroupID,
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         _ bytes: ByteSlice
     ) throws(StorageError) {
         receivers.removeValue(forKey: group)?.abandon()
         receivers[group] = Receiving(
-            mark: mark,
-            receiver: try snapshots.receive(group: group, index: mark.index, term: mark.term),
+            metadata: metadata,
+            receiver: try snapshots.receive(
+                group: group,
+                index: metadata.index,
+                term: metadata.term
+            ),
             received: 0,
             bundle: SnapshotBundle.snapshotByteCount(in: bytes).map {
                 BundleReceiver(snapshotBytes: $0)
@@ -70,23 +74,23 @@ extension SnapshotThread {
     /// written it could not start again.
     private func load(
         _ group: GroupID,
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         _ receiver: SnapshotReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
-        let received = try receiver.whole()
+        let received = try receiver.verified()
         let source: SnapshotSource
         do throws(RecoveryError) {
             source = try SnapshotCodec.source(of: received, of: group, from: snapshots)
         } catch {
             receiver.abandon()
-            return .snapshotChunkRefused(group, mark, "\(error)")
+            return .snapshotChunkRefused(group, metadata, "\(error)")
         }
         try receiver.publish()
         forgetBundles(of: group)
         flushed[group] = nil
         if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
         didAccountForFiles(of: group)
-        return .snapshotReceived(group, mark, source)
+        return .snapshotReceived(group, metadata, source)
     }
 }
 
@@ -103,8 +107,8 @@ extension SnapshotThread {
             try receiving.receiver.append(bytes[start..<bytes.count])
             let received = receiving.received + UInt64(bytes.count)
             receivers[group]?.received = received
-            guard bundle.isSnapshotWhole(at: received) else {
-                return .snapshotChunkReceived(group, receiving.mark, received: received)
+            guard bundle.isSnapshotComplete(at: received) else {
+                return .snapshotChunkReceived(group, receiving.metadata, received: received)
             }
             try expectSegments(of: group, receiving, bundle)
         } else {
@@ -117,7 +121,7 @@ extension SnapshotThread {
         }
         guard let next = bundle.next else { return try finish(group, receiving, bundle) }
         receivers[group]?.received = next
-        return .snapshotChunkReceived(group, receiving.mark, received: next)
+        return .snapshotChunkReceived(group, receiving.metadata, received: next)
     }
 
     private func expectSegments(
@@ -125,7 +129,7 @@ extension SnapshotThread {
         _ receiving: Receiving,
         _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) {
-        let received = try receiving.receiver.whole()
+        let received = try receiving.receiver.verified()
         let source: SnapshotSource
         do throws(RecoveryError) {
             source = try SnapshotCodec.source(of: received, of: group, from: snapshots)
@@ -190,16 +194,16 @@ extension SnapshotThread {
         receiving.receiver.abandon()
         let save = SnapshotToSave(
             group: group,
-            mark: receiving.mark,
+            metadata: receiving.metadata,
             source: .partition(replica)
         )
         let completion = write([save])[0]
         if case .snapshotNotSaved(_, _, let reason) = completion {
-            return .snapshotChunkRefused(group, receiving.mark, reason)
+            return .snapshotChunkRefused(group, receiving.metadata, reason)
         }
         forgetBundles(of: group)
         suspects.remove(group)
         try partitions.settle(group, on: replica.segments)
-        return .snapshotReceived(group, receiving.mark, .partition(replica))
+        return .snapshotReceived(group, receiving.metadata, .partition(replica))
     }
 }

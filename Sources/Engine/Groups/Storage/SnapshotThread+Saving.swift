@@ -8,7 +8,7 @@ internal import MartletStreams
 /// A snapshot that is to be saved.
 struct SnapshotToSave {
     let group: GroupID
-    let mark: SnapshotMetadata
+    let metadata: SnapshotMetadata
     var source: SnapshotSource
 
     /// Whether only a partition's records are to be written for now.
@@ -54,14 +54,14 @@ extension SnapshotThread {
 
     private func putOff(_ save: SnapshotToSave) -> StorageCompletion {
         flushed[save.group] = save.source.segments
-        return .recordsFlushed(save.group, save.mark, save.source.segments)
+        return .recordsFlushed(save.group, save.metadata, save.source.segments)
     }
 
     private func refuse(
         _ saves: [SnapshotToSave],
         _ error: StorageError
     ) -> [StorageCompletion] {
-        saves.map { .snapshotNotSaved($0.group, $0.mark, "\(error)") }
+        saves.map { .snapshotNotSaved($0.group, $0.metadata, "\(error)") }
     }
 
     /// With the manifests that the snapshots are to name.
@@ -107,10 +107,10 @@ extension SnapshotThread {
             for save in saves {
                 let writer = snapshots.begin(
                     group: save.group,
-                    index: save.mark.index,
-                    term: save.mark.term,
-                    metadata: save.mark.configuration.encoded,
-                    isRedundant: save.mark.configuration.voters.count == 1
+                    index: save.metadata.index,
+                    term: save.metadata.term,
+                    metadata: save.metadata.configuration.encoded,
+                    isRedundant: save.metadata.configuration.voters.count == 1
                 )
                 writers.append(writer)
                 try SnapshotCodec.save(save.source, to: writer)
@@ -121,7 +121,7 @@ extension SnapshotThread {
             }
         } catch {
             for writer in writers { writer.abandon() }
-            return saves.map { .snapshotNotSaved($0.group, $0.mark, "\(error)") }
+            return saves.map { .snapshotNotSaved($0.group, $0.metadata, "\(error)") }
         }
     }
 
@@ -138,7 +138,7 @@ extension SnapshotThread {
         didAccountForFiles(of: save.group)
         return .snapshotSaved(
             save.group,
-            save.mark,
+            save.metadata,
             byteCount: snapshot.byteCount,
             segments: save.source.segments
         )
@@ -174,10 +174,15 @@ extension SnapshotJob {
     /// Nil if it is neither a snapshot nor a flush.
     fileprivate var save: SnapshotToSave? {
         switch self {
-        case .save(let group, let mark, let source):
-            SnapshotToSave(group: group, mark: mark, source: source)
-        case .flush(let group, let mark, let replica):
-            SnapshotToSave(group: group, mark: mark, source: .partition(replica), isPutOff: true)
+        case .save(let group, let metadata, let source):
+            SnapshotToSave(group: group, metadata: metadata, source: source)
+        case .flush(let group, let metadata, let replica):
+            SnapshotToSave(
+                group: group,
+                metadata: metadata,
+                source: .partition(replica),
+                isPutOff: true
+            )
         case .sweep, .scrub, .read, .receive, .drop, .examine, .reclaim: nil
         }
     }

@@ -41,7 +41,7 @@ public final class SnapshotThread<Storage: Disk> {
     var flushed: [GroupID: SegmentManifest] = [:]
 
     struct Receiving {
-        var mark: SnapshotMetadata
+        var metadata: SnapshotMetadata
         var receiver: SnapshotReceiver<Storage>
         var received: UInt64
         var bundle: BundleReceiver<Storage>?
@@ -73,10 +73,10 @@ public final class SnapshotThread<Storage: Disk> {
         case .scrub(let byteCount, let files): scrub(byteCount, files)
         case .save, .flush: run([job])[0]
         case .sweep(let group, let manifest): sweep(group, manifest)
-        case .read(let group, let mark, let offset, let target):
-            read(group, mark, offset: offset, target: target)
-        case .receive(let group, let mark, let offset, let totalBytes, let bytes):
-            receive(group, mark, offset: offset, totalBytes: totalBytes, bytes: bytes)
+        case .read(let group, let metadata, let offset, let target):
+            read(group, metadata, offset: offset, target: target)
+        case .receive(let group, let metadata, let offset, let totalBytes, let bytes):
+            receive(group, metadata, offset: offset, totalBytes: totalBytes, bytes: bytes)
         case .drop(let group): drop([group])[0]
         case .examine(let read): .examined(read.run(on: snapshots.disk, in: snapshots.directory))
         case .reclaim: reclaim()
@@ -214,7 +214,7 @@ public final class SnapshotThread<Storage: Disk> {
 
     private func read(
         _ group: GroupID,
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         offset: UInt64,
         target: ReplicaID
     ) -> StorageCompletion {
@@ -222,26 +222,32 @@ public final class SnapshotThread<Storage: Disk> {
         do throws(StorageError) {
             let offset = Int(clamping: offset)
             guard let bundle = try bundle(of: group, to: target, from: offset),
-                bundle.snapshot.index == mark.index
+                bundle.snapshot.index == metadata.index
             else {
                 return .snapshotUnreadable(
                     group,
-                    mark,
+                    metadata,
                     target: target,
                     "superseded by a newer snapshot"
                 )
             }
-            segment = bundle.place(of: offset).map { bundle.segments.segments[$0.segment] }
+            segment = bundle.location(of: offset).map { bundle.segments.segments[$0.segment] }
             return .snapshotRead(
                 group,
-                mark,
+                metadata,
                 offset: UInt64(offset),
                 totalBytes: UInt64(bundle.totalBytes),
                 bytes: try bundle.bytes(from: offset, count: chunkBytes, of: snapshots, indexes),
                 target: target
             )
         } catch {
-            return .snapshotUnreadable(group, mark, target: target, "\(error)", segment: segment)
+            return .snapshotUnreadable(
+                group,
+                metadata,
+                target: target,
+                "\(error)",
+                segment: segment
+            )
         }
     }
 
@@ -253,10 +259,10 @@ public final class SnapshotThread<Storage: Disk> {
         to target: ReplicaID,
         from offset: Int
     ) throws(StorageError) -> SnapshotBundle? {
-        let place = bundles.firstIndex { $0.target == target && $0.bundle.snapshot.group == group }
-        if let place {
-            if offset > 0 { return bundles[place].bundle }
-            bundles.remove(at: place)
+        let index = bundles.firstIndex { $0.target == target && $0.bundle.snapshot.group == group }
+        if let index {
+            if offset > 0 { return bundles[index].bundle }
+            bundles.remove(at: index)
         }
         guard let latest = try snapshots.latest(of: group) else { return nil }
         let bundle = SnapshotBundle(snapshot: latest, segments: try segments(in: latest))

@@ -33,47 +33,62 @@ struct StorageDispatcher {
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .examined(let outcome): partitions.repairs.completed(outcome)
         case .segmentsSwept: break
-        case .snapshotSaved(let group, let mark, let byteCount, let segments):
-            didSave(mark, of: group, byteCount: byteCount, segments: segments)
-        case .recordsFlushed(let group, let mark, let segments):
+        case .snapshotSaved(let group, let metadata, let byteCount, let segments):
+            didSave(metadata, of: group, byteCount: byteCount, segments: segments)
+        case .recordsFlushed(let group, let metadata, let segments):
             with(group) {
-                _ = partitions.didSave(mark, segments: segments, snapshotBytes: nil, in: $0)
+                _ = partitions.didSave(metadata, segments: segments, snapshotBytes: nil, in: $0)
             }
-        case .snapshotNotSaved(let group, let mark, let reason):
+        case .snapshotNotSaved(let group, let metadata, let reason):
             with(group) {
-                if engine.snapshots.didFail(mark, in: $0) { partitions.didFailToSave($0) }
+                if engine.snapshots.didFail(metadata, in: $0) { partitions.didFailToSave($0) }
             }
             engine.context.report(.snapshotFailed(group, reason))
-        case .snapshotRead(let group, let mark, let offset, let totalBytes, let bytes, let target):
-            let range = SnapshotChunkRange(mark: mark, offset: offset, totalBytes: totalBytes)
+        case .snapshotRead(
+            let group,
+            let metadata,
+            let offset,
+            let totalBytes,
+            let bytes,
+            let target
+        ):
+            let range = SnapshotChunkRange(
+                metadata: metadata,
+                offset: offset,
+                totalBytes: totalBytes
+            )
             with(group) { engine.snapshotSender.didRead(range, bytes: bytes, for: target, in: $0) }
-        case .snapshotUnreadable(let group, let mark, let target, let reason, let segment):
-            with(group) { engine.snapshotSender.didFailToRead(mark, for: target, in: $0) }
+        case .snapshotUnreadable(let group, let metadata, let target, let reason, let segment):
+            with(group) { engine.snapshotSender.didFailToRead(metadata, for: target, in: $0) }
             if let segment { partitions.repairs.suspect(segment, of: group, blocksTransfer: true) }
             engine.context.report(.snapshotFailed(group, reason))
-        case .snapshotChunkReceived(let group, let mark, let received):
-            with(group) { engine.snapshotInstaller.didWrite(mark, received: received, in: $0) }
-        case .snapshotReceived(let group, let mark, let source):
-            with(group) { engine.snapshotInstaller.install(source.value, at: mark, in: $0) }
-        case .snapshotChunkRefused(let group, let mark, let reason):
-            with(group) { engine.snapshotInstaller.didFail(mark, in: $0) }
+        case .snapshotChunkReceived(let group, let metadata, let received):
+            with(group) { engine.snapshotInstaller.didWrite(metadata, received: received, in: $0) }
+        case .snapshotReceived(let group, let metadata, let source):
+            with(group) { engine.snapshotInstaller.install(source.value, at: metadata, in: $0) }
+        case .snapshotChunkRefused(let group, let metadata, let reason):
+            with(group) { engine.snapshotInstaller.didFail(metadata, in: $0) }
             engine.context.report(.snapshotFailed(group, reason))
         }
     }
 
     private func didSave(
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         of group: GroupID,
         byteCount: Int,
         segments: SegmentManifest
     ) {
         with(group) { replica in
-            if !partitions.didSave(mark, segments: segments, snapshotBytes: byteCount, in: replica)
-            {
-                engine.snapshots.didSave(mark, byteCount: byteCount, in: replica)
+            if !partitions.didSave(
+                metadata,
+                segments: segments,
+                snapshotBytes: byteCount,
+                in: replica
+            ) {
+                engine.snapshots.didSave(metadata, byteCount: byteCount, in: replica)
             }
         }
-        engine.context.report(.snapshotTaken(group, mark.index))
+        engine.context.report(.snapshotTaken(group, metadata.index))
     }
 
     /// The group may have been dropped since its job began.

@@ -25,7 +25,7 @@ public enum SnapshotJob: Sendable {
     /// Read a chunk of the newest snapshot file, to be sent to `target`.
     case read(GroupID, SnapshotMetadata, offset: UInt64, target: ReplicaID)
 
-    /// Write a chunk that the leader sent; the last one makes the snapshot whole and loads it.
+    /// Write a chunk that the leader sent; the last one makes the snapshot complete and loads it.
     case receive(GroupID, SnapshotMetadata, offset: UInt64, totalBytes: UInt64, bytes: ByteSlice)
 
     /// The group is no more: its files go.

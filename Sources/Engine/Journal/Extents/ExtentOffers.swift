@@ -11,7 +11,7 @@ struct ExtentOffers {
     init(to ledger: ExtentLedger) { self.ledger = ledger }
 
     /// Records a batch whose body was written at `position`; its entries end the body.
-    mutating func note(
+    mutating func record(
         _ entries: [JournalEntry],
         batch: UInt64,
         bodyBytes: Int,

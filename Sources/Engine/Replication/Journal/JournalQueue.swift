@@ -64,8 +64,8 @@ struct JournalQueue {
     var canAppend: Bool {
         switch state {
         case .idle:
-            !gatheredReceipts.isEmpty || !batch.marks.isEmpty || !batch.cuts.isEmpty
-                || !batch.standings.isEmpty || !batch.entries.isEmpty
+            !gatheredReceipts.isEmpty || !batch.markers.isEmpty || !batch.truncations.isEmpty
+                || !batch.damageStatuses.isEmpty || !batch.entries.isEmpty
                 || areCommitsDue && !batch.states.isEmpty
         case .retryDue: true
         case .appending, .waitingForSpace, .retrying: false
@@ -103,7 +103,10 @@ struct JournalQueue {
         of group: GroupID,
         _ knownChecksum: (ByteSlice) -> UInt32?
     ) {
+        var (index, term) = (entries.first?.index ?? .zero, Term.zero)
         for entry in entries {
+            precondition(entry.index == index && entry.term >= term, "recovery rejects such a log")
+            (index, term) = (index.next, entry.term)
             batch.entries.append(
                 JournalEntry(
                     group: group,
@@ -128,17 +131,17 @@ struct JournalQueue {
         }
     }
 
-    mutating func gather(_ mark: SnapshotMarker) { batch.marks.append(mark) }
+    mutating func gather(_ marker: SnapshotMarker) { batch.markers.append(marker) }
 
-    /// A cut counts together with the group's term and vote.
-    mutating func gather(_ cut: JournalCut, _ state: JournalState) {
-        batch.states.append(JournalGroupState(group: cut.group, state: state))
-        batch.cuts.append(cut)
+    /// A truncation counts together with the group's term and vote.
+    mutating func gather(_ truncation: JournalTruncation, _ state: JournalState) {
+        batch.states.append(JournalGroupState(group: truncation.group, state: state))
+        batch.truncations.append(truncation)
     }
 
-    mutating func gather(_ standing: DamageStatus) { batch.standings.append(standing) }
+    mutating func gather(_ status: DamageStatus) { batch.damageStatuses.append(status) }
 
-    /// Entries that a snapshot has replaced before they were written: marks come first in a batch,
+    /// Entries that a snapshot has replaced before they were written: markers come first in a batch,
     /// so these would seem to follow the snapshot.
     mutating func dropEntries(of group: GroupID, upTo index: LogIndex) {
         batch.entries.removeAll { $0.group == group && $0.index <= index }
@@ -158,9 +161,9 @@ struct JournalQueue {
     mutating func forget(_ group: GroupID, at slot: Int) {
         batch.entries.removeAll { $0.group == group }
         batch.states.removeAll { $0.group == group }
-        batch.marks.removeAll { $0.group == group }
-        batch.cuts.removeAll { $0.group == group }
-        batch.standings.removeAll { $0.group == group }
+        batch.markers.removeAll { $0.group == group }
+        batch.truncations.removeAll { $0.group == group }
+        batch.damageStatuses.removeAll { $0.group == group }
         gatheredReceipts.removeAll { $0.slot == slot }
         gatheredBytes = batch.entries.reduce(0) { $0 + $1.payload.count }
     }

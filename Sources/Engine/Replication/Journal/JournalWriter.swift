@@ -21,9 +21,9 @@ public final class JournalWriter {
     /// The bulk bytes that the next batch has taken without their waiting in `backlog`.
     private var directBytes = 0
 
-    /// The latest snapshot index of each replica that the next batch marks, and that the current one does.
-    private var queuedMarks: [(replica: Replica, index: LogIndex)] = []
-    private var writingMarks: [(replica: Replica, index: LogIndex)] = []
+    /// The latest snapshot index of each replica that the next batch records, and that the current one does.
+    private var queuedMarkers: [(replica: Replica, index: LogIndex)] = []
+    private var writingMarkers: [(replica: Replica, index: LogIndex)] = []
 
     init(_ context: ReplicationContext) { self.context = context }
 
@@ -86,6 +86,11 @@ public final class JournalWriter {
     func add(_ persist: Persist, of replica: Replica) {
         var persist = persist
         if let state = persist.hardState {
+            precondition(state.term >= persist.receipt.lastTerm, "an entry is from a future term")
+            precondition(
+                state.commitIndex <= replica.raft.durableIndex,
+                "a stored commit index must cover only durable entries"
+            )
             replica.recordedCommit = replica.catchUp.recordable(state.commitIndex)
             persist.hardState?.commitIndex = replica.recordedCommit
         }
@@ -139,29 +144,33 @@ public final class JournalWriter {
         queue.gather(entries, of: group, context.settings.knownChecksum)
     }
 
-    func add(_ cut: JournalCut, _ state: JournalState) {
-        gatherBacklog(of: cut.group)
-        queue.gather(cut, state)
+    func add(_ truncation: JournalTruncation, _ state: JournalState) {
+        gatherBacklog(of: truncation.group)
+        queue.gather(truncation, state)
     }
 
-    func add(_ standing: DamageStatus) {
-        gatherBacklog(of: standing.group)
-        queue.gather(standing)
+    func add(_ status: DamageStatus) {
+        gatherBacklog(of: status.group)
+        queue.gather(status)
     }
 
     /// Marks a durable snapshot.
     ///
-    /// Once the mark is durable too, the entries that it covers are released.
-    func add(_ mark: SnapshotMetadata, replacesLog: Bool, of replica: Replica) {
+    /// Once the marker is durable too, the entries that it covers are released.
+    func add(_ metadata: SnapshotMetadata, replacesLog: Bool, of replica: Replica) {
+        precondition(
+            metadata.index <= replica.raft.snapshot.index,
+            "a marker must not release entries beyond the snapshot"
+        )
         queue.gather(
             SnapshotMarker(
                 group: replica.id,
-                index: mark.index,
-                term: mark.term,
+                index: metadata.index,
+                term: metadata.term,
                 replacesLog: replacesLog
             )
         )
-        queuedMarks.append((replica, mark.index))
+        queuedMarkers.append((replica, metadata.index))
     }
 
     func dropEntries(of group: GroupID, upTo index: LogIndex) {
@@ -195,8 +204,8 @@ public final class JournalWriter {
         let byteCount = queue.gatheredBytes
         guard !context.isStopped, let batch = queue.beginAppend(at: context.tick) else { return }
         if !isRetry {
-            precondition(writingMarks.isEmpty, "the previous append has not finished")
-            swap(&queuedMarks, &writingMarks)
+            precondition(writingMarkers.isEmpty, "the previous append has not finished")
+            swap(&queuedMarkers, &writingMarkers)
             directBytes = 0
             planner.beginAppend(byteCount: byteCount, at: context.now)
         }
@@ -212,9 +221,9 @@ public final class JournalWriter {
         for receipt in queue.finishAppend() {
             if let replica = context.replicas[slot: receipt.slot] { acknowledge(replica, receipt) }
         }
-        for (replica, index) in writingMarks where !replica.isClosed {
+        for (replica, index) in writingMarkers where !replica.isClosed {
             context.output.submit(.release(replica.id, upTo: index))
         }
-        writingMarks.removeAll(keepingCapacity: true)
+        writingMarkers.removeAll(keepingCapacity: true)
     }
 }

@@ -46,8 +46,8 @@ public final class ReplicaRepair {
     public func markIntact(_ replica: Replica) {
         precondition(!replica.raft.isDamaged, "group \(replica.id) is damaged")
         let nothing = JournalState(term: .zero, votedFor: 0, commitIndex: .zero)
-        journal.add(JournalCut(group: replica.id, index: .zero, term: .zero), nothing)
-        journal.add(DamageStatus(group: replica.id, isWhole: true))
+        journal.add(JournalTruncation(group: replica.id, index: .zero, term: .zero), nothing)
+        journal.add(DamageStatus(group: replica.id, isIntact: true))
     }
 
     /// Whether the replica is damaged and has found no leader to repair it.
@@ -65,7 +65,7 @@ public final class ReplicaRepair {
     func begin(_ replica: Replica) {
         replica.repair.isMarked = true
         let raft = replica.raft
-        let cut = JournalCut(
+        let truncation = JournalTruncation(
             group: replica.id,
             index: raft.lastIndex,
             term: raft.term(at: raft.lastIndex) ?? raft.snapshot.term
@@ -76,7 +76,7 @@ public final class ReplicaRepair {
             votedFor: raft.hardState.votedFor?.number ?? 0,
             commitIndex: raft.commitIndex
         )
-        journal.add(cut, state)
+        journal.add(truncation, state)
         if !replica.isArriving { context.report(.damaged(replica.id, raft.lastIndex)) }
     }
 
@@ -89,17 +89,17 @@ public final class ReplicaRepair {
     }
 
     /// Continues the intact log from a peer's snapshot, which the machine and the disk already have.
-    func finishRestoration(of replica: Replica, at mark: SnapshotMetadata) {
+    func finishRestoration(of replica: Replica, at metadata: SnapshotMetadata) {
         guard let log = replica.repair.restoration.take()?.log else {
             preconditionFailure("group \(replica.id) has lost no snapshot")
         }
-        replica.raft = replica.raft.restarted(from: log.continued(from: mark))
+        replica.raft = replica.raft.restarted(from: log.continued(from: metadata))
         replica.recordedCommit = replica.raft.commitIndex
         replica.repair.isArriving = false
-        journal.add(mark, replacesLog: replica.raft.lastIndex == mark.index, of: replica)
+        journal.add(metadata, replacesLog: replica.raft.lastIndex == metadata.index, of: replica)
         context.cluster.didRepair(replica)
         context.counters.groupsRepaired += 1
-        context.report(.snapshotRestored(replica.id, mark.index))
+        context.report(.snapshotRestored(replica.id, metadata.index))
     }
 
     /// Clears the mark once Raft has fetched and synced everything that was lost.
@@ -107,7 +107,7 @@ public final class ReplicaRepair {
         guard replica.repair.isMarked, !replica.raft.isDamaged else { return }
         replica.repair.isMarked = false
         context.cluster.didRepair(replica)
-        journal.add(DamageStatus(group: replica.id, isWhole: true))
+        journal.add(DamageStatus(group: replica.id, isIntact: true))
         guard !replica.isArriving else { return replica.repair.isArriving = false }
         context.counters.groupsRepaired += 1
         context.report(.repaired(replica.id, replica.raft.durableIndex))

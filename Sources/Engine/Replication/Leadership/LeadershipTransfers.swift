@@ -13,7 +13,7 @@ struct PendingTransfer {
 
 /// Transfers leadership (Raft thesis, section 3.10).
 ///
-/// Proposals are held back until a transfer ends.
+/// Proposals are queued until a transfer ends.
 public final class LeadershipTransfers {
     private let context: ReplicationContext
 

@@ -3,11 +3,11 @@ internal import MartletModel
 /// A replica's state for commands that pass between followers and the leader.
 struct ForwardingState {
     /// Commands that wait for a leader to be known, or for a leadership transfer to end.
-    var heldBack = QueuedCommands()
+    var queued = QueuedCommands()
 
     /// Held-back commands stay until this tick or a change of leader, because the known leader has just
     /// returned one.
-    var heldBackUntil = Tick.zero
+    var queuedUntil = Tick.zero
 
     /// The last term in which this replica led, if any since it was opened.
     private(set) var ledTerm: Term?

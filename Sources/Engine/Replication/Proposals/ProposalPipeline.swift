@@ -131,10 +131,10 @@ public final class ProposalPipeline {
 
     /// Submits held-back commands in order, once a leader is known.
     func releaseQueued(_ replica: Replica) {
-        guard !replica.forwarding.heldBack.isEmpty, takesProposals(replica),
-            context.tick >= replica.forwarding.heldBackUntil
+        guard !replica.forwarding.queued.isEmpty, takesProposals(replica),
+            context.tick >= replica.forwarding.queuedUntil
         else { return }
-        for command in replica.forwarding.heldBack.takeAll()
+        for command in replica.forwarding.queued.takeAll()
         where replica.proposals.isOpen(command.sequence) {
             let stamped = replica.isLeader ? restamped(command.payload, in: replica) : nil
             submit(stamped ?? command.payload, sequence: command.sequence, in: replica)
@@ -150,7 +150,7 @@ public final class ProposalPipeline {
         for lost in replica.proposals.lost(before: term) {
             receiveReturn(of: lost.sequence, lost.payload, in: replica)
             // The new leader is known, so there is no reason to wait for the next tick.
-            replica.forwarding.heldBackUntil = .zero
+            replica.forwarding.queuedUntil = .zero
             context.replicas.touch(replica)
         }
     }
@@ -159,8 +159,8 @@ public final class ProposalPipeline {
         replica.proposals.expire(at: context.tick) { waiter, wasSent in
             fail(waiter, wasSent ? .timedOut : repair.refusalWithoutLeader(replica))
         }
-        guard !replica.forwarding.heldBack.isEmpty else { return }
-        replica.forwarding.heldBack.removeAll { !replica.proposals.isOpen($0.sequence) }
+        guard !replica.forwarding.queued.isEmpty else { return }
+        replica.forwarding.queued.removeAll { !replica.proposals.isOpen($0.sequence) }
     }
 
     func failAll(in replica: Replica, with refusal: Refusal) {
@@ -169,13 +169,13 @@ public final class ProposalPipeline {
 
     /// Appends the command if this node leads, forwards it if another does, and otherwise holds it back.
     private func submit(_ payload: ByteSlice, sequence: UInt64, in replica: Replica) {
-        let isBound = isBoundToTerm(replica)
+        let isBound = replica.traits.isBoundToTerm
         guard !isBound || replica.isLeader && takesProposals(replica) else {
             return fail(sequence, in: replica, .notLeader)
         }
         // A leader accepts a node's commands only in order, so none may overtake a held-back one.
-        guard replica.forwarding.heldBack.isEmpty else {
-            return holdBack(payload, sequence, in: replica)
+        guard replica.forwarding.queued.isEmpty else {
+            return enqueue(payload, sequence, in: replica)
         }
         guard !replica.isLeader || journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
             return fail(sequence, in: replica, .tooManyRequests)
@@ -184,7 +184,7 @@ public final class ProposalPipeline {
         case .unsupported: return fail(sequence, in: replica, .olderNodes)
         case .undetermined where replica.isLeader:
             return isBound
-                ? fail(sequence, in: replica, .notLeader) : holdBack(payload, sequence, in: replica)
+                ? fail(sequence, in: replica, .notLeader) : enqueue(payload, sequence, in: replica)
         case .undetermined, .supported: break
         }
         if let refusal = replica.machine.validate(payload, in: replica) {
@@ -199,7 +199,7 @@ public final class ProposalPipeline {
             let proposal = ForwardedProposal(term: term, sequence: sequence, payload: payload)
             peers.send(.proposal(replica.id, proposal), to: NodeID(leader.number))
             replica.proposals.noteSent(sequence, in: term, payload)
-        case .notLeader(nil), .handingOver: holdBack(payload, sequence, in: replica)
+        case .notLeader(nil), .transferringLeadership: enqueue(payload, sequence, in: replica)
         }
     }
 
@@ -211,13 +211,9 @@ public final class ProposalPipeline {
         replica.hasKnownLeader && replica.raft.successor == nil
     }
 
-    private func isBoundToTerm(_ replica: Replica) -> Bool {
-        replica.traits.isBoundToTerm
-    }
-
-    private func holdBack(_ payload: ByteSlice, _ sequence: UInt64, in replica: Replica) {
+    private func enqueue(_ payload: ByteSlice, _ sequence: UInt64, in replica: Replica) {
         let command = QueuedCommands.Command(sequence: sequence, payload: payload)
-        if !replica.forwarding.heldBack.append(command) {
+        if !replica.forwarding.queued.append(command) {
             fail(sequence, in: replica, .tooManyRequests)
         }
     }
@@ -253,7 +249,7 @@ extension ProposalPipeline {
     /// goes for terms from before a restart. A command that is too late for its term is returned.
     func receive(_ proposal: ForwardedProposal, from origin: NodeID, in replica: Replica) {
         guard proposal.term == replica.forwarding.ledTerm,
-            isNew(proposal.sequence, from: origin, in: replica)
+            replica.forwarding.accept(proposal.sequence, from: origin)
         else { return }
         let (id, sequence) = (replica.id, proposal.sequence)
         let returned = PeerItem.proposalReturned(id, sequence: sequence, payload: proposal.payload)
@@ -270,7 +266,7 @@ extension ProposalPipeline {
         case .tooManyUncommittedBytes:
             let reason = ProposalRefusal.tooManyUncommittedBytes
             peers.send(.proposalRefused(id, sequence: sequence, reason: reason), to: origin)
-        case .notLeader, .handingOver: peers.send(returned, to: origin)
+        case .notLeader, .transferringLeadership: peers.send(returned, to: origin)
         }
     }
 
@@ -282,15 +278,15 @@ extension ProposalPipeline {
         guard let deadline = replica.proposals.deadline(of: sequence),
             let waiter = replica.proposals.close(sequence)
         else { return }
-        guard !isBoundToTerm(replica) else { return fail(waiter, .notLeader) }
+        guard !replica.traits.isBoundToTerm else { return fail(waiter, .notLeader) }
         guard context.tick < deadline else { return fail(waiter, .noLeader) }
         replica.stageTimer?.renumber(sequence, as: replica.proposals.nextSequence)
         let sequence = replica.proposals.open(waiter, deadline: deadline)
         guard let payload = restamped(payload, sequence: sequence, in: replica) else {
             return fail(sequence, in: replica, .malformedCommand)
         }
-        replica.forwarding.heldBackUntil = context.tick.next
-        holdBack(payload, sequence, in: replica)
+        replica.forwarding.queuedUntil = context.tick.next
+        enqueue(payload, sequence, in: replica)
     }
 
     func receiveRefusal(of sequence: UInt64, _ reason: ProposalRefusal, in replica: Replica) {
@@ -300,10 +296,6 @@ extension ProposalPipeline {
         case .storageFull: fail(sequence, in: replica, .storageFull)
         case .learnerNotReady: fail(sequence, in: replica, .learnerNotReady)
         }
-    }
-
-    private func isNew(_ sequence: UInt64, from origin: NodeID, in replica: Replica) -> Bool {
-        replica.forwarding.accept(sequence, from: origin)
     }
 
     /// The peer protocol has only four reasons; any other sends the client to the leader.

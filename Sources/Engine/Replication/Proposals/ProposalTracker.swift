@@ -73,10 +73,10 @@ struct ProposalTracker {
     /// Closes a sequence; nil if it is not one of ours or was answered before.
     mutating func close(_ sequence: UInt64) -> Waiter? {
         guard sequence >= firstSequence, sequence < nextSequence else { return nil }
-        let place = head + Int(sequence - firstSequence)
-        guard slots[place].isOpen else { return nil }
-        shut(place)
-        let waiter = slots[place].waiter
+        let index = head + Int(sequence - firstSequence)
+        guard slots[index].isOpen else { return nil }
+        shut(index)
+        let waiter = slots[index].waiter
         dropClosed()
         return waiter
     }
@@ -89,11 +89,11 @@ struct ProposalTracker {
         return close(sequence)
     }
 
-    private mutating func shut(_ place: Int) {
-        slots[place].isOpen = false
-        slots[place].whereabouts = .unknown
+    private mutating func shut(_ index: Int) {
+        slots[index].isOpen = false
+        slots[index].whereabouts = .unknown
         openCount -= 1
-        if slots[place].durability == .replicated { openReplicatedCount -= 1 }
+        if slots[index].durability == .replicated { openReplicatedCount -= 1 }
     }
 
     func isOpen(_ sequence: UInt64) -> Bool {
@@ -126,8 +126,8 @@ struct ProposalTracker {
 
     /// A snapshot takes the place of entries, and nobody tells which commands were among them.
     mutating func noteSnapshot() {
-        for place in slots[head...].indices {
-            if case .sent = slots[place].whereabouts { slots[place].whereabouts = .unknown }
+        for index in slots[head...].indices {
+            if case .sent = slots[index].whereabouts { slots[index].whereabouts = .unknown }
         }
     }
 

@@ -15,7 +15,8 @@ struct QueuedCommands {
     /// False if too many wait already: an election should not cost more memory.
     mutating func append(_ command: Command) -> Bool {
         guard commands.count < ReplicationLimits.proposalsQueuedMax,
-            commands.isEmpty || command.payload.count <= ReplicationLimits.bytesHeldBackMax - bytes
+            commands.isEmpty
+                || command.payload.count <= ReplicationLimits.queuedCommandBytesMax - bytes
         else { return false }
         commands.append(command)
         bytes += command.payload.count
@@ -27,7 +28,7 @@ struct QueuedCommands {
         bytes = commands.reduce(0) { $0 + $1.payload.count }
     }
 
-    /// Empties it; what was held back is to be proposed in this order.
+    /// Empties it; what was queued is to be proposed in this order.
     mutating func takeAll() -> [Command] {
         defer { self = QueuedCommands() }
         return commands

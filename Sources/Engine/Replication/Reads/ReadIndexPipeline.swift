@@ -70,7 +70,7 @@ public final class ReadIndexPipeline {
 
     /// Completes the reads whose index has been applied.
     func serve(_ replica: Replica) {
-        replica.reads.serve(applied: appliedIndex(replica)) { context.complete($0, .readable) }
+        replica.reads.serve(applied: replica.raft.appliedIndex) { context.complete($0, .readable) }
     }
 
     func tick(_ replica: Replica) {
@@ -101,9 +101,5 @@ public final class ReadIndexPipeline {
     private func fail(_ waiter: Waiter, _ refusal: Refusal) {
         context.counters.readsFailed += 1
         context.refuse(waiter, refusal)
-    }
-
-    private func appliedIndex(_ replica: Replica) -> LogIndex {
-        replica.raft.appliedIndex
     }
 }

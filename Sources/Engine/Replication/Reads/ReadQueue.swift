@@ -79,8 +79,8 @@ struct ReadQueue {
 
     /// A round may be served at `index`; another node's is returned, to be answered at once.
     mutating func confirm(_ number: UInt64, at index: LogIndex) -> (NodeID, sequence: UInt64)? {
-        guard let place = asked.firstIndex(where: { $0.number == number }) else { return nil }
-        switch asked.remove(at: place).asker {
+        guard let position = asked.firstIndex(where: { $0.number == number }) else { return nil }
+        switch asked.remove(at: position).asker {
         case .local(let reads):
             confirmed.append(ConfirmedRound(index: index, reads: reads))
             return nil
@@ -90,9 +90,9 @@ struct ReadQueue {
 
     /// A round will not be confirmed: its reads wait for another; another node's is returned.
     mutating func drop(_ number: UInt64, at now: Tick) -> (NodeID, sequence: UInt64)? {
-        guard let place = asked.firstIndex(where: { $0.number == number }) else { return nil }
+        guard let position = asked.firstIndex(where: { $0.number == number }) else { return nil }
         asksAgainAt = now.next
-        switch asked.remove(at: place).asker {
+        switch asked.remove(at: position).asker {
         case .local(let reads):
             waiting.insert(contentsOf: reads, at: 0)
             return nil
@@ -125,12 +125,12 @@ struct ReadQueue {
     /// Reads whose deadline has passed; a read may be given up at any stage.
     mutating func expire(at now: Tick, _ body: (Waiter) -> Void) {
         Self.expire(&waiting, at: now, body)
-        for place in asked.indices {
-            guard case .local(var reads) = asked[place].asker else { continue }
+        for position in asked.indices {
+            guard case .local(var reads) = asked[position].asker else { continue }
             Self.expire(&reads, at: now, body)
-            asked[place].asker = .local(reads)
+            asked[position].asker = .local(reads)
         }
-        for place in confirmed.indices { Self.expire(&confirmed[place].reads, at: now, body) }
+        for position in confirmed.indices { Self.expire(&confirmed[position].reads, at: now, body) }
     }
 
     private static func expire(

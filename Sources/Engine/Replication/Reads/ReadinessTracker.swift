@@ -122,7 +122,9 @@ public final class ReadinessTracker {
             if replica.appliedTerm == replica.raft.term { didCatchUp(replica) }
             return
         }
-        guard let target = replica.catchUp.target, hasReached(target.index, replica) else { return }
+        guard let target = replica.catchUp.target, replica.raft.appliedIndex >= target.index else {
+            return
+        }
         replica.catchUp.passCount += 1
         // After a long pass the index is old. The passes are limited, or a busy group could outrun them.
         guard context.tick > target.knownAt + electionTicks,
@@ -146,7 +148,7 @@ public final class ReadinessTracker {
             guard !isWaiting, !replica.raft.hasBacklog else { return }
         }
         let fallback: Readiness = repair.isHalted(replica) ? .halted : .incomplete
-        set(wasComplete(replica) ? .cutOff : fallback, in: replica)
+        set(replica.catchUp.completeIndex != nil ? .cutOff : fallback, in: replica)
     }
 
     func didCatchUp(_ replica: Replica) {
@@ -174,14 +176,6 @@ public final class ReadinessTracker {
     }
 
     private var electionTicks: Int { context.settings.raft.electionTicks }
-
-    private func hasReached(_ index: LogIndex, _ replica: Replica) -> Bool {
-        replica.raft.appliedIndex >= index
-    }
-
-    private func wasComplete(_ replica: Replica) -> Bool {
-        replica.catchUp.completeIndex != nil
-    }
 
     /// Whether enough voters are up to elect a leader.
     private func expectsLeader(_ replica: Replica) -> Bool {

@@ -31,8 +31,8 @@ public final class SnapshotInstaller {
     /// A chunk was written.
     ///
     /// `received` may skip ahead over files that this disk already has.
-    public func didWrite(_ mark: SnapshotMetadata, received: UInt64, in replica: Replica) {
-        guard var incoming = takeIncoming(mark, in: replica) else { return }
+    public func didWrite(_ metadata: SnapshotMetadata, received: UInt64, in replica: Replica) {
+        guard var incoming = takeIncoming(metadata, in: replica) else { return }
         incoming.isWriting = false
         incoming.received = received
         replica.snapshots.incoming = incoming
@@ -40,8 +40,8 @@ public final class SnapshotInstaller {
     }
 
     /// A chunk could not be written, or the snapshot is invalid.
-    public func didFail(_ mark: SnapshotMetadata, in replica: Replica) {
-        if let incoming = takeIncoming(mark, in: replica) {
+    public func didFail(_ metadata: SnapshotMetadata, in replica: Replica) {
+        if let incoming = takeIncoming(metadata, in: replica) {
             reply(.refused, to: incoming, in: replica)
         }
     }
@@ -49,11 +49,11 @@ public final class SnapshotInstaller {
     /// The whole snapshot is durable.
     public func install(
         _ snapshot: any MachineSnapshot,
-        at mark: SnapshotMetadata,
+        at metadata: SnapshotMetadata,
         in replica: Replica
     ) {
-        guard let incoming = takeIncoming(mark, in: replica) else { return }
-        guard mark.index > replica.raft.commitIndex else {
+        guard let incoming = takeIncoming(metadata, in: replica) else { return }
+        guard metadata.index > replica.raft.commitIndex else {
             return reply(.done, to: incoming, in: replica)
         }
         guard restore(replica, from: snapshot) else {
@@ -62,41 +62,42 @@ public final class SnapshotInstaller {
         replica.proposals.noteSnapshot()
         replica.snapshots.entriesSince = 0
         replica.snapshots.bytesSince = 0
-        replica.snapshots.savedIndex = mark.index
+        replica.snapshots.savedIndex = metadata.index
         replica.snapshots.savedAt = nil
         // A bulk machine's next snapshot does not rewrite the files that came with this one.
         replica.snapshots.lastBytes =
             replica.bulkMachine == nil ? Int(clamping: incoming.received) : 0
         guard !replica.isRestoring else {
-            repair.finishRestoration(of: replica, at: mark)
+            repair.finishRestoration(of: replica, at: metadata)
             return reply(.done, to: incoming, in: replica)
         }
         // As in Raft, a log that agrees with the snapshot at its index keeps its later entries.
-        let isInLog = replica.raft.term(at: mark.index) == mark.term
-        journal.dropEntries(of: replica.id, upTo: isInLog ? mark.index : LogIndex(.max))
-        replica.raft.snapshotReceived(mark, from: incoming.leader, term: incoming.term)
-        journal.add(mark, replacesLog: !isInLog, of: replica)
+        let isInLog = replica.raft.term(at: metadata.index) == metadata.term
+        journal.dropEntries(of: replica.id, upTo: isInLog ? metadata.index : LogIndex(.max))
+        replica.raft.snapshotReceived(metadata, from: incoming.leader, term: incoming.term)
+        precondition(replica.raft.appliedIndex == metadata.index, "Raft must adopt the snapshot")
+        journal.add(metadata, replacesLog: !isInLog, of: replica)
         reply(.done, to: incoming, in: replica)
-        context.report(.snapshotInstalled(replica.id, mark.index))
+        context.report(.snapshotInstalled(replica.id, metadata.index))
     }
 
     func receive(_ chunk: SnapshotChunk, from node: NodeID, in replica: Replica) {
         if let restoration = replica.restoration {
             guard node == restoration.request?.source, chunk.leader == ReplicaID(node.number),
-                chunk.mark.index >= restoration.mark.index
-            else { return reply(.refused, chunk.mark, received: 0, to: node, in: replica) }
+                chunk.metadata.index >= restoration.metadata.index
+            else { return reply(.refused, chunk.metadata, received: 0, to: node, in: replica) }
             replica.restoration?.request = (node, context.tick)
             replica.restoration?.ignoredCount = 0
         } else if chunk.leader != ReplicaID(node.number) || chunk.term < replica.raft.term
-            || chunk.mark.index <= replica.raft.commitIndex
+            || chunk.metadata.index <= replica.raft.commitIndex
         {
-            return reply(.done, chunk.mark, received: chunk.totalBytes, to: node, in: replica)
+            return reply(.done, chunk.metadata, received: chunk.totalBytes, to: node, in: replica)
         }
         guard replica.snapshots.incoming?.isWriting != true else { return }
         if chunk.offset == 0, !begin(chunk, in: replica) {
-            return reply(.refused, chunk.mark, received: 0, to: node, in: replica)
+            return reply(.refused, chunk.metadata, received: 0, to: node, in: replica)
         }
-        guard var incoming = replica.snapshots.incoming, incoming.mark == chunk.mark,
+        guard var incoming = replica.snapshots.incoming, incoming.metadata == chunk.metadata,
             incoming.leader == chunk.leader, incoming.received == chunk.offset
         else { return }
         incoming.received += UInt64(chunk.bytes.count)
@@ -104,7 +105,7 @@ public final class SnapshotInstaller {
         incoming.isWriting = true
         replica.snapshots.incoming = incoming
         let range = SnapshotChunkRange(
-            mark: chunk.mark,
+            metadata: chunk.metadata,
             offset: chunk.offset,
             totalBytes: chunk.totalBytes
         )
@@ -120,7 +121,7 @@ public final class SnapshotInstaller {
         else { return }
         let isCurrent =
             replica.raft.leader == incoming.leader && replica.raft.term == incoming.term
-            && replica.raft.commitIndex < incoming.mark.index
+            && replica.raft.commitIndex < incoming.metadata.index
         if !isCurrent { replica.snapshots.incoming = nil }
     }
 
@@ -142,7 +143,7 @@ public final class SnapshotInstaller {
             return false
         }
         replica.snapshots.incoming = IncomingSnapshot(
-            mark: chunk.mark,
+            metadata: chunk.metadata,
             leader: chunk.leader,
             term: chunk.term,
             received: 0,
@@ -162,9 +163,13 @@ public final class SnapshotInstaller {
         scheduler.saveIfNeeded(replica)
     }
 
-    private func takeIncoming(_ mark: SnapshotMetadata, in replica: Replica) -> IncomingSnapshot? {
+    private func takeIncoming(
+        _ metadata: SnapshotMetadata,
+        in replica: Replica
+    ) -> IncomingSnapshot? {
         context.replicas.touch(replica)
-        return replica.snapshots.incoming?.mark == mark ? replica.snapshots.incoming.take() : nil
+        return replica.snapshots.incoming?.metadata == metadata
+            ? replica.snapshots.incoming.take() : nil
     }
 
     private func restore(_ replica: Replica, from snapshot: any MachineSnapshot) -> Bool {
@@ -179,17 +184,17 @@ public final class SnapshotInstaller {
         in replica: Replica
     ) {
         let leader = NodeID(incoming.leader.number)
-        reply(verdict, incoming.mark, received: incoming.received, to: leader, in: replica)
+        reply(verdict, incoming.metadata, received: incoming.received, to: leader, in: replica)
     }
 
     private func reply(
         _ verdict: SnapshotProgress.Verdict,
-        _ mark: SnapshotMetadata,
+        _ metadata: SnapshotMetadata,
         received: UInt64,
         to node: NodeID,
         in replica: Replica
     ) {
-        let progress = SnapshotProgress(index: mark.index, received: received, verdict: verdict)
+        let progress = SnapshotProgress(index: metadata.index, received: received, verdict: verdict)
         peers.send(.snapshotProgress(replica.id, progress), to: node)
     }
 }

@@ -1,7 +1,7 @@
 public import MartletModel
 public import MartletRaftCore
 
-/// All that a replica has promised, when the snapshot in front of its log is lost.
+/// A replica's term, vote and entries, when the snapshot in front of its log is lost.
 ///
 /// A snapshot holds only committed state, so that of any replica can take its place (ADR 83).
 public struct IntactLog: Sendable {
@@ -17,15 +17,18 @@ public struct IntactLog: Sendable {
         self.hardState = hardState
     }
 
-    /// The replica as a restart would find it with a snapshot at `mark`, which must not be older.
+    /// The replica as a restart would find it with a snapshot at `metadata`, which must not be older.
     ///
     /// The later entries are kept only if the log agrees with the snapshot (Raft thesis, section 5.1).
-    func continued(from mark: SnapshotMetadata) -> RestoredReplica {
-        precondition(mark.index >= snapshot.index, "the log does not reach back to \(mark.index)")
-        let covered = entries.prefix { $0.index <= mark.index }
-        let isAgreed = (covered.last?.term ?? snapshot.term) == mark.term
+    func continued(from metadata: SnapshotMetadata) -> RestoredReplica {
+        precondition(
+            metadata.index >= snapshot.index,
+            "the log does not reach back to \(metadata.index)"
+        )
+        let covered = entries.prefix { $0.index <= metadata.index }
+        let isAgreed = (covered.last?.term ?? snapshot.term) == metadata.term
         let kept = isAgreed ? Array(entries.dropFirst(covered.count)) : []
-        return RestoredReplica(hardState: hardState, snapshot: mark, entries: kept)
+        return RestoredReplica(hardState: hardState, snapshot: metadata, entries: kept)
     }
 }
 
@@ -40,7 +43,7 @@ public struct SnapshotRestoration {
     public var ignoredCount = 0
 
     /// The snapshot that was lost.
-    public var mark: SnapshotMetadata { log.snapshot }
+    public var metadata: SnapshotMetadata { log.snapshot }
 }
 
 extension Replica {

@@ -47,31 +47,31 @@ public final class SnapshotScheduler {
     }
 
     /// A snapshot is durable.
-    public func didSave(_ mark: SnapshotMetadata, byteCount: Int, in replica: Replica) {
+    public func didSave(_ metadata: SnapshotMetadata, byteCount: Int, in replica: Replica) {
         replica.snapshots.saving = nil
         replica.snapshots.lastBytes = byteCount
-        replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, mark.index)
-        replica.raft.snapshotTaken(mark)
-        journal.add(mark, replacesLog: false, of: replica)
+        replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, metadata.index)
+        replica.raft.snapshotTaken(metadata)
+        journal.add(metadata, replacesLog: false, of: replica)
         context.replicas.touch(replica)
     }
 
     /// A flush is durable.
     ///
     /// Raft's log is compacted, but the journal keeps the entries.
-    public func didFlush(_ mark: SnapshotMetadata, in replica: Replica) {
-        precondition(replica.snapshots.saving?.mark == mark, "no such flush is in progress")
+    public func didFlush(_ metadata: SnapshotMetadata, in replica: Replica) {
+        precondition(replica.snapshots.saving?.metadata == metadata, "no such flush is in progress")
         replica.snapshots.saving = nil
-        replica.raft.snapshotTaken(mark)
+        replica.raft.snapshotTaken(metadata)
         context.replicas.touch(replica)
     }
 
     /// A snapshot or flush failed.
     ///
     /// Returns false if it belonged to an earlier replica of the group.
-    public func didFail(_ mark: SnapshotMetadata, in replica: Replica) -> Bool {
+    public func didFail(_ metadata: SnapshotMetadata, in replica: Replica) -> Bool {
         context.replicas.touch(replica)
-        guard replica.snapshots.saving?.mark == mark else { return false }
+        guard replica.snapshots.saving?.metadata == metadata else { return false }
         replica.snapshots.saving = nil
         replica.snapshots.savedAt = nil
         replica.snapshots.retryAt = context.tick + context.settings.storageRetryTicks
@@ -94,25 +94,31 @@ public final class SnapshotScheduler {
         else { return }
         let isRequired =
             replica.snapshots.isSnapshotRequested || isDue(replica) || needsFirstSnapshot(replica)
-        guard isRequired || replica.snapshots.isFlushRequested, let mark = mark(for: replica) else {
+        guard isRequired || replica.snapshots.isFlushRequested,
+            let metadata = metadata(for: replica)
+        else {
             return
         }
         let kind =
-            replica.bulkMachine?.prepareSave(at: mark, isSnapshotRequired: isRequired, in: replica)
+            replica.bulkMachine?.prepareSave(
+                at: metadata,
+                isSnapshotRequired: isRequired,
+                in: replica
+            )
             ?? .snapshot
         precondition(kind == .snapshot || !isRequired, "a flush cannot replace a required snapshot")
-        replica.snapshots.saving = (mark, kind)
+        replica.snapshots.saving = (metadata, kind)
         replica.snapshots.isSnapshotRequested = false
         replica.snapshots.isFlushRequested = false
         replica.snapshots.bytesSince = 0
         guard kind == .snapshot else { return }
         replica.snapshots.entriesSince = 0
         replica.snapshots.savedAt = appliedBytes
-        context.output.submit(.save(replica.id, mark, replica.machine.snapshot()))
+        context.output.submit(.save(replica.id, metadata, replica.machine.snapshot()))
     }
 
     /// Nil while the applied index is beyond the synced log: such a snapshot would leave a gap behind it.
-    private func mark(for replica: Replica) -> SnapshotMetadata? {
+    private func metadata(for replica: Replica) -> SnapshotMetadata? {
         let index = replica.raft.appliedIndex
         guard index <= replica.raft.durableIndex, let term = replica.raft.term(at: index) else {
             return nil

@@ -58,7 +58,7 @@ public final class SnapshotSender {
         in replica: Replica
     ) {
         context.replicas.touch(replica)
-        guard let index = transfer(of: range.mark.index, to: target, in: replica),
+        guard let index = transfer(of: range.metadata.index, to: target, in: replica),
             case .reading = replica.snapshots.outgoing[index].stage
         else { return }
         replica.snapshots.outgoing[index].stage = .sent
@@ -71,7 +71,7 @@ public final class SnapshotSender {
             replica.snapshots.outgoing[index].fileEnd = range.totalBytes - storedBytes
         }
         let chunk = SnapshotChunk(
-            mark: range.mark,
+            metadata: range.metadata,
             term: replica.snapshots.outgoing[index].term,
             leader: context.replicaID,
             offset: range.offset,
@@ -82,26 +82,29 @@ public final class SnapshotSender {
     }
 
     /// A chunk could not be read.
-    public func didFailToRead(_ mark: SnapshotMetadata, for target: ReplicaID, in replica: Replica)
-    {
+    public func didFailToRead(
+        _ metadata: SnapshotMetadata,
+        for target: ReplicaID,
+        in replica: Replica
+    ) {
         context.replicas.touch(replica)
-        if let index = transfer(of: mark.index, to: target, in: replica) {
+        if let index = transfer(of: metadata.index, to: target, in: replica) {
             pause(index, in: replica)
         }
         // The file may never be readable again: a save that failed after its rename has replaced it.
         if replica.hasUnsavedEntries { scheduler.request(replica) }
     }
 
-    /// Sends a snapshot to a peer that has lost its own at `mark`; this replica need not lead.
+    /// Sends a snapshot to a peer that has lost its own at `metadata`; this replica need not lead.
     ///
     /// The peer asks again, so this may only prepare a snapshot that is recent enough.
-    public func replace(_ mark: SnapshotMetadata, on node: NodeID, from replica: Replica) {
+    public func replace(_ metadata: SnapshotMetadata, on node: NodeID, from replica: Replica) {
         let target = ReplicaID(node.number)
         guard !replica.raft.isDamaged else { return }
-        replica.raft.learnCommit(mark.index, term: mark.term)
+        replica.raft.learnCommit(metadata.index, term: metadata.term)
         context.replicas.touch(replica)
-        guard replica.snapshots.savedIndex >= mark.index else {
-            if replica.raft.commitIndex >= mark.index, !replica.snapshots.isSaving {
+        guard replica.snapshots.savedIndex >= metadata.index else {
+            if replica.raft.commitIndex >= metadata.index, !replica.snapshots.isSaving {
                 scheduler.request(replica)
             }
             return
@@ -113,12 +116,12 @@ public final class SnapshotSender {
         if !isQueued { begin(replica.raft.snapshot, to: target, in: replica) }
     }
 
-    func begin(_ mark: SnapshotMetadata, to target: ReplicaID, in replica: Replica) {
+    func begin(_ metadata: SnapshotMetadata, to target: ReplicaID, in replica: Replica) {
         replica.snapshots.outgoing.removeAll { $0.target == target }
         replica.snapshots.outgoing.append(
             OutgoingSnapshot(
                 target: target,
-                mark: mark,
+                metadata: metadata,
                 term: replica.raft.term,
                 lastProgress: context.tick
             )
@@ -242,14 +245,14 @@ public final class SnapshotSender {
         }
         guard throttle.isOpen, hasRoom else { return false }
         // Jobs run in order, so a snapshot in progress is the newest by the time of the read.
-        let mark = replica.snapshots.saving?.mark ?? replica.raft.snapshot
-        replica.snapshots.outgoing[index].mark = mark
+        let metadata = replica.snapshots.saving?.metadata ?? replica.raft.snapshot
+        replica.snapshots.outgoing[index].metadata = metadata
         readChunk(at: 0, index, in: replica)
         return true
     }
 
     private func transfer(of index: LogIndex, to target: ReplicaID, in replica: Replica) -> Int? {
-        replica.snapshots.outgoing.firstIndex { $0.target == target && $0.mark.index == index }
+        replica.snapshots.outgoing.firstIndex { $0.target == target && $0.metadata.index == index }
     }
 
     private func readChunk(at offset: UInt64, _ index: Int, in replica: Replica) {
@@ -265,7 +268,7 @@ public final class SnapshotSender {
         replica.snapshots.outgoing[index].stage = .reading
         let transfer = replica.snapshots.outgoing[index]
         context.output.submit(
-            .read(replica.id, transfer.mark, offset: offset, target: transfer.target)
+            .read(replica.id, transfer.metadata, offset: offset, target: transfer.target)
         )
     }
 

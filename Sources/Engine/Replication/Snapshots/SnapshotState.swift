@@ -24,7 +24,7 @@ public struct SnapshotState {
     public internal(set) var lastBytes = 0
 
     /// The snapshot or flush that is being written.
-    public internal(set) var saving: (mark: SnapshotMetadata, kind: SaveKind)?
+    public internal(set) var saving: (metadata: SnapshotMetadata, kind: SaveKind)?
 
     /// After a failure, optional snapshots wait until this tick.
     public internal(set) var retryAt = Tick.zero
@@ -76,7 +76,7 @@ struct CatchingUpFollower {
 /// A snapshot in transfer to a follower, one chunk at a time.
 struct OutgoingSnapshot {
     enum Stage {
-        /// A bulk snapshot waits for its turn; its mark is chosen when it starts.
+        /// A bulk snapshot waits for its turn; its index is chosen when it starts.
         case queued
 
         /// A chunk is being read from disk.
@@ -94,7 +94,7 @@ struct OutgoingSnapshot {
 
     var stage = Stage.reading
     var target: ReplicaID
-    var mark: SnapshotMetadata
+    var metadata: SnapshotMetadata
     var term: Term
     var lastProgress: Tick
 
@@ -117,7 +117,7 @@ struct OutgoingSnapshot {
 
 /// A snapshot in transfer from the leader.
 struct IncomingSnapshot {
-    var mark: SnapshotMetadata
+    var metadata: SnapshotMetadata
     var leader: ReplicaID
     var term: Term
     var received: UInt64

@@ -51,12 +51,12 @@ public struct RecordCopy: Sendable, Equatable {
 
     /// The parts before and from the first batch that begins at or after `offset`.
     func split(at offset: Offset) -> [RecordCopy] {
-        guard let place = batches.firstIndex(where: { $0.baseOffset >= offset }), place > 0 else {
+        guard let index = batches.firstIndex(where: { $0.baseOffset >= offset }), index > 0 else {
             return [self]
         }
         var (head, tail) = (self, self)
-        (head.batches, tail.batches) = (Array(batches[..<place]), Array(batches[place...]))
-        let middle = max(offset, batches[place - 1].lastOffset.next)
+        (head.batches, tail.batches) = (Array(batches[..<index]), Array(batches[index...]))
+        let middle = max(offset, batches[index - 1].lastOffset.next)
         (head.offsets, tail.offsets) = (offsets.lowerBound..<middle, middle..<offsets.upperBound)
         return [head, tail]
     }

@@ -47,6 +47,7 @@ extension Segments {
         let states = try rebuild.run()
         condemned.append(sealed[number])
         sealed.replaceSubrange(number...number, with: states)
+        precondition(manifest.segments.areInOrder, "repaired segments must not overlap")
         compaction = repair.compaction ?? compaction
     }
 }

@@ -75,7 +75,7 @@ extension ClusterDirectories {
         let (cluster, registered) = (
             shard.controlPlane.cluster, shard.controlPlane.disks.registered
         )
-        self.init(of: shard.node, own: shard.life.incarnation, registered: registered)
+        self.init(of: shard.node, own: shard.watermark.incarnation, registered: registered)
         guard let founders else { return }
         // A damaged replica does not know who else has belonged to the cluster.
         guard cluster.image.removed.isEmpty, shard.status(.control)?.isDamaged == false else {

@@ -18,7 +18,7 @@ struct RecoveredStorage: Sendable {
     let replicas: [RecoveredReplica]
     let held: HeldReplicas
     let boots: UInt64
-    let life: DiskWatermark
+    let watermark: DiskWatermark
     let layout: DiskLayout
 
     /// What was found damaged, repaired since or not.
@@ -52,7 +52,7 @@ struct RecoveredStorage: Sendable {
             settings: settings,
             recovered: replicas,
             held: held,
-            life: life,
+            watermark: watermark,
             seed: SystemRandomSource().next(),
             id: id,
             map: map,
@@ -136,7 +136,7 @@ struct RecoveredStorage: Sendable {
             replicas: replicas,
             held: HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk),
             boots: plan.directory.boots,
-            life: DiskWatermark(incarnation: plan.directory.incarnation, batch: batch),
+            watermark: DiskWatermark(incarnation: plan.directory.incarnation, batch: batch),
             layout: plan.layout,
             damages: damages,
             isDamaged: !damages.isEmpty || groups.contains(where: \.isDamaged)

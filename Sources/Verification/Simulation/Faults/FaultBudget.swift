@@ -52,10 +52,10 @@ final class FaultBudget: SimulationComponent {
             guard let known = other.metadata?.node(node.id), let status = other.status(.control),
                 status.durableIndex >= status.appliedIndex
             else { return false }
-            let batches = [known.life.batch] + known.shardBatches
+            let batches = [known.watermark.batch] + known.shardBatches
             return watermarks.areOlder { shard in
                 batches.dropFirst(shard.number).first.map {
-                    DiskWatermark(incarnation: known.life.incarnation, batch: $0)
+                    DiskWatermark(incarnation: known.watermark.incarnation, batch: $0)
                 }
             }
         }

@@ -240,7 +240,7 @@ extension RaftMonitor {
     /// Notes a batch that was handed to the journal and is not durable yet.
     func wrote(_ batch: JournalBatch, on node: NodeID) throws(Violation) {
         if batch.entries.count > 50 { mark(.appendBatched) }
-        for mark in batch.marks where catalog.isFollowed(mark.group) {
+        for mark in batch.markers where catalog.isFollowed(mark.group) {
             observer.covered(mark.index, mark.term, in: mark.group, on: node)
         }
         for hard in batch.states where catalog.isFollowed(hard.group) {
@@ -282,7 +282,7 @@ extension RaftMonitor {
     }
 
     func synced(_ batch: JournalBatch, on node: NodeID) {
-        for mark in batch.marks where catalog.isFollowed(mark.group) {
+        for mark in batch.markers where catalog.isFollowed(mark.group) {
             observer.coveredDurably(mark.index, mark.term, in: mark.group, on: node)
         }
         for hard in batch.states where catalog.isFollowed(hard.group) {

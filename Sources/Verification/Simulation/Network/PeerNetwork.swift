@@ -132,7 +132,7 @@ final class PeerNetwork: SimulationComponent {
         guard var reader = try? PeerFrameReader(frame, isSound: true),
             case .note(let note)? = try? reader.next()
         else { return 0 }
-        while let item = try? reader.next() { if item.isGreeting { return 0 } }
+        while let item = try? reader.next() { if item.isNodeHeartbeat { return 0 } }
         return (try? ShardWatermarks(decoding: note).batches.count) ?? 0
     }
 

@@ -82,7 +82,10 @@ struct ShardRecovery {
             settings: options.shard(at: node.level),
             recovered: fixed,
             held: held,
-            life: DiskWatermark(incarnation: node.incarnation, batch: journal.durableBatchNumber),
+            watermark: DiskWatermark(
+                incarnation: node.incarnation,
+                batch: journal.durableBatchNumber
+            ),
             seed: options.seed &+ node.id.number &* 7919 &+ node.starts &+ UInt64(id.number) << 32,
             id: id,
             map: map,

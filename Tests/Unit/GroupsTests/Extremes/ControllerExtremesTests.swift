@@ -75,8 +75,8 @@ import Testing
             )
         }
         let image = try SnapshotFolder().reloaded(controller.image)
-        let isWhole = image == controller.image && image.topics.count == 3
-        #expect(isWhole)
+        let isIntact = image == controller.image && image.topics.count == 3
+        #expect(isIntact)
     }
 
     /// Applies a record as a replica does, which ignores one that does not decode.

@@ -119,7 +119,7 @@ public struct ForcedRecovery: Sendable {
     ) throws(ForcedRecoveryError) {
         for survivor in survivors {
             let identity = try survivor.copy(ofSeeded: .control).replica.replayedMetadata().identity
-            let directory = image.node(survivor.node)?.life.incarnation ?? .unknown
+            let directory = image.node(survivor.node)?.watermark.incarnation ?? .unknown
             guard directory == .unknown || directory == survivor.incarnation,
                 identity == nil || image.identity == nil || identity == image.identity
             else { throw .otherHistory(survivor.name) }

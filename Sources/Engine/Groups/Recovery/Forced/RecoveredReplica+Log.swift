@@ -35,18 +35,18 @@ extension RecoveredReplica {
     }
 
     /// Whether the replica has the committed entries up to another one's snapshot.
-    func contains(_ mark: SnapshotMetadata) -> Bool {
-        guard mark.index > restored.snapshot.index else { return true }
-        return mark.index <= lastIndex
-            && restored.entries[mark.index - restored.snapshot.index.next].term == mark.term
+    func contains(_ metadata: SnapshotMetadata) -> Bool {
+        guard metadata.index > restored.snapshot.index else { return true }
+        return metadata.index <= lastIndex
+            && restored.entries[metadata.index - restored.snapshot.index.next].term == metadata.term
     }
 
     /// A partition with the entries up to another replica's snapshot that are known to be committed.
-    func committedPartition(upTo mark: SnapshotMetadata) -> PartitionReplica? {
+    func committedPartition(upTo metadata: SnapshotMetadata) -> PartitionReplica? {
         guard case .partition(var replica) = source else { return nil }
         // An entry of the snapshot's term is from the same leader, and so is in the snapshot's log.
-        let shared = restored.entries.last { $0.term == mark.term }?.index ?? .zero
-        let end = min(mark.index, max(shared, restored.hardState.commitIndex))
+        let shared = restored.entries.last { $0.term == metadata.term }?.index ?? .zero
+        let end = min(metadata.index, max(shared, restored.hardState.commitIndex))
         for entry in restored.entries where entry.index <= end && entry.kind == .command {
             guard let header = try? CommandHeader(decoding: entry.payload) else { break }
             replica.replay(header, CommandHeader.body(of: entry.payload), in: entry.term)

@@ -58,7 +58,7 @@ public struct RecoveryWriter {
             switch takeover.snapshot {
             case .kept: break
             case .saved(let state):
-                try check(await own.run(.save(takeover.group, takeover.mark, state), on: shard))
+                try check(await own.run(.save(takeover.group, takeover.metadata, state), on: shard))
             case .transferred(let source):
                 if let reason = await transfer(takeover, from: source) {
                     failures.append("group \(takeover.group) of \(source.name): \(reason)")
@@ -88,10 +88,10 @@ public struct RecoveryWriter {
     ///
     /// The receiver verifies checksums, and skips the segments that it has.
     private func transfer(_ takeover: Takeover, from source: GroupCopy) async -> String? {
-        let (group, mark) = (takeover.group, takeover.mark)
+        let (group, metadata) = (takeover.group, takeover.metadata)
         var offset: UInt64 = 0
         while true {
-            let read = SnapshotJob.read(group, mark, offset: offset, target: ReplicaID(0))
+            let read = SnapshotJob.read(group, metadata, offset: offset, target: ReplicaID(0))
             let chunk = await others[source.node]?.run(read, on: source.shard)
             guard case .snapshotRead(_, _, _, let total, let bytes, _) = chunk else {
                 return reason(of: chunk)
@@ -99,7 +99,7 @@ public struct RecoveryWriter {
             guard !bytes.isEmpty else { return "a file is shorter than its snapshot says" }
             let write = SnapshotJob.receive(
                 group,
-                mark,
+                metadata,
                 offset: offset,
                 totalBytes: total,
                 bytes: bytes

@@ -58,8 +58,8 @@ public struct SurvivorRepair {
         for damage in finding.segments {
             let (repair, isComplete) = await replica.repair(damage, from: sources)
             state.repair = repair
-            let mark = copy.replica.restored.snapshot
-            let save = SnapshotJob.save(copy.replica.id, mark, .partition(state))
+            let metadata = copy.replica.restored.snapshot
+            let save = SnapshotJob.save(copy.replica.id, metadata, .partition(state))
             let completion = await storage[copy.node]?.run(save, on: copy.shard)
             guard case .snapshotSaved(_, _, _, let saved) = completion else { return false }
             // A segment with read errors and no other copy stays as it is.

@@ -19,15 +19,15 @@ struct Takeover: Sendable {
 
     let choice: CopyChoice
     let snapshot: Snapshot
-    let mark: SnapshotMetadata
+    let metadata: SnapshotMetadata
 
     /// Whether the node's own copy is of no use, and is deleted first.
     let erases: Bool
     private let term: Term
     private let entries: [Entry]
 
-    /// Whether the node's own log is cut at the snapshot, which every kind of damage allows.
-    private let cuts: Bool
+    /// Whether the node's own log is truncated at the snapshot, which every kind of damage allows.
+    private let truncates: Bool
     private let replacesLog: Bool
 
     /// Continues a partition's best log with a configuration entry in `term`.
@@ -37,10 +37,10 @@ struct Takeover: Sendable {
         (self.choice, self.term) = (choice, term)
         erases = choice.discardsOwn
         let isBehind = !choice.keepsOwnSegments
-        let mark = (isBehind ? best : own).restored.snapshot
-        self.mark = mark
-        snapshot = isBehind && mark.index > .zero ? .transferred(from: choice.best) : .kept
-        cuts = !isOwn || own.isDamaged
+        let metadata = (isBehind ? best : own).restored.snapshot
+        self.metadata = metadata
+        snapshot = isBehind && metadata.index > .zero ? .transferred(from: choice.best) : .kept
+        truncates = !isOwn || own.isDamaged
         replacesLog = isOwn && own.restored.entries.isEmpty
         let last = Entry(
             index: best.lastIndex.next,
@@ -48,7 +48,8 @@ struct Takeover: Sendable {
             kind: .configuration,
             payload: GroupConfiguration(alone: choice.own.node).encoded
         )
-        entries = (cuts ? best.restored.entries.filter { $0.index > mark.index } : []) + [last]
+        entries =
+            (truncates ? best.restored.entries.filter { $0.index > metadata.index } : []) + [last]
     }
 
     /// Replaces a group's log by a snapshot of `state` in `term`.
@@ -56,12 +57,12 @@ struct Takeover: Sendable {
         let own = choice.own.replica
         (self.choice, self.term) = (choice, term)
         erases = own.lastIndex == .zero && own.id > .lastReserved
-        mark = SnapshotMetadata(
+        metadata = SnapshotMetadata(
             index: max(own.lastIndex, choice.best.replica.lastIndex).next,
             term: term,
             configuration: GroupConfiguration(alone: choice.own.node)
         )
-        (snapshot, entries, cuts, replacesLog) = (.saved(state), [], own.isDamaged, true)
+        (snapshot, entries, truncates, replacesLog) = (.saved(state), [], own.isDamaged, true)
     }
 
     var group: GroupID { choice.own.replica.id }
@@ -78,22 +79,24 @@ struct Takeover: Sendable {
 
     /// Adds the records that commit the whole log; the snapshot must be durable first.
     func add(to batch: inout JournalBatch) {
-        let commit = entries.last?.index ?? mark.index
+        let commit = entries.last?.index ?? metadata.index
         let state = JournalState(term: term, votedFor: 0, commitIndex: commit)
         batch.states.append(JournalGroupState(group: group, state: state))
-        if mark.index > .zero {
-            batch.marks.append(
+        if metadata.index > .zero {
+            batch.markers.append(
                 SnapshotMarker(
                     group: group,
-                    index: mark.index,
-                    term: mark.term,
+                    index: metadata.index,
+                    term: metadata.term,
                     replacesLog: replacesLog
                 )
             )
         }
-        if cuts {
-            batch.cuts.append(JournalCut(group: group, index: mark.index, term: mark.term))
-            batch.standings.append(DamageStatus(group: group, isWhole: true))
+        if truncates {
+            batch.truncations.append(
+                JournalTruncation(group: group, index: metadata.index, term: metadata.term)
+            )
+            batch.damageStatuses.append(DamageStatus(group: group, isIntact: true))
         }
         batch.entries += entries.map {
             JournalEntry(

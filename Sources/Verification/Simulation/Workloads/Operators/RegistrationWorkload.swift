@@ -30,7 +30,7 @@ final class RegistrationWorkload: SimulationComponent, Workload {
         guard let process = node.process else { return }
         var record = process.runtime.settings.record
         record.peerAddress = address
-        record.life = process.home.shard.life
+        record.watermark = process.home.shard.watermark
         process.home.call { $0.propose(.nodeRegistered(record)) }
     }
 }
