@@ -13,32 +13,31 @@ enum DiagnosticsRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "health") { _, caller in
             let isTenant = caller.identity.tenant != .default && !caller.permissions.isClusterAdmin
-            let facts = try await caller.client.withEtcd { client -> ClusterFacts in
-                if isTenant { return try await ClusterFacts.readTenant(from: client) }
-                return try await readFacts(for: caller, from: client, withTraffic: false)
-            }
+            let client = try await caller.client.cluster()
+            let facts =
+                try await isTenant
+                ? ClusterFacts.readTenant(from: client)
+                : readFacts(for: caller, from: client, withTraffic: false)
             return try .json(HealthSummary(facts))
         }
         table.add(.get, "diagnostics") { _, caller in
-            let facts = try await caller.client.withEtcd {
-                try await readFacts(for: caller, from: $0)
-            }
+            let facts = try await readFacts(for: caller, from: caller.client.cluster())
             return try .json(["checks": Checks.run(on: facts)])
         }
         table.add(.get, "traffic", query: ["limit", "history_ms"]) { request, caller in
             let limit = try request.limit
             let span = try request.integer("history_ms", in: 0...APILimits.integerMax) ?? 0
-            let traffic = try await caller.client.withEtcd { try await $0.traffic(historyMs: span) }
+            let traffic = try await caller.client.cluster().traffic(historyMs: span)
             return try .json(traffic.limited(to: limit))
         }
         table.add(.get, "events", query: ["limit"]) { request, caller in
             let limit = try request.limit
-            let answers = try await caller.client.withEtcd { try await $0.reports([.events]) }
+            let answers = try await caller.client.cluster().reports([.events])
             return try .json(["items": Array(answers.events.suffix(limit).reversed())])
         }
         table.add(.get, "slow-requests", query: ["limit"]) { request, caller in
             let limit = try request.limit
-            let answers = try await caller.client.withEtcd { try await $0.reports([.slowRequests]) }
+            let answers = try await caller.client.cluster().reports([.slowRequests])
             return try .json(["items": Array(answers.slowRequests.suffix(limit).reversed())])
         }
         table.add(.get, "debug-bundle") { _, caller in try await bundle(for: caller) }
@@ -47,7 +46,7 @@ enum DiagnosticsRoutes {
     /// Without `health`, the etcd front has not decided on the caller, so only a known admin gets the rest.
     private static func readFacts(
         for caller: Caller,
-        from client: EtcdClient,
+        from client: any KeyspaceAPI,
         withTraffic: Bool = true
     ) async throws -> ClusterFacts {
         let facts = try await ClusterFacts.read(from: client, withTraffic: withTraffic)
@@ -58,11 +57,9 @@ enum DiagnosticsRoutes {
     }
 
     private static func bundle(for caller: Caller) async throws -> Response {
-        let bundle = try await caller.client.withEtcd(timeoutSeconds: 30) { client in
-            var bundle = DebugBundle(try await readFacts(for: caller, from: client))
-            await bundle.complete(from: client)
-            return bundle
-        }
+        let client = try await caller.client.cluster(timeout: .seconds(30))
+        var bundle = DebugBundle(try await readFacts(for: caller, from: client))
+        await bundle.complete(from: client)
         guard let archive = bundle.archive else {
             throw APIError(.unavailable, "there is not enough memory to compress the bundle")
         }

@@ -62,11 +62,11 @@ struct KeyBrowser: Sendable {
     /// Ends a watch, which would otherwise go on for ever.
     private struct Complete: Error {}
 
-    let client: EtcdClient
+    let client: any KeyspaceAPI
 
     /// Revision 0 is the current one.
     func read(_ key: ByteSlice, at revision: Int64) async throws(ClientError) -> KeyValue? {
-        try await range(RangeRequest(key: key, revision: revision)).kvs.first
+        try await client.call(RangeRequest(key: key, revision: revision)).kvs.first
     }
 
     /// Keys that have `delimiter` after the prefix are rolled up into their common prefix, like a folder.
@@ -83,7 +83,7 @@ struct KeyBrowser: Sendable {
             limit: Int64(limit + 1),
             keysOnly: true
         )
-        var found = try await range(request)
+        var found = try await client.call(request)
         var list = List(total: found.count, revision: found.header?.revision ?? 0)
         request.revision = list.revision
         // The keys of one run are adjacent, so one range reads their values and no others.
@@ -110,7 +110,7 @@ struct KeyBrowser: Sendable {
                 }
             }
             guard found.more else { break }
-            found = try await range(request)
+            found = try await client.call(request)
         }
         for run in runs {
             guard let first = run.first, let last = run.last else { continue }
@@ -119,7 +119,7 @@ struct KeyBrowser: Sendable {
                 rangeEnd: ByteSlice(last.array + [0]),
                 revision: list.revision
             )
-            list.items += try await range(values).kvs.map { KeyView($0) }
+            list.items += try await client.call(values).kvs.map { KeyView($0) }
         }
         return list
     }
@@ -138,7 +138,7 @@ struct KeyBrowser: Sendable {
     func deleted(prefix: ByteSlice, from cursor: ByteSlice?, limit: Int) async throws -> History {
         var request = KeyScope(prefix, isPrefix: true).request(.deleted(DeletedQuery()))
         request.key = max(request.key, cursor ?? .empty)
-        let found = try await client.versions(
+        let found = try await client.history.versions(
             request,
             limit: limit,
             pagesMax: Limits.historyReadsMax
@@ -156,7 +156,7 @@ struct KeyBrowser: Sendable {
         }
         let request = HistoryRequest(key: key, query: .versions(VersionsQuery(revision: revision)))
         do {
-            let found = try await client.versions(
+            let found = try await client.history.versions(
                 request,
                 limit: limit,
                 pagesMax: Limits.historyReadsMax
@@ -231,7 +231,6 @@ struct KeyBrowser: Sendable {
         var changes = Changes(revision: revision)
         do {
             try await client.stream(
-                .watch,
                 WatchRequest(requestUnion: .createRequest(create)),
                 followedBy: WatchRequest(requestUnion: .progressRequest(WatchProgressRequest()))
             ) { (response: WatchResponse) in
@@ -252,14 +251,10 @@ struct KeyBrowser: Sendable {
 
     private static func checkActive(_ response: WatchResponse) throws(APIError) {
         guard response.canceled else { return }
-        let reason = response.cancelReason
         guard response.compactRevision == 0 else {
             throw APIError(.compacted, "the revision has been compacted: list the keys again")
         }
-        throw APIError(reason.contains("too many requests") ? .throttled : .forbidden, reason)
-    }
-
-    private func range(_ request: RangeRequest) async throws(ClientError) -> RangeResponse {
-        try await client.call(.range, request)
+        let isThrottled = response.cancellation?.reason == .throttled
+        throw APIError(isThrottled ? .throttled : .forbidden, response.cancelReason)
     }
 }

@@ -145,7 +145,7 @@ enum BackupRoutes {
         try requireAdmin(caller, to: action)
         // In an open cluster, etcd's own authentication may still reserve administration for root.
         if !caller.metadata.tenancy.requiresAuthentication {
-            _ = try await caller.client.withEtcd { try await $0.health() }
+            _ = try await caller.client.cluster().health()
         }
         guard let jobs else { throw APIError(.conflict, "this node cannot run backups") }
         return jobs

@@ -42,9 +42,7 @@ enum ClusterRoutes {
                     }
                     return try .plan(LossPlan(resumingDeletion: status, topic: topic))
                 }
-                try await caller.client.withEtcd {
-                    try await $0.setDeletion(isPaused: isPaused, topic: topic)
-                }
+                try await caller.client.cluster().setDeletion(isPaused: isPaused, topic: topic)
                 return .done
             }
         }
@@ -56,7 +54,7 @@ enum ClusterRoutes {
         }
         table.add(.patch, "moves") { request, caller in
             let isPaused = try await request.body(Pause.self).paused
-            try await caller.client.withEtcd { try await $0.setRebalancing(isEnabled: !isPaused) }
+            try await caller.client.cluster().setRebalancing(isEnabled: !isPaused)
             return .done
         }
     }

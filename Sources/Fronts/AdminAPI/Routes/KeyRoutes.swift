@@ -46,7 +46,7 @@ enum KeyRoutes {
             try await delete(request, keys.client)
         }
         add(&table, .post, "revert", []) { request, keys in
-            try await KeyRevertRoute.respond(to: request, keys.client)
+            try await KeyRevertRoute.respond(to: request, keys.client.history)
         }
         add(&table, .get, "deleted", ["prefix", "encoding", "limit", "cursor"]) { request, keys in
             let prefix = try request.bytes("prefix")
@@ -89,9 +89,7 @@ enum KeyRoutes {
             guard KeyspaceName.isUsable(name) else {
                 throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
             }
-            return try await caller.client.withEtcd(keyspace: name) {
-                try await respond(request, KeyBrowser(client: $0))
-            }
+            return try await respond(request, KeyBrowser(client: caller.client.keyspace(name)))
         }
     }
 
@@ -100,14 +98,11 @@ enum KeyRoutes {
         _ key: ByteSlice,
         _ value: ByteSlice,
         if expected: Compare?,
-        _ client: EtcdClient
+        _ client: any KeyspaceAPI
     ) async throws -> Int64 {
         // One transaction for both cases would carry the value twice, and so halve its limit.
         for _ in 0..<Limits.putAttempts {
-            let found: RangeResponse = try await client.call(
-                .range,
-                RangeRequest(key: key, countOnly: true)
-            )
+            let found = try await client.call(RangeRequest(key: key, countOnly: true))
             let exists = found.count > 0
             let same = Compare(
                 result: exists ? .greater : .equal,
@@ -119,15 +114,17 @@ enum KeyRoutes {
                 request: .requestPut(PutRequest(key: key, value: value, ignoreLease: exists))
             )
             let request = TxnRequest(compare: [same, expected].compactMap(\.self), success: [put])
-            let response: TxnResponse = try await client.call(.txn, request)
+            let response = try await client.call(request)
             if response.succeeded { return response.header?.revision ?? 0 }
             guard expected == nil else { break }
         }
         throw changed
     }
 
-    private static func delete(_ request: APIRequest, _ client: EtcdClient) async throws -> Response
-    {
+    private static func delete(
+        _ request: APIRequest,
+        _ client: any KeyspaceAPI
+    ) async throws -> Response {
         let (key, consent) = (try request.key, try Consent(request))
         var plan = KeyScope(key, isPrefix: false).deletionPlan(in: try request.path(), count: nil)
         var operation = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
@@ -140,7 +137,7 @@ enum KeyRoutes {
             compare: try request.expectation.map { [$0] } ?? [],
             success: [operation]
         )
-        let response: TxnResponse = try await client.call(.txn, txn)
+        let response = try await client.call(txn)
         guard response.succeeded else { throw changed }
         switch response.responses.first?.response {
         case .responseDeleteRange(let result) where result.deleted > 0: return .done

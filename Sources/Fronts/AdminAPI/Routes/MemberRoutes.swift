@@ -28,33 +28,31 @@ enum MemberRoutes {
 
     static func add(to table: inout RouteTable) {
         table.add(.get, "nodes") { _, caller in
-            let answers = try await caller.client.withEtcd { try await $0.reports([.host]) }
+            let answers = try await caller.client.cluster().reports([.host])
             return try .json(["items": answers.map(NodeUsage.init)])
         }
         table.add(.post, "nodes") { request, caller in
             let url = try await request.body(NewNode.self).peerUrl
-            let response: MemberAddResponse = try await caller.client.withEtcd {
-                try await $0.call(.memberAdd, MemberAddRequest(peerURLs: [url], isLearner: true))
-            }
+            let response = try await caller.client.cluster().call(
+                MemberAddRequest(peerURLs: [url], isLearner: true)
+            )
             return try .json(["id": response.member?.id.hex ?? ""], status: .created)
         }
         table.add(.patch, "nodes/{id}") { request, caller in
             let (id, body) = try await (nodeID(in: request), request.body(Update.self))
-            try await caller.client.withEtcd { try await update(id, body, $0) }
+            try await update(id, body, caller.client.cluster())
             return .done
         }
         table.add(.delete, "nodes/{id}", query: Consent.parameters) { request, caller in
             let (id, consent) = try (nodeID(in: request), Consent(request))
-            return try await remove(id, consent, caller.client)
+            return try await remove(id, consent, caller.client.cluster())
         }
         table.add(.get, "upgrade") { _, caller in
             try .json(UpgradeView(await caller.client.perform(DescribeUpgradeRequest())))
         }
         table.add(.post, "upgrade") { request, caller in
             let isDryRun = try await request.body(Finalization.self).dryRun == true
-            let level = try await caller.client.withEtcd {
-                try await $0.finalizeUpgrade(isDryRun: isDryRun)
-            }
+            let level = try await caller.client.cluster().finalizeUpgrade(isDryRun: isDryRun)
             guard isDryRun else { return try .json(Finalized(level: level, plan: nil)) }
             let current = try await caller.client.perform(DescribeUpgradeRequest()).level
             let plan = LossPlan(raisingFeatureLevel: current, to: level)
@@ -73,36 +71,33 @@ enum MemberRoutes {
     private static func remove(
         _ id: UInt64,
         _ consent: Consent,
-        _ client: NodeClient
+        _ client: any KeyspaceAPI
     ) async throws -> Response {
         func begin(accepting risks: [String]) async throws -> Response {
-            let _: RemoveNodeResponse = try await client.withEtcd {
-                try await $0.call(.removeNode, RemoveNodeRequest(id: id, accept: risks))
-            }
+            try await client.call(RemoveNodeRequest(id: id, accept: risks))
             return .done
         }
         do {
             if !consent.isDryRun { return try await begin(accepting: []) }
         } catch {
-            guard APIError(error).message.contains("--accept") else { throw error }
+            guard error.failureReason == .needsAcceptance else { throw error }
         }
-        let plan = try await client.withEtcd {
-            try await $0.removalPlan(of: id, action: "remove member \(id.hex)")
-        }
+        let plan = try await client.removalPlan(of: id, action: "remove member \(id.hex)")
         return try await consent.perform(plan) {
             try await begin(accepting: plan.risks.map(\.name))
         }
     }
 
-    private static func update(_ id: UInt64, _ update: Update, _ client: EtcdClient) async throws {
+    private static func update(
+        _ id: UInt64,
+        _ update: Update,
+        _ client: any KeyspaceAPI
+    ) async throws {
         switch (update.drained, update.learner, update.leaving) {
         case (let isDrained?, nil, nil): try await client.setDrained(isDrained, member: id)
         case (nil, false?, nil): try await promote(id, client)
         case (nil, nil, false?):
-            let _: CancelRemovalResponse = try await client.call(
-                .cancelRemoval,
-                CancelRemovalRequest(id: id)
-            )
+            try await client.call(CancelRemovalRequest(id: id))
         default:
             throw APIError(
                 .invalidRequest,
@@ -112,16 +107,11 @@ enum MemberRoutes {
     }
 
     /// Succeeds if the member already votes in every group, so that a client can repeat it.
-    private static func promote(_ id: UInt64, _ client: EtcdClient) async throws {
+    private static func promote(_ id: UInt64, _ client: any KeyspaceAPI) async throws {
         do {
-            let _: MemberPromoteResponse = try await client.call(
-                .memberPromote,
-                MemberPromoteRequest(id: id)
-            )
+            try await client.call(MemberPromoteRequest(id: id))
         } catch {
-            guard APIError(error).message == "can only promote a learner member" else {
-                throw error
-            }
+            guard error.reason == .notLearner else { throw error }
         }
     }
 }

@@ -1,5 +1,6 @@
 public import HTTPTypes
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKafkaWire
 public import MartletResources
 internal import MartletSessions
@@ -93,24 +94,27 @@ extension APIError {
     }
 
     private init(etcd error: ClientError) {
-        guard case .refused(let status, let text) = error else {
+        guard let status = error.status else {
             self.init(error == .timedOut ? .timeout : .unavailable, "\(error)")
             return
         }
-        let message = String(text.trimmingPrefix("etcdserver: ").trimmingPrefix("martlet: "))
-        // The numbers are gRPC's status codes, which etcd uses for several of these cases at once.
-        switch (status, message) {
-        case (_, "user name is empty"), (16, _): self.init(.forbidden, Self.loginNeeded)
-        case (_, "request is too large"): self.init(.tooLarge, message)
-        case (_, "too many requests"): self.init(.throttled, message)
-        case (11, _) where message.contains("compacted"): self.init(.compacted, message)
-        case (8, _) where message.contains("larger than max"): self.init(.tooLarge, message)
-        case (3, _), (11, _): self.init(.invalidRequest, message)
-        case (4, _): self.init(.timeout, message)
-        case (5, _): self.init(.notFound, message)
-        case (7, _): self.init(.forbidden, message)
-        case (13, _), (15, _): self.init(.internal, message)
-        case (1, _), (14, _): self.init(.unavailable, message)
+        let message = String(
+            status.message.trimmingPrefix("etcdserver: ").trimmingPrefix("martlet: ")
+        )
+        switch status.reason {
+        case .loginRequired, .unauthenticated: self.init(.forbidden, Self.loginNeeded)
+        case .permissionDenied: self.init(.forbidden, message)
+        case .requestTooLarge, .messageTooLarge: self.init(.tooLarge, message)
+        case .throttled: self.init(.throttled, message)
+        case .compacted: self.init(.compacted, message)
+        case .invalid, .tooManyOperations, .authenticationFailed, .outOfRange:
+            self.init(.invalidRequest, message)
+        case .timedOut: self.init(.timeout, message)
+        case .notFound, .leaseNotFound: self.init(.notFound, message)
+        case .internalError: self.init(.internal, message)
+        case .cancelled, .unavailable, .outcomeUnknown, .noLeader, .unhealthyCluster,
+            .promotionIncomplete:
+            self.init(.unavailable, message)
         default: self.init(.conflict, message)
         }
     }
