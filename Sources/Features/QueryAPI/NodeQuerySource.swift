@@ -7,33 +7,29 @@ internal import MartletQuery
 internal import MartletSchemaRegistry
 internal import MartletSchemas
 
-/// Reads for a query through this node's fronts, as the caller.
+/// Reads for a query with the caller's rights.
 final class NodeQuerySource: QuerySource {
     private let caller: Caller
-    private let keyspace: String?
+    private let keys: any KeyspaceAPI
+    private let kafka: KafkaTopicSource
     private let schemas: SchemaRegistry
-    private let kafka: Result<KafkaTopicSource, any Error>
-    private let connect: () async throws -> EtcdClient
-    private var etcd: EtcdClient?
 
     /// Read at most once after each fetch, since every binary key can seem to name another schema.
     private var known: DecodingSchemas?
 
     private init(
         _ caller: Caller,
-        keyspace: String?,
-        _ schemas: SchemaRegistry,
-        kafka: Result<KafkaTopicSource, any Error>,
-        connect: @escaping () async throws -> EtcdClient
+        _ keys: any KeyspaceAPI,
+        _ kafka: any KafkaCluster,
+        _ schemas: SchemaRegistry
     ) {
         self.caller = caller
-        self.keyspace = keyspace
+        self.keys = keys
+        self.kafka = KafkaTopicSource(kafka)
         self.schemas = schemas
-        self.kafka = kafka
-        self.connect = connect
     }
 
-    /// Runs `body` with a source, whose connections end with the call.
+    /// Runs `body` with a source that is valid until it returns.
     static func with<Value>(
         _ caller: Caller,
         keyspace: String?,
@@ -41,33 +37,19 @@ final class NodeQuerySource: QuerySource {
         _ body: (NodeQuerySource) async throws -> Value
     ) async throws -> Value {
         if let keyspace { try QueryError.validate(keyspace: keyspace) }
-        return try await caller.client.withEtcdConnector { connect in
-            func source(_ kafka: Result<KafkaTopicSource, any Error>) -> NodeQuerySource {
-                NodeQuerySource(caller, keyspace: keyspace, schemas, kafka: kafka, connect: connect)
-            }
-            var isConnected = false
-            do {
-                return try await caller.client.withKafka { client in
-                    isConnected = true
-                    return try await body(source(.success(KafkaTopicSource(client))))
-                }
-            } catch {
-                // A query of keys also works on a node without a Kafka listener.
-                guard !isConnected else { throw error }
-                return try await body(source(.failure(error)))
-            }
+        let keys = try await caller.client.keyspace(keyspace)
+        return try await caller.client.withStreams {
+            try await body(NodeQuerySource(caller, keys, $0, schemas))
         }
     }
 
-    func topics() throws -> any TopicSource {
+    func topics() -> any TopicSource {
         known = nil
-        return try kafka.get()
+        return kafka
     }
 
     func range(_ request: RangeRequest, inKeyspace name: String?) async throws -> RangeResponse {
-        let client = if let etcd { etcd } else { try await connect() }
-        etcd = client
-        return try await client.call(.range, request, keyspace: name ?? keyspace)
+        try await keys.call(request, keyspace: name)
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {

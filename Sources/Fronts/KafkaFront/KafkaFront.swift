@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCoordinatorService
 public import MartletGroups
 public import MartletModel
+public import MartletNodeClient
 public import MartletSessions
 public import MartletTelemetry
 public import MartletTiering
@@ -29,6 +30,10 @@ public final class KafkaFront: ProtocolFront {
     let reader: PartitionReader
     private let retention: RetentionScheduler
 
+    // These serve the features of this node and of others.
+    private let links: BrokerLinks
+    let tunnels: Tunnels
+
     private let endpointRecovery: EndpointRecovery
 
     /// Creates the front of one shard; all fronts of a node must get the same `shared`.
@@ -41,6 +46,8 @@ public final class KafkaFront: ProtocolFront {
         reader = PartitionReader(context: context)
         retention = RetentionScheduler(context: context)
         endpointRecovery = EndpointRecovery(context: context)
+        links = BrokerLinks(context: context)
+        tunnels = Tunnels(environment, router: context.router)
         context.router.attach(self)
         context.servePeers()
     }
@@ -57,6 +64,14 @@ public final class KafkaFront: ProtocolFront {
 
     public var connectionCount: Int { context.sessions.count }
 
+    /// On the home shard, starts a feature's request, which gets the brokers and login rule of `listener`.
+    public func submit(_ request: BrokerRequest, on listener: KafkaListener) {
+        links.submit(request, on: listener, of: self)
+    }
+
+    /// Abandons the scope's pending requests, and frees its sessions on all nodes.
+    public func release(_ scope: BrokerScope) { links.release(scope) }
+
     public func advance(to now: Instant) {
         context.advance(to: now)
         fetches.tick()
@@ -69,6 +84,8 @@ public final class KafkaFront: ProtocolFront {
         appender.tick()
         login.tick()
         context.sessions.tick()
+        links.tick()
+        tunnels.tick()
         flush()
     }
 
@@ -98,6 +115,7 @@ public final class KafkaFront: ProtocolFront {
     public func beginShutdown() {
         guard !context.isShuttingDown else { return }
         context.beginShutdown()
+        links.closeRemote()
         fetches.expireAll()
         shareRequests.fetcher.cancelAll()
         for session in context.sessions.all { session.closeAfterResponses() }
@@ -108,6 +126,7 @@ public final class KafkaFront: ProtocolFront {
     ///
     /// Sessions retain their front, so a host that discards a running front must call this first.
     public func abortSessions() {
+        links.closeRemote()
         for session in context.sessions.all { session.abort() }
     }
 

@@ -8,7 +8,7 @@ enum ExpiredBacklog {
     static func find(
         in names: Set<String>,
         groups: NameFilter,
-        on target: KafkaClient
+        on target: any KafkaCluster
     ) async throws -> [String: String] {
         guard !names.isEmpty else { return [:] }
         let ledger = try await TopicLedger(on: target)
@@ -29,7 +29,10 @@ enum ExpiredBacklog {
                 let retention = ledger.notes(of: topic.name).deferred[setting] ?? topic[setting],
                 let time = topic.expiryTime(retention: retention)
             else { return nil }
-            for (index, kept) in try await target.offsets(of: .time(time), in: topic.name) {
+            for (index, kept) in try await target.partitions.offsets(
+                of: .time(time),
+                in: topic.name
+            ) {
                 let partition = TopicPartition(topic.name, index)
                 guard let offset = slowest[partition] else { continue }
                 if max(offset, starts[partition] ?? 0) < kept { return (topic.name, retention) }

@@ -38,14 +38,14 @@ final class GroupOffsetCopier: Sendable {
 
     private typealias Matches = [TopicPartition: (source: Int64, target: Int64)]
 
-    private let source: KafkaClient
-    private let target: KafkaClient
+    private let source: any KafkaCluster
+    private let target: any KafkaCluster
     private let filter: NameFilter
 
     /// The offsets of each group when both sides last agreed.
     private let matches = Mutex<[ByteSlice: Matches]>([:])
 
-    init(source: KafkaClient, target: KafkaClient, filter: NameFilter) {
+    init(source: any KafkaCluster, target: any KafkaCluster, filter: NameFilter) {
         self.source = source
         self.target = target
         self.filter = filter
@@ -55,10 +55,12 @@ final class GroupOffsetCopier: Sendable {
     func groups() async throws -> [Group] {
         let own = [PartitionStatus.group, PartitionCheckpoint.group]
         let active = Set(
-            try await target.allGroups().filter { !["", "Empty", "Dead"].contains($0.groupState) }
-                .map(\.groupID)
+            try await target.groups.listAll().filter {
+                !["", "Empty", "Dead"].contains($0.groupState)
+            }
+            .map(\.groupID)
         )
-        let groups = try await source.allGroups().map {
+        let groups = try await source.groups.listAll().map {
             Group(
                 id: $0.groupID,
                 isShareGroup: $0.isShareGroup,
@@ -166,7 +168,7 @@ final class GroupOffsetCopier: Sendable {
     /// A group's offsets in the copied partitions; -1 where a share group has not fetched yet.
     private func offsets(
         of group: Group,
-        on client: KafkaClient,
+        on client: any KafkaCluster,
         _ positions: Positions
     ) async throws -> Offsets {
         guard group.isShareGroup else {

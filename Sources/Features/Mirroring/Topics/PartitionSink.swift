@@ -45,12 +45,12 @@ extension RecordBatch {
 
 /// Writes batches at their original offsets into a read-only Martlet topic.
 struct ImportSink: PartitionSink {
-    private let target: KafkaClient
+    private let target: any KafkaCluster
     private let partition: TopicPartition
     private let importer: PartitionImporter
 
     init(
-        _ target: KafkaClient,
+        _ target: any KafkaCluster,
         _ partition: TopicPartition,
         source: String,
         logStart: Int64
@@ -83,7 +83,7 @@ struct ImportSink: PartitionSink {
 
 /// Reads a partition that has its source's offsets.
 struct ImportedLog {
-    let target: KafkaClient
+    let target: any KafkaCluster
     let partition: TopicPartition
 
     func lastRecord(before copied: Int64) async throws -> RecordFingerprint? {
@@ -91,7 +91,11 @@ struct ImportedLog {
         for _ in 0..<Limits.trailingGapsSearchedMax where end > 0 {
             let last: CommittedBatches
             do {
-                last = try await target.committedBatches(of: partition, from: end - 1, bytesMax: 1)
+                last = try await target.partitions.committedBatches(
+                    of: partition,
+                    from: end - 1,
+                    bytesMax: 1
+                )
             } catch {
                 guard error.kafkaCode == .offsetOutOfRange else { throw error }
                 return nil
@@ -115,7 +119,7 @@ struct ImportedLog {
         _ logStart: Int64
     ) async throws -> Int64 {
         let start = max(base, logStart)
-        let whole = try await target.committedBatches(
+        let whole = try await target.partitions.committedBatches(
             of: partition,
             from: start,
             before: end,

@@ -23,7 +23,7 @@ struct RetentionClaims {
 
     func mayTrim(_ topic: String) -> Bool { !denied.contains(topic) }
 
-    mutating func readPermissions(on target: KafkaClient) async throws {
+    mutating func readPermissions(on target: any KafkaCluster) async throws {
         let response: MetadataResponse = try await target.call(
             MetadataRequest(topics: nil, includeTopicAuthorizedOperations: true)
         )
@@ -36,7 +36,7 @@ struct RetentionClaims {
     /// Tells the target which side trims `copy`, unless it knows.
     mutating func claim(
         _ copy: TopicDescription,
-        on target: KafkaClient,
+        on target: any KafkaCluster,
         _ monitor: MirrorMonitor
     ) async throws {
         var claim = Claim(copy: copy.identity, trims: mayTrim(copy.name))
@@ -50,7 +50,7 @@ struct RetentionClaims {
         }
         if let source = copy.importSource {
             do {
-                try await target.setTopic(
+                try await target.settings.setTopic(
                     copy.name,
                     [(Self.setting, claim.trims ? source : "target")]
                 )

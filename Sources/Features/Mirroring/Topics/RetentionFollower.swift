@@ -6,8 +6,8 @@ internal import MartletKafkaWire
 ///
 /// A copy applies no retention itself, because the source's segments may keep a record much longer.
 struct RetentionFollower: Sendable {
-    let source: KafkaClient
-    let target: KafkaClient
+    let source: any KafkaCluster
+    let target: any KafkaCluster
 
     /// Trims every copy once, and then throws the first error.
     func trim(_ trackers: PartitionTrackers) async throws {
@@ -16,11 +16,11 @@ struct RetentionFollower: Sendable {
         }
         let names = Array(Set(tracked.map(\.partition.topic)))
         guard !names.isEmpty else { return }
-        let sourceStarts = await source.availableOffsets(
+        let sourceStarts = await source.partitions.availableOffsets(
             of: .start,
             in: try await source.metadata(of: names).topics
         )
-        let starts = await target.availableOffsets(
+        let starts = await target.partitions.availableOffsets(
             of: .start,
             in: try await target.metadata(of: names).topics
         )
@@ -53,7 +53,7 @@ struct RetentionFollower: Sendable {
         // With a size limit, only the source can tell which records exceed it.
         if state.original["retention.bytes"]?.hasPrefix("-") != false {
             guard let time = state.original.expiryTime else { return }
-            let kept = try await target.offsets(
+            let kept = try await target.partitions.offsets(
                 of: .time(time),
                 in: partition.topic,
                 partitions: [partition.index]
@@ -66,7 +66,7 @@ struct RetentionFollower: Sendable {
             of: state.original,
             position
         )
-        let copy = try await target.ledTopic(partition.topic)
+        let copy = try await target.topics.describeWhenLed(partition.topic)
         guard copy.topicID == tracker.targetID, !tracker.state.isStopped,
             try await isMirrored(partition, position),
             let leader = copy.partitions.first(where: { $0.index == partition.index })?.leaderID
@@ -90,8 +90,8 @@ struct RetentionFollower: Sendable {
         _ position: CopyPosition
     ) async throws -> Bool {
         guard position.map != nil else {
-            return try await target.settings(ofTopic: partition.topic).contains {
-                $0.name == KafkaClient.importSourceSetting && $0.value?.isEmpty == false
+            return try await target.settings.ofTopic(partition.topic).contains {
+                $0.name == PartitionImporter.sourceSetting && $0.value?.isEmpty == false
             }
         }
         let stored = try await target.groupOffsets(PartitionCheckpoint.group, in: partition)[

@@ -7,7 +7,7 @@ struct ShareGroupCopier {
     private let source: ShareGroupAdmin
     private let target: ShareGroupAdmin
 
-    init(_ name: String, from source: KafkaClient, to target: KafkaClient) {
+    init(_ name: String, from source: any KafkaCluster, to target: any KafkaCluster) {
         self.name = name
         self.source = ShareGroupAdmin(source)
         self.target = ShareGroupAdmin(target)

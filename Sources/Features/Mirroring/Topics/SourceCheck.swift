@@ -3,8 +3,8 @@ internal import MartletKafkaWire
 
 /// Checks from outside a partition's copier that the source still has the history that was copied.
 struct SourceCheck: Sendable {
-    let source: KafkaClient
-    let target: KafkaClient
+    let source: any KafkaCluster
+    let target: any KafkaCluster
 
     /// Throws `MirrorError` if the source is not the topic `original`, or its log is shorter or different.
     func run(
@@ -23,7 +23,7 @@ struct SourceCheck: Sendable {
             // Only a retry needs to look up the leader.
             let current =
                 if let known = topic.take() { known } else {
-                    try await source.ledTopic(original.name)
+                    try await source.topics.describeWhenLed(original.name)
                 }
             guard current.topicID == original.metadata.topicID,
                 let described = current.partitions.first(where: { $0.index == partition.index })

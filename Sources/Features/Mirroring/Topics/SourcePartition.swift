@@ -8,7 +8,7 @@ internal import MartletStreams
 /// A log can be truncated only when its leader changes. Every fetch then fails, and the copier compares
 /// the two logs again.
 struct SourcePartition {
-    let client: KafkaClient
+    let client: any KafkaCluster
     let partition: TopicPartition
     let topicID: KafkaUUID
     let leader: Int32
@@ -42,11 +42,11 @@ struct SourcePartition {
             topics: [topic]
         )
         // Version 13 names the topic by its ID, so it cannot return the records of a successor.
-        let response: FetchResponse = try await client.call(
+        let response: FetchResponse = try await client.send(
             request,
             at: leader,
-            versionMax: topicID == .zero ? 12 : 13
-        )
+            versionLimit: topicID == .zero ? 12 : 13
+        ).get()
         try response.errorCode.require("the source")
         guard let answer = response.topics.first?.partitions.first else {
             throw KafkaClientError.invalidResponse("Fetch lacks the requested partition")

@@ -4,7 +4,7 @@ internal import MartletKafkaWire
 
 /// Polls the high watermarks of all source partitions with one request per leader, so that idle ones need no fetches.
 struct SourcePoller: Sendable {
-    let source: KafkaClient
+    let source: any KafkaCluster
     let trackers: PartitionTrackers
     let monitor: MirrorMonitor
 
@@ -37,7 +37,7 @@ struct SourcePoller: Sendable {
 
     /// Returns the number of tracked partitions that responded.
     private func poll(_ topics: [MetadataResponse.Topic]) async -> Int {
-        let ends = await source.availableOffsets(of: .end, in: topics)
+        let ends = await source.partitions.availableOffsets(of: .end, in: topics)
         var count = 0
         for topic in topics {
             for described in topic.partitions {

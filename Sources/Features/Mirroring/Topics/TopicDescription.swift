@@ -60,7 +60,7 @@ struct TopicDescription: Sendable {
         return time > 0 ? time : nil
     }
 
-    var importSource: String? { self[KafkaClient.importSourceSetting] }
+    var importSource: String? { self[PartitionImporter.sourceSetting] }
 
     var isOnMartlet: Bool { self["durability"] != nil }
 
@@ -75,13 +75,13 @@ struct TopicDescription: Sendable {
     /// Describes the matching topics by name, except for internal ones.
     static func all(
         matching filter: NameFilter,
-        on client: KafkaClient
+        on client: any KafkaCluster
     ) async throws -> [String: TopicDescription] {
         try await all(on: client, where: filter.matches)
     }
 
     static func all(
-        on client: KafkaClient,
+        on client: any KafkaCluster,
         where isSelected: (String) -> Bool
     ) async throws -> [String: TopicDescription] {
         let response = try await client.metadata(of: nil)

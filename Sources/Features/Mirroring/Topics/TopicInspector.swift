@@ -5,7 +5,7 @@ internal import MartletKafkaWire
 /// Reads the topics and groups of both clusters for a report.
 struct TopicInspector {
     let settings: MirrorSettings
-    let target: KafkaClient
+    let target: any KafkaCluster
     let depth: MirrorReport.Depth
 
     func inspect(into report: inout MirrorReport) async throws {
@@ -78,7 +78,7 @@ struct TopicInspector {
     /// The source is read after the target, and its ends last, so that lag is never understated.
     private func read(
         _ topics: [String: TopicDescription],
-        on client: KafkaClient,
+        on client: any KafkaCluster,
         _ positions: [TopicPartition: CopyPosition]
     ) async throws -> TopicComparison.Source {
         var source = TopicComparison.Source(topics: topics)
@@ -121,7 +121,7 @@ struct TopicInspector {
 
     private func divergences(
         _ topics: [TopicDescription],
-        on client: KafkaClient,
+        on client: any KafkaCluster,
         _ positions: [TopicPartition: CopyPosition]
     ) async throws -> [String: MirrorError] {
         let check = SourceCheck(source: client, target: target)
@@ -149,13 +149,13 @@ struct TopicInspector {
     private func expiringBacklogs(
         of groups: [(MirrorReport.Group, GroupOffsetCopier.Offsets)],
         _ source: TopicComparison.Source,
-        on client: KafkaClient
+        on client: any KafkaCluster
     ) async throws -> [String] {
         let consumed = Set(groups.flatMap { $0.1.keys.map(\.topic) }).sorted()
         return try await consumed.concurrentMap(limit: Limits.concurrentCallsMax) {
             topic -> [String] in
             guard let time = source.topics[topic]?.expiryTime else { return [] }
-            let kept = try await client.offsets(of: .time(time), in: topic)
+            let kept = try await client.partitions.offsets(of: .time(time), in: topic)
             return groups.filter { _, offsets in
                 kept.contains { index, first in
                     let partition = TopicPartition(topic, index)

@@ -53,7 +53,7 @@ struct PartitionStatus: StoredJSON, Equatable {
     var isValid: Bool { [sourceEnd, copied ?? 0, time].allSatisfy(\.isPosition) }
 
     /// Ends the target's health check of a translated copy.
-    static func notePromotion(of topic: String, on target: KafkaClient) async throws {
+    static func notePromotion(of topic: String, on target: any KafkaCluster) async throws {
         let first = TopicPartition(topic, 0)
         guard let stored = try await target.groupOffsets(group, in: first)[first],
             var status = PartitionStatus(decoding: stored.metadata ?? .empty),
@@ -107,7 +107,7 @@ struct TopicLedger: Sendable {
     let statuses: [TopicPartition: PartitionStatus]
     private let stored: [TopicPartition: GroupOffset]
 
-    init(on target: KafkaClient) async throws {
+    init(on target: any KafkaCluster) async throws {
         statuses = try await target.groupOffsets(PartitionStatus.group).compactMapValues {
             PartitionStatus(decoding: $0.metadata ?? .empty)
         }
@@ -139,8 +139,10 @@ struct TopicLedger: Sendable {
     /// Stores the positions of imported copies before their promotion.
     ///
     /// A status also tells a mirror that the topic is promoted, and not somebody else's.
-    static func recordPositions(of copies: [MirrorReport.Copy], on target: KafkaClient) async throws
-    {
+    static func recordPositions(
+        of copies: [MirrorReport.Copy],
+        on target: any KafkaCluster
+    ) async throws {
         guard !copies.isEmpty else { return }
         let stored = try await target.groupOffsets(PartitionStatus.group)
         var offsets: [TopicPartition: GroupOffset] = [:]
@@ -170,7 +172,7 @@ struct TopicLedger: Sendable {
     func record(
         _ problem: CopyProblem,
         of topic: TopicDescription,
-        on target: KafkaClient
+        on target: any KafkaCluster
     ) async throws {
         guard case .copy(let origin, let isTranslated) = try role(of: topic),
             origin.hasPrefix(TopicDescription.identityPrefix)

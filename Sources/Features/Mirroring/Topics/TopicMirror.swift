@@ -40,8 +40,8 @@ struct TopicMirror: Sendable {
         var backoff = RetryPacer()
         while !Task.isCancelled {
             do {
-                return try await ports.source.withKafka { source in
-                    try await ports.target.withKafka { try await run(source, $0) }
+                return try await ports.source.withKafkaClient { source in
+                    try await ports.target.withKafkaClient { try await run(source, $0) }
                 }
             } catch {
                 monitor.report(error, of: subject)
@@ -263,7 +263,8 @@ struct TopicMirror: Sendable {
     }
 
     /// Stores the source's ends on the target, where `mirror promote` finds them after the source is lost.
-    private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws {
+    private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws
+    {
         var offsets: [TopicPartition: GroupOffset] = [:]
         let checkpoints =
             settings.translatesOffsets

@@ -3,7 +3,7 @@ internal import MartletKafkaWire
 
 /// Makes a topic on the target fit to receive the source's records.
 struct TopicReconciler {
-    let target: KafkaClient
+    let target: any KafkaCluster
     let settings: MirrorSettings
     let monitor: MirrorMonitor
 
@@ -11,7 +11,7 @@ struct TopicReconciler {
     private var rejected: [String: [String: String?]] = [:]
     var retention = RetentionClaims()
 
-    init(target: KafkaClient, settings: MirrorSettings, monitor: MirrorMonitor) {
+    init(target: any KafkaCluster, settings: MirrorSettings, monitor: MirrorMonitor) {
         self.target = target
         self.settings = settings
         self.monitor = monitor
@@ -43,7 +43,9 @@ struct TopicReconciler {
             return false
         }
         do {
-            if needsPin { try await target.setTopic(source.name, pin.map { ($0.name, $0.value) }) }
+            if needsPin {
+                try await target.settings.setTopic(source.name, pin.map { ($0.name, $0.value) })
+            }
         } catch {
             guard error.kafkaCode?.isRetriable == false else { throw error }
             throw residency.violation(explain(error))
@@ -51,7 +53,7 @@ struct TopicReconciler {
         try await retention.claim(copy, on: target, monitor)
         try await copySettings(of: source, to: copy, lifting: lifted)
         guard copy.partitions.count < source.partitions.count else { return true }
-        try await target.growTopic(source.name, to: Int32(source.partitions.count))
+        try await target.topics.grow(source.name, to: Int32(source.partitions.count))
         return false
     }
 
@@ -108,14 +110,18 @@ struct TopicReconciler {
     ) async throws {
         let label =
             settings.translatesOffsets
-            ? [] : [(name: KafkaClient.importSourceSetting, value: source.identity)]
+            ? [] : [(name: PartitionImporter.sourceSetting, value: source.identity)]
         let count = Int32(source.partitions.count)
         do {
-            _ = try await target.createTopic(source.name, partitions: count, settings: label + pin)
+            _ = try await target.topics.create(
+                source.name,
+                partitions: count,
+                settings: label + pin
+            )
         } catch {
             let (code, reason) = (error.kafkaCode, explain(error))
             if code == .topicAlreadyExists { return }
-            if code == .invalidConfig, reason.firstRange(of: KafkaClient.importSourceSetting) != nil
+            if code == .invalidConfig, reason.firstRange(of: PartitionImporter.sourceSetting) != nil
             {
                 throw MirrorError.blocked(
                     "the target cannot preserve offsets: upgrade it, or use --translate-offsets"
@@ -157,7 +163,7 @@ struct TopicReconciler {
         _ topic: String
     ) async throws -> String? {
         do {
-            try await target.setTopic(topic, changes)
+            try await target.settings.setTopic(topic, changes)
             return nil
         } catch {
             guard error.kafkaCode == .invalidConfig || error.kafkaCode == .policyViolation else {

@@ -21,7 +21,7 @@ struct TopicSettingsPlan {
 
     /// Settings that describe a cluster's brokers or storage, and not the topic's data.
     static let local = NameFilter([
-        KafkaClient.importSourceSetting, "min.insync.replicas", "replication.factor", "placement.*",
+        PartitionImporter.sourceSetting, "min.insync.replicas", "replication.factor", "placement.*",
         "*.replication.throttled.replicas", "unclean.leader.election.enable", "remote.*",
         "local.retention.*", "confluent.*",
     ])

@@ -42,8 +42,12 @@ struct TransactionalSink: PartitionSink {
             return
         }
         let index = [partition.index]
-        let start = try await client.offsets(of: .start, in: topic.name, partitions: index)
-        let end = try await client.offsets(of: .end, in: topic.name, partitions: index)
+        let start = try await client.partitions.offsets(
+            of: .start,
+            in: topic.name,
+            partitions: index
+        )
+        let end = try await client.partitions.offsets(of: .end, in: topic.name, partitions: index)
         guard start == end, let targetStart = end[partition.index] else {
             throw MirrorError.topicExists
         }

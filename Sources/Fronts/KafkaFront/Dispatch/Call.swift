@@ -54,6 +54,9 @@ struct Call: Sendable {
     /// Whether an earlier request of the connection was still pending when this one started.
     var isPipelined = false
 
+    /// Whether the request came as a value, and so gets its response as one.
+    var isTyped = false
+
     /// When the request was received completely, before any wait in its connection's backlog.
     var arrivedAt = Instant.zero
 

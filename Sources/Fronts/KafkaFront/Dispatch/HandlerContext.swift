@@ -69,6 +69,11 @@ final class HandlerContext {
 
     var tracer: CallTracer { CallTracer(context: self) }
 
+    /// Whether the listener or the cluster rejects anonymous requests.
+    func requiresLogin(on listener: KafkaListener) -> Bool {
+        listener.requiresPassword || quotas.tenancy.requiresAuthentication
+    }
+
     /// The topics that a member of one of the caller's groups can subscribe to.
     func catalog(for call: Call) -> TopicCatalog {
         catalogs.restrict(coordinators.catalog(of: call.scope.tenant.name), to: call.scope)
@@ -115,7 +120,8 @@ final class HandlerContext {
 
     /// Encodes a response here and queues it on the connection's shard.
     ///
-    /// `files` are the regions for which the response's records contain placeholders, in order.
+    /// `files` are the regions for which the response's records contain placeholders, in order. A typed
+    /// request gets the value; the writer then only finds its size and its first error.
     func reply(_ response: some KafkaMessage, to call: Call, files: [FileBytes] = []) {
         guard !call.client.isClosed else { return tracer.end(call, nil, response: response) }
         var writer = KafkaWriter()
@@ -128,6 +134,13 @@ final class HandlerContext {
         apiCounters.count(writer.firstError, of: call.api)
         guard !writer.isOverfull else { return disconnect(call) }
         tracer.end(call, writer.firstError, response: response)
+        guard !call.isTyped else {
+            precondition(files.isEmpty, "a typed response has placeholders instead of records")
+            return finish(
+                call,
+                with: Reply(TypedReply(response, to: call), byteCount: writer.count)
+            )
+        }
         finish(call, with: Reply(pieces: writer.take(), files: files))
     }
 

@@ -14,13 +14,23 @@ internal import MartletSessions
 struct RequestDispatcher {
     /// A request whose header has been read.
     private struct Incoming {
-        var body: KafkaReader
+        let request: InboundRequest
+
+        /// A frame after its header.
+        let body: KafkaReader?
         let header: KafkaRequestHeader
         let api: KafkaAPI
         let number: UInt64
 
         /// Nil for a request that precedes a login.
         let cost: RequestCost?
+
+        /// Like Kafka, it ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
+        func message<Request: KafkaMessage>() -> Request? {
+            if var body { return try? Request(decoding: &body, version: header.version) }
+            guard case .typed(let message, _, _) = request else { return nil }
+            return message as? Request
+        }
     }
 
     /// The protocol has no response for the request.
@@ -37,28 +47,36 @@ struct RequestDispatcher {
 
     private var context: HandlerContext { front.context }
 
-    /// Returns nil if the bytes do not start with the header of a known API.
-    static func api(of request: ByteSlice) -> KafkaAPI? {
-        var reader = KafkaReader(request, elementsMax: Limits.elementsOfRequestMax)
-        return (try? KafkaRequestHeader(decoding: &reader))?.api
+    func dispatch(_ request: InboundRequest) {
+        context.counters.requests &+= 1
+        switch request {
+        case .typed(_, let header, _): dispatch(request, header, body: nil)
+        case .frame(let bytes):
+            if session.login.isRaw { return dispatchToken(bytes) }
+            var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
+            reader.screensText = !session.isInternal
+            guard let header = try? KafkaRequestHeader(decoding: &reader) else {
+                return session.rejectRequest()
+            }
+            if header.api?.namesStoredIDs == true { reader.screensText = false }
+            dispatch(request, header, body: reader)
+        }
     }
 
-    func dispatch(_ bytes: ByteSlice) {
-        context.counters.requests &+= 1
-        if session.login.isRaw { return dispatchToken(bytes) }
-        var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
-        reader.screensText = !session.isInternal
-        guard let header = try? KafkaRequestHeader(decoding: &reader), let api = header.api else {
-            return session.rejectRequest()
-        }
-        if api.namesStoredIDs { reader.screensText = false }
-        let number = session.beginRequest(api, byteCount: bytes.count)
+    private func dispatch(
+        _ request: InboundRequest,
+        _ header: KafkaRequestHeader,
+        body: KafkaReader?
+    ) {
+        guard let api = header.api else { return session.rejectRequest() }
+        let number = session.beginRequest(api, byteCount: request.byteCount)
         let incoming = Incoming(
-            body: reader,
+            request: request,
+            body: body,
             header: header,
             api: api,
             number: number,
-            cost: RequestCost(of: bytes)
+            cost: RequestCost(of: request)
         )
         do throws(Rejection) {
             guard api.versions.contains(header.version) else {
@@ -318,10 +336,8 @@ struct RequestDispatcher {
         timeout: (Request) -> Int32?,
         trace: (Request) -> RequestTrace? = { _ in nil }
     ) throws(Rejection) -> (Request, Call) {
-        var body = incoming.body
         let version = incoming.header.version
-        // Like Kafka, this ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
-        guard let request = try? Request(decoding: &body, version: version),
+        guard let request: Request = incoming.message(),
             session.isInternal || !request.comparedText.contains(where: \.hasLongCombiningRun)
         else {
             throw Rejection()
@@ -356,6 +372,7 @@ struct RequestDispatcher {
             startedAt: context.environment.clock.now,
             isPipelined: session.pendingRequestCount > 1
         )
+        call.isTyped = incoming.body == nil
         call.arrivedAt = arrivedAt
         guard let cost = incoming.cost else { return call }
         // A denial is part of the response, for each topic or group, so the handler authorizes.

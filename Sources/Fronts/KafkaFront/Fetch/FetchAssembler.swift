@@ -64,7 +64,7 @@ struct FetchAssembler {
                 from: Offset(fetch.wanted.fetchOffset),
                 bytesMax: max(0, room),
                 before: end,
-                mayBeLeft: !options.call.client.listener.isEncrypted
+                mayBeLeft: !options.call.client.listener.isEncrypted && !options.call.isTyped
             )
             diskReads.append((group, query))
             segmentVersions[group] = version

@@ -1,5 +1,5 @@
 internal import MartletBytes
-public import MartletController
+internal import MartletController
 internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletModel
@@ -119,10 +119,11 @@ extension KafkaSession {
         login.certificate = .unread(CertificateNames(commonName: commonName, subject: subject))
     }
 
-    /// Logs in an in-process client whose caller the node has already authenticated.
-    public func authenticate(as identity: Identity) {
-        _ = login.begin(
-            Login.Session(identity: identity, mechanism: .oauthBearer, end: nil)
-        )
+    /// Creates a session for a feature, whose caller a node has already authenticated.
+    convenience init(_ front: KafkaFront, listener: KafkaListener, internalCaller: Identity) {
+        self.init(front, listener: listener)
+        isInternal = true
+        guard !internalCaller.isAnonymous else { return }
+        _ = login.begin(Login.Session(identity: internalCaller, mechanism: .oauthBearer, end: nil))
     }
 }

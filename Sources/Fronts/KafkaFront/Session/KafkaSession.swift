@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
@@ -11,6 +12,8 @@ public import MartletSessions
 /// Requests are read only while the client reads its responses. The session outlives its channel until
 /// every completely received request has been processed, like Kafka's `Selector.closingChannels`, because
 /// a producer with acks=0 closes without waiting for anything.
+///
+/// A feature of this node has a session without a channel. Its typed requests pass the same backlog and limits.
 public final class KafkaSession: ProtocolSession, FlushableSession {
     private enum Phase {
         case serving
@@ -27,7 +30,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     let listener: KafkaListener
 
     /// Whether the client is a node's own, whose names are stored ones or were screened by another front.
-    public var isInternal = false
+    var isInternal = false
 
     /// Whether the client has the address that it connected to, as a program or a proxy on the node's machine does.
     public var isFromOwnAddress = false
@@ -37,6 +40,9 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     /// Non-nil until the client disconnects.
     private var channel: (any SessionChannel)?
+
+    /// Takes the responses of a session that has typed requests instead of a channel.
+    private var typedCalls: PendingCalls?
     private var phase = Phase.serving
     var login = Login()
     private var gate = SessionGate()
@@ -97,24 +103,35 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func channelOpened(_ channel: any SessionChannel) {
-        guard !context.isShuttingDown else { return channel.close() }
-        let hasAddress = claimAddress(of: channel.peer)
-        guard hasAddress, let client = context.sessions.add(self, host: channel.peer?.host ?? "")
+        guard register(channel.peer) else { return channel.close() }
+        self.channel = channel
+    }
+
+    /// Opens the session for ``submit(_:)``; false if the node takes no more sessions.
+    func open(answering calls: PendingCalls, from peer: SessionPeer) -> Bool {
+        typedCalls = calls
+        return register(peer)
+    }
+
+    private func register(_ peer: SessionPeer?) -> Bool {
+        guard !context.isShuttingDown else { return false }
+        let hasAddress = claimAddress(of: peer)
+        guard hasAddress, let client = context.sessions.add(self, host: peer?.host ?? "")
         else {
             context.quotas.noteRejectedConnection(hasAddress ? .port : .address)
             addressPermit = nil
-            return channel.close()
+            return false
         }
         self.client = client
         let tenancy = context.quotas.tenancy
         slot = ConnectionSlot(in: context.shared.tenantConnections, under: tenancy, at: context.now)
         holder = tenancy.holder(for: .anonymous)
-        self.channel = channel
-        host = channel.peer?.host ?? ""
-        login.tracked = channel.peer?.tracked
-        isPrivate = isPrivate || channel.peer?.isLoopback == true
+        host = peer?.host ?? ""
+        login.tracked = peer?.tracked
+        isPrivate = isPrivate || peer?.isLoopback == true
         lastActivity = context.now
         loginDeadline = context.now + Limits.loginNanosecondsMax
+        return true
     }
 
     public var acceptsInput: Bool {
@@ -124,34 +141,52 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func receive(_ bytes: UnsafeRawBufferPointer) {
-        guard client != nil, phase == .serving else { return }
-        let (limits, now) = (limits, context.environment.clock.now)
-        context.shard.noteTime(now)
-        lastActivity = context.now
+        guard let now = beginInput() else { return }
         context.counters.receivedBytes &+= UInt64(bytes.count)
-        readCertificate()
-        // A client may send nothing after its login but one long request.
-        if holder == .unauthenticated, !assignHolder(for: login.identity(at: context.now)) {
-            return abort()
-        }
+        let limits = limits
         // Dispatching a request can close the session, which resets `frames`.
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = needsLogin ? limits.loginBytes : limits.requestBytes
         do throws(RequestFrames.BadLength) {
-            try frames.receive(bytes) { request in
-                if backlog.isEmpty, canStartRequest, !mustWait(request) {
-                    start(request, arrivedAt: now)
-                } else {
-                    backlog.append(request, arrivedAt: now)
-                }
-            }
+            try frames.receive(bytes) { accept(.frame($0), arrivedAt: now) }
         } catch {
             rejectRequest()
         }
         if channel != nil { self.frames = frames }
         countBytes()
         context.sessions.enforceBufferBudget(of: holder)
+    }
+
+    func submit(_ request: InboundRequest) {
+        guard let now = beginInput() else { return }
+        accept(request, arrivedAt: now)
+        countBytes()
+        context.sessions.enforceBufferBudget(of: holder)
+        readCompleted()
+    }
+
+    /// Returns the time of arrival, or nil if the input must be discarded.
+    private func beginInput() -> Instant? {
+        guard client != nil, phase == .serving else { return nil }
+        let now = context.environment.clock.now
+        context.shard.noteTime(now)
+        lastActivity = context.now
+        readCertificate()
+        // A client may send nothing after its login but one long request.
+        if holder == .unauthenticated, !assignHolder(for: login.identity(at: context.now)) {
+            abort()
+            return nil
+        }
+        return now
+    }
+
+    private func accept(_ request: InboundRequest, arrivedAt: Instant) {
+        if backlog.isEmpty, canStartRequest, !mustWait(request) {
+            start(request, arrivedAt: arrivedAt)
+        } else {
+            backlog.append(request, arrivedAt: arrivedAt)
+        }
     }
 
     public func readCompleted() {
@@ -176,6 +211,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     public func flush() {
         guard !isWriting, client != nil else { return }
+        if let typedCalls { return deliverReplies(to: typedCalls) }
         guard let channel else { return drain() }
         writeReplies(to: channel)
         guard self.channel != nil else { return }
@@ -188,10 +224,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if isReadPaused { channel.resumeReading() }
     }
 
-    /// Whether the listener or the cluster rejects anonymous requests.
-    var requiresLogin: Bool {
-        listener.requiresPassword || context.quotas.tenancy.requiresAuthentication
-    }
+    var requiresLogin: Bool { context.requiresLogin(on: listener) }
 
     /// Whether a login is required and the client has no valid one.
     var needsLogin: Bool { login.identity(at: context.now).isAnonymous && requiresLogin }
@@ -362,12 +395,12 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private func readCertificate() { if mayAnswer { front.login.readCertificate(of: self) } }
 
     /// Whether a quota, a share, the audit log or overload delays the request; shutdown waits for none.
-    private func mustWait(_ request: ByteSlice) -> Bool {
+    private func mustWait(_ request: InboundRequest) -> Bool {
         guard mayAnswer else {
-            return login.isRaw || RequestDispatcher.api(of: request) != .apiVersions
+            return login.isRaw || request.api != .apiVersions
         }
         guard !login.isRaw, !context.isShuttingDown else { return false }
-        if request.count > Limits.bulkRequestBytes,
+        if request.byteCount > Limits.bulkRequestBytes,
             context.sessions.pending.available(to: holder) <= 0
         {
             return BudgetDelay.requests.note()
@@ -378,7 +411,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }
 
-    private func start(_ request: ByteSlice, arrivedAt: Instant) {
+    private func start(_ request: InboundRequest, arrivedAt: Instant) {
         guard phase == .serving, let client else { return }
         RequestDispatcher(front: front, session: self, client: client, arrivedAt: arrivedAt)
             .dispatch(request)
@@ -391,7 +424,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         }
         backlog.removeFirst()
         readCertificate()
-        if channel != nil || RequestDispatcher.api(of: request) != .fetch {
+        if channel != nil || typedCalls != nil || request.api != .fetch {
             start(request, arrivedAt: arrivedAt)
         }
         return true
@@ -438,9 +471,21 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         }
     }
 
+    private func deliverReplies(to calls: PendingCalls) {
+        repeat {
+            replies.removeAnswered { reply in
+                if let typed = reply.typed {
+                    calls.complete(typed.correlation, with: typed.message)
+                }
+            }
+        } while startBackloggedRequest()
+        countBytes()
+        if phase == .closing, replies.isEmpty { release() }
+    }
+
     /// Processes a closed connection's backlog under the usual backpressure, and discards the responses.
     private func drain() {
-        repeat { replies.discardAnswered() } while startBackloggedRequest()
+        repeat { replies.removeAnswered() } while startBackloggedRequest()
         countBytes()
         if !hasUnprocessedRequests { release() }
     }
@@ -455,6 +500,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         addressPermit = nil
         self.client = nil
         channel = nil
+        typedCalls.take()?.end(.connectionLost)
         phase = .lingering
         frames = RequestFrames()
         backlog = RequestBacklog()

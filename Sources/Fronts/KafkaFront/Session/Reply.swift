@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletEnvironment
+internal import MartletKafkaWire
 internal import MartletSessions
 
 /// An encoded response frame, in pieces.
@@ -14,11 +15,32 @@ struct Reply: Sendable {
     /// The size of the pieces that are not placeholders.
     let heldBytes: Int
 
+    /// Set instead of `pieces` for a typed request.
+    private(set) var typed: TypedReply?
+
+    init(_ typed: TypedReply, byteCount: Int) {
+        (pieces, files, heldBytes) = ([], [], byteCount)
+        self.typed = typed
+    }
+
     init(pieces: [ByteSlice], files: [FileBytes] = []) {
         self.pieces = pieces
         self.files = files
         let byteCount = pieces.reduce(0) { $0 + $1.count }
         heldBytes = files.reduce(byteCount) { $0 - $1.bytes.count }
+    }
+}
+
+/// The response to a typed request; it is a class, so that it adds one word to other replies.
+final class TypedReply: Sendable {
+    let message: any KafkaMessage
+    let correlation: Int32
+
+    init(_ message: any KafkaMessage, to call: Call) {
+        var throttled = call.throttleMilliseconds > 0 ? message as? any ThrottledResponse : nil
+        throttled?.throttleTimeMs = call.throttleMilliseconds
+        self.message = throttled ?? message
+        correlation = call.correlation
     }
 }
 

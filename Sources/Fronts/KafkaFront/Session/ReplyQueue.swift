@@ -63,11 +63,14 @@ struct ReplyQueue {
         return part
     }
 
-    /// Drops the responses that are ready to be sent, because the client has disconnected.
-    mutating func discardAnswered() {
+    /// Removes the responses that are ready, for a session without a channel.
+    mutating func removeAnswered(_ take: (Reply) -> Void = { _ in }) {
         waitingBytes -= current?.reply.heldBytes ?? 0
         current = nil
-        while let reply = takeNext() { waitingBytes -= reply.heldBytes }
+        while let reply = takeNext() {
+            waitingBytes -= reply.heldBytes
+            take(reply)
+        }
     }
 
     private mutating func takeNext() -> Reply? {

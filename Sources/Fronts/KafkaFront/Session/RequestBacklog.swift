@@ -1,5 +1,4 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletModel
 
 /// Requests that a connection has received completely but cannot start yet, oldest first.
@@ -7,17 +6,17 @@ internal import MartletModel
 /// When a client closes, the whole socket buffer is read regardless of backpressure, so the backlog
 /// can hold tens of thousands of small requests.
 struct RequestBacklog {
-    private var requests: Deque<(bytes: ByteSlice, arrivedAt: Instant)> = []
+    private var requests: Deque<(request: InboundRequest, arrivedAt: Instant)> = []
     private(set) var byteCount = 0
 
     var isEmpty: Bool { requests.isEmpty }
 
-    mutating func append(_ request: ByteSlice, arrivedAt: Instant) {
+    mutating func append(_ request: InboundRequest, arrivedAt: Instant) {
         requests.append((request, arrivedAt))
-        byteCount += request.count
+        byteCount += request.byteCount
     }
 
-    var first: (bytes: ByteSlice, arrivedAt: Instant)? { requests.first }
+    var first: (request: InboundRequest, arrivedAt: Instant)? { requests.first }
 
-    mutating func removeFirst() { byteCount -= requests.removeFirst().bytes.count }
+    mutating func removeFirst() { byteCount -= requests.removeFirst().request.byteCount }
 }

@@ -3,11 +3,11 @@ internal import DequeModule
 internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletModel
-internal import NIOCore
+internal import MartletResilience
 
 /// Appends another log's batches at their original offsets to a partition of a Martlet topic.
 ///
-/// The topic must have the setting ``KafkaClient/importSourceSetting``. Writes are pipelined and
+/// The topic must have the setting ``sourceSetting``. Writes are pipelined and
 /// idempotent, so a new importer resumes at ``endOffset`` without other state. After an error, use a
 /// new importer.
 public actor PartitionImporter {
@@ -16,9 +16,12 @@ public actor PartitionImporter {
         let batches: [RecordBatch]
         let byteCount: Int
 
-        /// Yields the response; nil until the write is sent.
-        var response: (answer: AsyncStream<KafkaSession.Answer>, version: Int16)?
+        /// Nil until the write is sent.
+        var response: PendingResponse<ProduceResponse>?
     }
+
+    /// The topic setting that names the source of an import and makes the topic read-only for producers.
+    public static let sourceSetting = "import.source"
 
     /// The size of one request, unless a batch is larger.
     private static let writeBytesWanted = 1 << 20
@@ -30,9 +33,7 @@ public actor PartitionImporter {
     /// Offsets after which a write takes no further batch; its last batch then still fits the server's limit.
     private static let writeOffsetsWanted = RecordLimits.importedOffsetsMax / 2
 
-    private let client: KafkaClient
-    private let partition: TopicPartition
-    private let source: ByteSlice
+    private let target: ImportTarget
     private var pending: Deque<Write> = []
     private var pendingBytes = 0
     private var pendingBytesMax = PartitionImporter.windowBytes
@@ -50,19 +51,13 @@ public actor PartitionImporter {
     /// - Throws: `refused(.producerFenced, _)` if the topic was promoted, has records of its own or names
     ///   another source.
     public init(
-        _ client: KafkaClient,
+        _ cluster: any KafkaCluster,
         _ partition: TopicPartition,
         source: String,
         logStart: Int64
     ) async throws(KafkaClientError) {
-        let end = try await client.perform(
-            .begin(logStart: Offset(logStart)),
-            on: partition,
-            source: ByteSlice(source)
-        )
-        self.client = client
-        self.partition = partition
-        self.source = ByteSlice(source)
+        target = ImportTarget(cluster: cluster, partition: partition, source: ByteSlice(source))
+        let end = try await target.perform(.begin(logStart: Offset(logStart)))
         nextOffset = end
         endOffset = end
     }
@@ -135,20 +130,14 @@ public actor PartitionImporter {
     }
 
     private func sendPending() async throws(KafkaClientError) {
-        guard pending.contains(where: { $0.response == nil }) else { return }
-        let leader = try await client.leader(of: partition)
-        let connection = try await client.connection(toNode: leader)
-        let version = try connection.version(of: .produce)
         for index in pending.indices where pending[index].response == nil {
             let write = pending[index]
             let command = ImportCommand.write(
                 offsets: Offset(write.offsets.lowerBound)..<Offset(write.offsets.upperBound),
                 batches: write.batches
             )
-            let (answer, continuation) = AsyncStream.makeStream(of: KafkaSession.Answer.self)
-            let request = client.request(command, for: partition, source: source)
-            connection.send(request, version) { continuation.yield($0) }
-            pending[index].response = (answer, version)
+            let response = try await target.send(command)
+            pending[index].response = response
         }
     }
 
@@ -156,26 +145,26 @@ public actor PartitionImporter {
     ///
     /// If it fails, it is sent again with all later ones.
     private func settleOldest() async throws(KafkaClientError) {
-        let deadline = NIODeadline.now() + .seconds(client.access.timeoutSeconds)
-        while true {
-            do throws(KafkaClientError) {
-                try await sendPending()
-                guard let (answer, version) = pending.first?.response else { return }
-                let frame = await answer.first { _ in true } ?? .failure(.connectionLost)
-                let response: ProduceResponse = try BrokerConnection.response(
-                    in: frame.get(),
-                    version
-                )
-                endOffset = max(endOffset, try response.importedEnd(of: partition))
-                pendingBytes -= pending.removeFirst().byteCount
-                return
-            } catch {
-                for index in pending.indices { pending[index].response = nil }
-                if case .refused(.messageTooLarge, _) = error, splitOldest() { continue }
-                await client.forgetLeader(of: partition)
-                guard error.isRetriable, NIODeadline.now() < deadline, await Pause.beforeNextTry()
-                else { throw error }
-            }
+        try await Retry.run(
+            for: target.cluster.timeout,
+            backoff: KafkaRetries.backoff,
+            while: { $0.isRetriable }
+        ) { () async throws(KafkaClientError) in
+            try await self.awaitOldest()
+        }
+    }
+
+    private func awaitOldest() async throws(KafkaClientError) {
+        do throws(KafkaClientError) {
+            try await sendPending()
+            guard let response = try await pending.first?.response?.get() else { return }
+            endOffset = max(endOffset, try target.endOffset(in: response))
+            pendingBytes -= pending.removeFirst().byteCount
+        } catch {
+            for index in pending.indices { pending[index].response = nil }
+            if error.code == .messageTooLarge, splitOldest() { return try await awaitOldest() }
+            target.cluster.leaders.forget(target.partition)
+            throw error
         }
     }
 

@@ -3,17 +3,18 @@ internal import MartletKafkaWire
 
 /// Lists, describes, resets, configures and deletes share groups (KIP-932).
 public struct ShareGroupAdmin: Sendable {
-    /// Kafka's numbers for a group's settings, and for `DYNAMIC_GROUP_CONFIG` as their source.
-    private static let groupResource: Int8 = 32
+    /// Kafka's `DYNAMIC_GROUP_CONFIG`.
     private static let groupSource: Int8 = 8
 
-    private let client: KafkaClient
+    private let client: any KafkaCluster
 
-    public init(_ client: KafkaClient) { self.client = client }
+    public init(_ client: any KafkaCluster) { self.client = client }
 
     /// The share groups of all brokers, by name.
     public func list() async throws(KafkaClientError) -> [(name: String, state: String)] {
-        try await client.allGroups().filter(\.isShareGroup).map { ($0.groupID.text, $0.groupState) }
+        try await client.groups.listAll().filter(\.isShareGroup).map {
+            ($0.groupID.text, $0.groupState)
+        }
     }
 
     /// Throws `refused(.groupIDNotFound, _)` if there is no such group, or it is a consumer group.
@@ -107,10 +108,12 @@ public struct ShareGroupAdmin: Sendable {
 
     /// As `reset(_:to:)`, for an ID that need not be UTF-8.
     public func reset(id: ByteSlice, to offsets: [CommittedOffset]) async throws(KafkaClientError) {
-        let topics = Dictionary(grouping: offsets, by: \.topic).map { topic, offsets in
+        let topics = offsets.byTopic.map { topic in
             AlterShareGroupOffsetsRequest.Topic(
-                name: ByteSlice(topic),
-                partitions: offsets.map { .init(index: $0.partition, startOffset: $0.offset) }
+                name: topic.name,
+                partitions: topic.partitions.map {
+                    .init(index: $0.index, startOffset: $0.committedOffset)
+                }
             )
         }
         let request = AlterShareGroupOffsetsRequest(groupID: id, topics: topics)
@@ -148,24 +151,18 @@ public struct ShareGroupAdmin: Sendable {
     /// Deletes a group without members, but never a consumer group of that name.
     public func delete(_ name: String) async throws(KafkaClientError) {
         _ = try await members(of: name)
-        try await client.deleteGroup(name)
+        try await client.groups.delete(name)
     }
 
     /// The group's settings that apply to a share group, by name; the group need not exist.
     public func settings(of name: String) async throws(KafkaClientError) -> [ShareGroupSetting] {
-        let resource = DescribeConfigsRequest.Resource(
-            resourceType: Self.groupResource,
-            resourceName: name,
-            configurationKeys: nil
-        )
-        let request = DescribeConfigsRequest(resources: [resource], includeDocumentation: true)
         let configs = try await client.persist { () async throws(KafkaClientError) in
-            let response: DescribeConfigsResponse = try await client.call(request)
-            guard let found = response.resources.first else {
-                throw KafkaClientError.invalidResponse("DescribeConfigs lacks the requested group")
-            }
-            try found.errorCode.check(found.errorMessage, about: Self.subject(name))
-            return found.configs
+            try await client.settings.describe(
+                .group,
+                name,
+                includeDocumentation: true,
+                about: Self.subject(name)
+            )
         }
         return configs.filter { !$0.name.hasPrefix("consumer.") && !$0.name.hasPrefix("streams.") }
             .sorted { $0.name < $1.name }
@@ -185,19 +182,15 @@ public struct ShareGroupAdmin: Sendable {
         _ settings: [String: String?],
         isDryRun: Bool = false
     ) async throws(KafkaClientError) {
-        let resource = IncrementalAlterConfigsRequest.Resource(
-            resourceType: Self.groupResource,
-            resourceName: name,
-            configs: settings.sorted { $0.key < $1.key }.map {
-                .init(name: $0.key, configOperation: $0.value == nil ? 1 : 0, value: $0.value)
-            }
-        )
-        let request = IncrementalAlterConfigsRequest(resources: [resource], validateOnly: isDryRun)
+        let changes = settings.sorted { $0.key < $1.key }.map { (name: $0.key, value: $0.value) }
         try await client.persist { () async throws(KafkaClientError) in
-            let response: IncrementalAlterConfigsResponse = try await client.call(request)
-            for answer in response.resources {
-                try answer.errorCode.check(answer.errorMessage, about: Self.subject(name))
-            }
+            try await client.settings.alter(
+                .group,
+                name,
+                changes,
+                isDryRun: isDryRun,
+                about: Self.subject(name)
+            )
         }
     }
 

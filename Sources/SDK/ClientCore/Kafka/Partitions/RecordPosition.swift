@@ -1,10 +1,5 @@
+internal import MartletEnvironment
 internal import MartletKafkaWire
-
-#if canImport(FoundationEssentials)
-internal import FoundationEssentials
-#else
-internal import Foundation
-#endif
 
 /// A position that applies to each partition of a topic.
 public enum RecordPosition: Sendable, Equatable {
@@ -25,7 +20,7 @@ public enum RecordPosition: Sendable, Equatable {
     public func offsets(
         in topic: String,
         partitions: [Int32],
-        of client: KafkaClient
+        of client: any KafkaCluster
     ) async throws(KafkaClientError) -> [Int32: Int64] {
         let wanted = partitions.isEmpty ? nil : partitions
         let found = try await offsets(in: topic, wanted, of: client)
@@ -41,25 +36,39 @@ public enum RecordPosition: Sendable, Equatable {
     private func offsets(
         in topic: String,
         _ partitions: [Int32]?,
-        of client: KafkaClient
+        of client: any KafkaCluster
     ) async throws(KafkaClientError) -> [Int32: Int64] {
         switch self {
-        case .start: return try await client.offsets(of: .start, in: topic, partitions: partitions)
-        case .end: return try await client.offsets(of: .end, in: topic, partitions: partitions)
+        case .start:
+            return try await client.partitions.offsets(
+                of: .start,
+                in: topic,
+                partitions: partitions
+            )
+        case .end:
+            return try await client.partitions.offsets(of: .end, in: topic, partitions: partitions)
         case .time(let time):
             // Negative times are sentinels in ListOffsets.
-            return try await client.offsets(
+            return try await client.partitions.offsets(
                 of: .time(max(0, time)),
                 in: topic,
                 partitions: partitions
             )
         case .ago(let milliseconds):
-            let time = max(0, Date().milliseconds - milliseconds)
-            return try await client.offsets(of: .time(time), in: topic, partitions: partitions)
+            let time = max(0, Runtime.wallMilliseconds - milliseconds)
+            return try await client.partitions.offsets(
+                of: .time(time),
+                in: topic,
+                partitions: partitions
+            )
         case .offset, .beforeEnd: break
         }
-        let starts = try await client.offsets(of: .start, in: topic, partitions: partitions)
-        let ends = try await client.offsets(of: .end, in: topic, partitions: partitions)
+        let starts = try await client.partitions.offsets(
+            of: .start,
+            in: topic,
+            partitions: partitions
+        )
+        let ends = try await client.partitions.offsets(of: .end, in: topic, partitions: partitions)
         return ends.reduce(into: [:]) { found, end in
             let start = starts[end.key] ?? 0
             found[end.key] = max(start, min(end.value, wanted(end.value)))

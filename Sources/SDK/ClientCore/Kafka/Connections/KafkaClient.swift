@@ -1,14 +1,16 @@
 public import MartletKafkaWire
 internal import MartletBytes
-internal import NIOCore
+internal import MartletResilience
 
 /// Connections to the nodes of a cluster, opened as they are needed.
-public actor KafkaClient {
-    nonisolated let access: ClientAccess
+public actor KafkaClient: KafkaCluster {
+    public nonisolated let leaders = PartitionLeaders()
+    public nonisolated let timeoutMilliseconds: Int32
+    private let access: ClientAccess
     private let endpoints: [Endpoint]
     private var connections: [Endpoint: BrokerConnection] = [:]
     private var nodes: [Int32: Endpoint] = [:]
-    private let settings: BrokerSettings
+    private let brokerSettings: BrokerSettings
     private var isBootstrapped = false
     private var isClosed = false
 
@@ -24,12 +26,6 @@ public actor KafkaClient {
     /// Where the last request for any broker went.
     private var defaultEndpoint: Endpoint?
 
-    /// The leaders that `leader(of:)` has looked up.
-    var knownLeaders: [TopicPartition: Int32] = [:]
-
-    /// Makes `persist` try only once, for a caller that has a retry policy and budget of its own.
-    @TaskLocal public static var isRetriedByCaller = false
-
     private typealias Opened = Result<BrokerConnection, KafkaClientError>
 
     /// Creates a client that connects at its first call; its owner must `close()` it.
@@ -40,12 +36,13 @@ public actor KafkaClient {
     ) {
         self.endpoints = endpoints
         self.access = access
-        self.settings = settings
+        timeoutMilliseconds = Int32(clamping: min(access.timeoutSeconds, Int64(Int32.max)) * 1_000)
+        brokerSettings = settings
     }
 
-    /// Runs `body` with a client whose connections are closed behind it, whatever comes of it.
+    /// Runs `body` with a client and then closes its connections.
     ///
-    /// One of the endpoints must answer; it tells of the others.
+    /// One of the endpoints must answer; it reports the other brokers.
     public static func withConnection<Value>(
         to endpoints: [Endpoint],
         _ access: ClientAccess = ClientAccess(),
@@ -85,7 +82,7 @@ public actor KafkaClient {
                 guard error == .connectionLost, !Task.isCancelled else { throw error }
             }
         }
-        let current = try await settings.currentAccess?() ?? access
+        let current = try await brokerSettings.currentAccess?() ?? access
         throw current.user == nil && current.token == nil ? .loginRequired : .connectionLost
     }
 
@@ -105,15 +102,6 @@ public actor KafkaClient {
         for connection in open.values { await connection.close() }
     }
 
-    /// One request, one answer, from the node of that number or from whichever answers.
-    public func call<Request: KafkaMessage, Response: KafkaMessage>(
-        _ request: Request,
-        at node: Int32? = nil
-    ) async throws(KafkaClientError) -> Response {
-        try await call(request, at: node, versionLimit: nil)
-    }
-
-    /// Like `call(_:at:)`, in the latest version up to `versionLimit` that the broker supports.
     public func call<Request: KafkaMessage, Response: KafkaMessage>(
         _ request: Request,
         at node: Int32?,
@@ -124,7 +112,26 @@ public actor KafkaClient {
             if let node { try await connection(toNode: node) } else {
                 try await anyConnection()
             }
-        return try await call(request, on: connection, versionLimit: versionLimit)
+        let response: Response = try await call(request, on: connection, versionLimit: versionLimit)
+        if let metadata = response as? MetadataResponse { learn(from: metadata) }
+        if let found = response as? FindCoordinatorResponse, found.errorCode == .none,
+            found.port > 0
+        {
+            learn(node: found.nodeID, host: found.host, port: found.port)
+        }
+        return response
+    }
+
+    public func send<Request: KafkaMessage, Response: KafkaMessage>(
+        _ request: Request,
+        at node: Int32,
+        versionLimit: Int16?
+    ) async throws(KafkaClientError) -> PendingResponse<Response> {
+        let connection = try await connection(toNode: node)
+        return connection.send(
+            request,
+            try connection.version(of: Request.api, atMost: versionLimit)
+        )
     }
 
     private func call<Request: KafkaMessage, Response: KafkaMessage>(
@@ -143,41 +150,6 @@ public actor KafkaClient {
         }
     }
 
-    /// The cluster's nodes, and these topics or all; learns where the nodes are.
-    public func metadata(
-        of topics: [String]?,
-        at node: Int32? = nil
-    ) async throws(KafkaClientError) -> MetadataResponse {
-        let request = MetadataRequest(
-            topics: topics?.map { MetadataRequest.Topic(name: ByteSlice($0)) },
-            allowAutoTopicCreation: false
-        )
-        let response: MetadataResponse = try await call(request, at: node)
-        learn(from: response)
-        return response
-    }
-
-    /// Asks once for the coordinator of a group or transactional ID, and learns its address.
-    public func locateCoordinator(
-        of key: String,
-        isTransactional: Bool = false
-    ) async throws(KafkaClientError) -> Int32 {
-        try await locateCoordinator(ofID: ByteSlice(key), isTransactional: isTransactional)
-    }
-
-    func locateCoordinator(
-        ofID key: ByteSlice,
-        isTransactional: Bool = false
-    ) async throws(KafkaClientError) -> Int32 {
-        let response: FindCoordinatorResponse = try await call(
-            FindCoordinatorRequest(key: key, keyType: isTransactional ? 1 : 0)
-        )
-        let subject = "\(isTransactional ? "transactional ID" : "group") '\(key.text)'"
-        try response.errorCode.check(response.errorMessage, about: subject)
-        learn(node: response.nodeID, host: response.host, port: response.port)
-        return response.nodeID
-    }
-
     private func learn(from response: MetadataResponse) {
         for broker in response.brokers {
             learn(node: broker.nodeID, host: broker.host, port: broker.port)
@@ -185,16 +157,12 @@ public actor KafkaClient {
     }
 
     private func learn(node: Int32, host: String, port: Int32) {
-        let endpoint =
-            access.transport?.endpoint(ofBroker: node) ?? Endpoint(host: host, port: Int(port))
+        let endpoint = Endpoint(host: host, port: Int(port))
         guard let old = nodes.updateValue(endpoint, forKey: node), old != endpoint else { return }
         demoted.removeAll { $0 == old }
         if connections[old]?.isOpen == false { connections[old] = nil }
     }
 
-    /// Sends further requests that any broker can answer to another one.
-    ///
-    /// A broker that is cut off from its peers keeps responding, but with stale leaders and coordinators.
     public func switchDefaultBroker() {
         if let endpoint = defaultEndpoint.take() { demote(endpoint) }
     }
@@ -218,7 +186,7 @@ public actor KafkaClient {
                 if error.isRetriable { demote(endpoint) }
                 guard case .connectionFailed(let more) = error else { throw error }
                 failures += more
-                if settings.isCancellable, Task.isCancelled { break }
+                if brokerSettings.isCancellable, Task.isCancelled { break }
             }
         }
         throw .connectionFailed(failures)
@@ -255,18 +223,17 @@ public actor KafkaClient {
         guard !isClosed else { throw .unreachable("the client has shut down") }
         try await verifyCluster()
         do throws(KafkaClientError) {
-            return try await BrokerConnection.open(endpoint, access, settings)
+            return try await BrokerConnection.open(endpoint, access, brokerSettings)
         } catch {
             // A cached token may have expired or been revoked; the next one is new.
-            guard error.code == .saslAuthenticationFailed, settings.discardToken != nil else {
+            guard error.code == .saslAuthenticationFailed, brokerSettings.discardToken != nil else {
                 throw error
             }
-            return try await BrokerConnection.open(endpoint, access, settings)
+            return try await BrokerConnection.open(endpoint, access, brokerSettings)
         }
     }
 
-    /// A connection of the caller's own, for requests that a node holds back: what comes behind them
-    /// on a connection waits, too.
+    /// Opens a dedicated connection, for long polls, which delay all later responses of their connection.
     public func open(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
         try await open(endpoint(of: node))
     }
@@ -275,7 +242,7 @@ public actor KafkaClient {
     ///
     /// A broker closes a connection that exceeds a quota at its first request, without a response.
     /// So a replacement is tested, and one that is closed again and again is an error, not a retry.
-    public func reopen(
+    public nonisolated func reopen(
         _ previous: BrokerConnection?,
         toNode node: Int32
     ) async throws(KafkaClientError)
@@ -283,22 +250,32 @@ public actor KafkaClient {
     {
         guard let previous else { return try await open(toNode: node) }
         if previous.isOpen { return previous }
-        let end = NIODeadline.now() + .seconds(access.timeoutSeconds)
-        repeat {
-            let opened = try await open(toNode: node)
-            do throws(KafkaClientError) {
-                let probe = MetadataRequest(topics: [], allowAutoTopicCreation: false)
-                let _: MetadataResponse = try await opened.call(probe)
-                return opened
-            } catch {
-                await opened.close()
-                guard error == .connectionLost, await Pause.beforeNextTry() else { throw error }
+        var isRejected = false
+        do throws(KafkaClientError) {
+            return try await Retry.run(
+                for: timeout,
+                backoff: KafkaRetries.backoff,
+                while: { _ in isRejected }
+            ) { () async throws(KafkaClientError) in
+                isRejected = false
+                let opened = try await open(toNode: node)
+                do throws(KafkaClientError) {
+                    let probe = MetadataRequest(topics: [], allowAutoTopicCreation: false)
+                    let _: MetadataResponse = try await opened.call(probe)
+                    return opened
+                } catch {
+                    await opened.close()
+                    isRejected = error == .connectionLost
+                    throw error
+                }
             }
-        } while NIODeadline.now() < end
-        throw .refused(
-            .policyViolation,
-            "broker \(node) closes every further connection; a 'connections' quota is probably used up"
-        )
+        } catch {
+            guard isRejected, !Task.isCancelled else { throw error }
+            throw .refused(
+                .policyViolation,
+                "broker \(node) closes every further connection; a 'connections' quota is probably used up"
+            )
+        }
     }
 
     /// The connection that all calls to the node share.
@@ -311,44 +288,5 @@ public actor KafkaClient {
             throw .refused(.leaderNotAvailable, "broker \(node) is not available")
         }
         return endpoint
-    }
-
-    /// Tries again while `body` fails for what passes by itself, an election above all.
-    public func persist<Value: Sendable>(
-        _ body: () async throws(KafkaClientError) -> Value
-    ) async throws(KafkaClientError) -> Value {
-        let end = NIODeadline.now() + .seconds(access.timeoutSeconds)
-        while true {
-            do throws(KafkaClientError) {
-                return try await body()
-            } catch {
-                guard error.isRetriable, !Self.isRetriedByCaller, NIODeadline.now() < end,
-                    await Pause.beforeNextTry()
-                else { throw error }
-            }
-        }
-    }
-}
-
-extension MetadataResponse {
-    /// Apache Kafka's cluster IDs are not numbers.
-    public var isFromMartlet: Bool {
-        let id: String? = clusterID
-        return id.flatMap { UInt64($0, radix: 16) } != nil
-    }
-}
-
-/// What clients wait before they try again.
-enum Pause {
-    private static let milliseconds = 100
-
-    /// False if the task is to end instead.
-    static func beforeNextTry() async -> Bool {
-        do {
-            try await Task.sleep(for: .milliseconds(milliseconds))
-            return true
-        } catch {
-            return false
-        }
     }
 }

@@ -1,13 +1,12 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletKafkaFront
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletSessions
 
-/// A peer note of a tunnel.
+/// A peer message of a tunnel.
 ///
-///     0xea, direction, tunnel ID, and a segment unless the note closes the tunnel
+///     0xea, direction, tunnel ID, and a segment unless the message closes the tunnel
 struct TunnelMessage: PeerMessage, Equatable, Sendable {
     static let kind = PeerMessageKind.tunnel
 

@@ -1,5 +1,3 @@
-internal import MartletKafkaWire
-
 /// A consumer group's position in one partition.
 public struct GroupProgress: Sendable, Equatable {
     public let topic: String
@@ -10,7 +8,7 @@ public struct GroupProgress: Sendable, Equatable {
     public let member: String?
 
     /// Nil if the partition is unavailable, or its topic was deleted.
-    public fileprivate(set) var end: Int64?
+    public internal(set) var end: Int64?
 
     public var lag: Int64? {
         guard let committed, let end else { return nil }
@@ -39,22 +37,5 @@ public struct GroupProgress: Sendable, Equatable {
                     member: owners[$0]
                 )
             }
-    }
-}
-
-extension KafkaClient {
-    /// Adds the partitions' end offsets to the rows of several groups, with one request per leader.
-    public func addEnds(
-        to groups: [[GroupProgress]]
-    ) async throws(KafkaClientError) -> [[GroupProgress]] {
-        let topics = try await metadata(of: Set(groups.joined().map(\.topic)).sorted()).topics
-        let ends = await availableOffsets(of: .end, in: topics)
-        return groups.map { rows in
-            rows.map { row in
-                var row = row
-                row.end = ends[TopicPartition(row.topic, row.partition)]
-                return row
-            }
-        }
     }
 }

@@ -1,6 +1,5 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletKafkaFront
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletSessions
@@ -19,48 +18,9 @@ protocol TunnelEnd: AnyObject {
     func close()
 }
 
-/// The end at the client: a session that relays its connection's bytes.
-///
-/// It applies no backpressure, because the client sends one bounded request at a time.
-final class TunnelOrigin: TunnelEnd, ProtocolSession {
-    private var channel: (any SessionChannel)?
-    private var messages: [ByteSlice]
-    private let wake: () -> Void
-    private(set) var isFinished = false
-
-    init(_ header: TunnelHeader, wake: @escaping () -> Void) {
-        messages = [header.encoded]
-        self.wake = wake
-    }
-
-    func deliver(_ message: ByteSlice) {
-        channel?.write(message)
-        channel?.flush()
-    }
-
-    func takeMessages() -> [ByteSlice] { exchange(&messages, with: []) }
-
-    func close() { channel?.closeWhenFlushed() }
-
-    var acceptsInput: Bool { true }
-
-    func channelOpened(_ channel: any SessionChannel) { self.channel = channel }
-
-    func receive(_ bytes: UnsafeRawBufferPointer) { messages.append(ByteSlice(copying: bytes)) }
-
-    func readCompleted() { wake() }
-
-    func channelBecameWritable() {}
-
-    func channelClosed() {
-        (channel, messages, isFinished) = (nil, [], true)
-        wake()
-    }
-}
-
 /// The end at the broker: a Kafka session for the caller that the first message names.
 final class TunnelTarget: TunnelEnd {
-    private let kafka: KafkaFront
+    private unowned let kafka: KafkaFront
     private let wake: () -> Void
     private var channel: MemoryChannel?
 
@@ -77,7 +37,11 @@ final class TunnelTarget: TunnelEnd {
     func deliver(_ message: ByteSlice) throws(DecodeError) {
         if let channel { return channel.send(message.array) }
         let header = try TunnelHeader(decoding: message)
-        let session = header.caller.kafkaSession(on: kafka, listener: header.listener)
+        let session = KafkaSession(
+            kafka,
+            listener: header.listener,
+            internalCaller: header.caller.identity
+        )
         let channel = MemoryChannel(session, peer: header.caller.peer)
         channel.highWaterBytes = ReliableStream.windowBytes
         channel.onActivity = wake
@@ -91,13 +55,4 @@ final class TunnelTarget: TunnelEnd {
     }
 
     func close() { channel?.disconnect() }
-}
-
-extension InternalCaller {
-    func kafkaSession(on front: KafkaFront, listener: KafkaListener) -> KafkaSession {
-        let session = KafkaSession(front, listener: listener)
-        session.isInternal = true
-        if !identity.isAnonymous { session.authenticate(as: identity) }
-        return session
-    }
 }

@@ -1,16 +1,14 @@
 internal import MartletBytes
-public import MartletGroups
-public import MartletKafkaFront
-public import MartletModel
-public import MartletNodeClient
-public import MartletSessions
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
-/// Carries the Kafka connections of in-process clients to other nodes, over the peer connections.
+/// Carries features' requests to other nodes, as Kafka frames in reliable streams over the peer connections.
 ///
 /// A partition's leader or a group's coordinator is usually another node. Its advertised address may be
 /// unreachable from here, and the caller may have no credential that could be sent to it. Only the home
 /// shard's instance does anything.
-public final class TunnelFront: ProtocolFront {
+final class Tunnels {
     /// The tunnels in both directions; it is well above what the admin API's own limit allows one node.
     private static let tunnelsMax = 4_096
 
@@ -22,77 +20,66 @@ public final class TunnelFront: ProtocolFront {
         let id: UInt64
         let isOrigin: Bool
 
-        func note(_ segment: ReliableStream.Segment?) -> TunnelMessage {
+        var order: (NodeID, UInt64, Int) { (peer, id, isOrigin ? 0 : 1) }
+
+        func message(_ segment: ReliableStream.Segment?) -> TunnelMessage {
             TunnelMessage(isFromOrigin: isOrigin, id: id, segment: segment)
         }
     }
 
     private typealias Tunnel = (end: any TunnelEnd, stream: PeerStream)
 
-    /// The front that serves incoming tunnels; they are rejected until it is set.
-    public weak var kafka: KafkaFront?
-
     private let context: FrontContext
-    private let router: Router<TunnelFront>
+    private let router: ShardRouter
     private var tunnels: [Key: Tunnel] = [:]
     private var isPumpScheduled = false
 
-    public init(_ context: FrontContext) {
+    init(_ context: FrontContext, router: ShardRouter) {
         self.context = context
-        router = Router(context.routes)
-        router.attach(self)
-        context.peers.handle(TunnelMessage.self) { [post = router.poster] note, peer in
+        self.router = router
+        context.peers.handle(TunnelMessage.self) { [post = router.poster] message, peer in
             // The Kafka front expects input between deliveries, as from a socket.
-            post { $0.receive(note, from: peer) }
+            post { $0.tunnels.receive(message, from: peer, for: $0) }
         }
     }
 
-    /// The Kafka front counts the sessions.
-    public var connectionCount: Int { 0 }
-
-    public func advance(to now: Instant) {
-        for (key, tunnel) in tunnels
+    func tick() {
+        for (key, tunnel) in ordered
         where tunnel.stream.hasStalled(for: Self.stalledNanoseconds, isPeerAway: isAway(key.peer)) {
             close(key)
         }
         pump()
     }
 
-    public func deliver(_ effects: ShardEffects) {}
-
-    public func flush() {}
-
-    public func beginShutdown() {}
-
-    /// Returns a Kafka session at `node`, which may be this one, or nil if that is unreachable.
-    public func session(
-        at node: NodeID,
-        for caller: InternalCaller,
-        listener: KafkaListener
-    ) -> (any ProtocolSession)? {
-        if node == context.shard.node {
-            return kafka.map { caller.kafkaSession(on: $0, listener: listener) }
-        }
+    /// Returns nil if the node is unreachable.
+    func open(
+        to node: NodeID,
+        _ header: TunnelHeader,
+        answering calls: PendingCalls
+    ) -> TunnelOrigin? {
         guard context.host.isConnected(to: node), tunnels.count < Self.tunnelsMax else {
             return nil
         }
-        let header = TunnelHeader(caller: caller, listener: listener)
-        let origin = TunnelOrigin(header) { [weak self] in self?.schedulePump() }
+        let origin = TunnelOrigin(header, calls: calls) { [weak self] in self?.schedulePump() }
         add(origin, as: Key(peer: node, id: context.peers.pending.makeID(), isOrigin: true))
         return origin
+    }
+
+    private var ordered: [(key: Key, value: Tunnel)] {
+        tunnels.sorted { $0.key.order < $1.key.order }
     }
 
     private func isAway(_ node: NodeID) -> Bool {
         context.shard.isDown(node) || !context.host.isConnected(to: node)
     }
 
-    private func receive(_ note: TunnelMessage, from peer: NodeID) {
-        let key = Key(peer: peer, id: note.id, isOrigin: !note.isFromOrigin)
-        guard let segment = note.segment else { return remove(key) }
-        guard let tunnel = tunnels[key] ?? accept(key, segment) else { return close(key) }
+    private func receive(_ message: TunnelMessage, from peer: NodeID, for front: KafkaFront) {
+        let key = Key(peer: peer, id: message.id, isOrigin: !message.isFromOrigin)
+        guard let segment = message.segment else { return remove(key) }
+        guard let tunnel = tunnels[key] ?? accept(key, segment, front) else { return close(key) }
         do throws(DecodeError) {
-            for message in try tunnel.stream.receive(segment) {
-                try tunnel.end.deliver(message)
+            for payload in try tunnel.stream.receive(segment) {
+                try tunnel.end.deliver(payload)
             }
             schedulePump()
         } catch {
@@ -101,10 +88,14 @@ public final class TunnelFront: ProtocolFront {
     }
 
     /// A segment that acknowledges anything belongs to a tunnel that has ended here.
-    private func accept(_ key: Key, _ segment: ReliableStream.Segment) -> Tunnel? {
-        guard !key.isOrigin, segment.acknowledged == 0, tunnels.count < Self.tunnelsMax, let kafka
+    private func accept(
+        _ key: Key,
+        _ segment: ReliableStream.Segment,
+        _ front: KafkaFront
+    ) -> Tunnel? {
+        guard !key.isOrigin, segment.acknowledged == 0, tunnels.count < Self.tunnelsMax
         else { return nil }
-        let target = TunnelTarget(kafka) { [weak self] in self?.schedulePump() }
+        let target = TunnelTarget(front) { [weak self] in self?.schedulePump() }
         add(target, as: key)
         return tunnels[key]
     }
@@ -113,14 +104,14 @@ public final class TunnelFront: ProtocolFront {
         guard !isPumpScheduled else { return }
         isPumpScheduled = true
         router.poster {
-            $0.isPumpScheduled = false
-            $0.pump()
+            $0.tunnels.isPumpScheduled = false
+            $0.tunnels.pump()
         }
     }
 
     /// Transmits what the ends have produced, as far as the streams' windows allow.
     private func pump() {
-        for (key, tunnel) in tunnels {
+        for (key, tunnel) in ordered {
             if tunnel.stream.bufferedBytes < ReliableStream.windowBytes {
                 for message in tunnel.end.takeMessages() { tunnel.stream.send(message) }
             }
@@ -132,14 +123,14 @@ public final class TunnelFront: ProtocolFront {
         }
     }
 
-    /// If the note is lost, the peer's next segment is rejected or it times out.
+    /// If the message is lost, the peer's next segment is rejected or it times out.
     private func close(_ key: Key) {
-        context.peers.send(key.note(nil), to: key.peer)
+        context.peers.send(key.message(nil), to: key.peer)
         remove(key)
     }
 
     private func add(_ end: any TunnelEnd, as key: Key) {
-        tunnels[key] = (end, PeerStream(to: key.peer, over: context.peers) { key.note($0) })
+        tunnels[key] = (end, PeerStream(to: key.peer, over: context.peers) { key.message($0) })
     }
 
     private func remove(_ key: Key) {

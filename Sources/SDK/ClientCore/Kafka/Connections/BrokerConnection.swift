@@ -23,8 +23,7 @@ public struct BrokerConnection: Sendable {
     private let channel: any Channel
     private let session: NIOLoopBound<KafkaSession>
 
-    /// The versions that the node serves, by the numbers of APIs.
-    private var versions: [Int16: ClosedRange<Int16>] = [:]
+    private var versions = BrokerVersions()
 
     /// Connects and logs in; `access` has the timeout of requests.
     static func open(
@@ -33,7 +32,7 @@ public struct BrokerConnection: Sendable {
         _ settings: BrokerSettings = BrokerSettings()
     ) async throws(KafkaClientError) -> BrokerConnection {
         let current = try await settings.currentAccess?() ?? access
-        let request = frame(APIVersionsRequest(), 0, settings.clientID)
+        let request = APIVersionsRequest().frame(version: 0, clientID: settings.clientID)
         // Longer than the handshake's timeout, which must be the one that reports a silent server.
         let timeout = TimeAmount.seconds(current.timeoutSeconds + 1)
         var connection: BrokerConnection
@@ -41,7 +40,6 @@ public struct BrokerConnection: Sendable {
             let opened = try await endpoint.open(
                 timeoutSeconds: current.timeoutSeconds,
                 tls: current.tls,
-                transport: current.transport,
                 // The response has a size and then the first correlation ID, 1.
                 handshake: Endpoint.Handshake { $0[4..<8] == [0, 0, 0, 1] }
             ) { KafkaSession(opening: (request, timeout)) }
@@ -79,11 +77,9 @@ public struct BrokerConnection: Sendable {
             return session.value.openingAnswer
         }.get()
         let answer = await answers?.first { _ in true } ?? .failure(.connectionLost)
-        let served: APIVersionsResponse = try Self.response(in: answer.get(), 0)
+        let served = try APIVersionsResponse(frame: answer.get(), version: 0)
         try served.errorCode.check(about: "ApiVersions")
-        for api in served.apiKeys where api.minVersion <= api.maxVersion {
-            versions[api.apiKey] = api.minVersion...api.maxVersion
-        }
+        versions = BrokerVersions(served)
     }
 
     private init(
@@ -103,7 +99,7 @@ public struct BrokerConnection: Sendable {
     public var isOpen: Bool { channel.isActive && !shared.hasEnded.load(ordering: .relaxed) }
 
     /// Whether the broker lists CreateDelegationToken, as Apache Kafka does and Martlet does not.
-    var hasDelegationTokens: Bool { versions[38] != nil }
+    var hasDelegationTokens: Bool { versions.ranges[38] != nil }
 
     /// Fails the requests in flight and starts to close the connection.
     ///
@@ -113,19 +109,12 @@ public struct BrokerConnection: Sendable {
         try? await channel.eventLoop.submit { session.value.end(.connectionLost) }.get()
     }
 
-    /// The latest version that both sides speak; `limit` replaces the client's usual one.
+    /// The latest version that both sides support; `limit` replaces the API's `preferredVersion`.
     public func version(
         of api: KafkaAPI,
         atMost limit: Int16? = nil
     ) throws(KafkaClientError) -> Int16 {
-        let ours = api.versions.lowerBound...(limit ?? api.lastVersionSpoken)
-        guard let theirs = versions[api.rawValue], theirs.overlaps(ours) else {
-            throw .refused(
-                .unsupportedVersion,
-                "\(endpoint.authority) supports no version of \(api.name) that this client does"
-            )
-        }
-        return min(ours.upperBound, theirs.upperBound)
+        try versions.latest(of: api, atMost: limit, on: endpoint.authority)
     }
 
     /// Sends a request and returns its response; `milliseconds` is how long the broker may delay it.
@@ -144,11 +133,18 @@ public struct BrokerConnection: Sendable {
             }
             return try result.get()
         }
-        let (results, continuation) = AsyncStream.makeStream(
-            of: Result<Response, KafkaClientError>.self
-        )
-        post(request, version, heldFor: milliseconds) { continuation.yield($0) }
-        return try (await results.first { _ in true } ?? .failure(.connectionLost)).get()
+        return try await send(request, version, heldFor: milliseconds).get()
+    }
+
+    /// Like `post`, for a caller that awaits the response later.
+    func send<Response: KafkaMessage>(
+        _ request: some KafkaMessage,
+        _ version: Int16,
+        heldFor milliseconds: Int32 = 0
+    ) -> PendingResponse<Response> {
+        let response = PendingResponse<Response>()
+        post(request, version, heldFor: milliseconds) { response.complete(with: $0) }
+        return response
     }
 
     /// Sends a request without waiting, and calls `completion` once, on the connection's event loop.
@@ -160,10 +156,12 @@ public struct BrokerConnection: Sendable {
         heldFor milliseconds: Int32 = 0,
         completion: @escaping @Sendable (Result<Response, KafkaClientError>) -> Void
     ) {
-        let session = session
-        send(request, version, heldFor: milliseconds) { answer in
+        let frame = request.frame(version: version, clientID: settings.clientID)
+        let (session, isLogin) = (session, type(of: request).api.isLogin)
+        let timeout = TimeAmount.seconds(access.timeoutSeconds) + .milliseconds(Int64(milliseconds))
+        let decode: @Sendable (KafkaSession.Answer) -> Void = { answer in
             do throws(KafkaClientError) {
-                let response: Response = try Self.response(in: answer.get(), version)
+                let response = try Response(frame: answer.get(), version: version)
                 if let pause = (response as? any ThrottledResponse)?.throttleTimeMs, pause > 0 {
                     session.value.throttle(for: .milliseconds(Int64(min(pause, Self.throttleMax))))
                 }
@@ -172,20 +170,8 @@ public struct BrokerConnection: Sendable {
                 completion(.failure(error))
             }
         }
-    }
-
-    /// Like `post`, but leaves decoding the response to the caller.
-    func send(
-        _ request: some KafkaMessage,
-        _ version: Int16,
-        heldFor milliseconds: Int32 = 0,
-        answer: @escaping @Sendable (KafkaSession.Answer) -> Void
-    ) {
-        let frame = Self.frame(request, version, settings.clientID)
-        let (session, isLogin) = (session, type(of: request).api.isLogin)
-        let timeout = TimeAmount.seconds(access.timeoutSeconds) + .milliseconds(Int64(milliseconds))
         channel.eventLoop.execute {
-            session.value.send(frame, timeout: timeout, isLogin: isLogin, answer: answer)
+            session.value.send(frame, timeout: timeout, isLogin: isLogin, answer: decode)
         }
     }
 
@@ -193,53 +179,8 @@ public struct BrokerConnection: Sendable {
         let session = session
         channel.eventLoop.execute { session.value.setLoggingIn(isLoggingIn) }
     }
-
-    private static func frame(
-        _ request: some KafkaMessage,
-        _ version: Int16,
-        _ clientID: String
-    ) -> [ByteSlice] {
-        var writer = KafkaWriter()
-        let header = KafkaRequestHeader(
-            api: type(of: request).api,
-            version: version,
-            correlationID: 0,
-            clientID: ByteSlice(clientID)
-        )
-        writer.request(request, header)
-        return writer.take()
-    }
-
-    static func response<Response: KafkaMessage>(
-        in frame: ByteSlice,
-        _ version: Int16
-    ) throws(KafkaClientError) -> Response {
-        var reader = KafkaReader(frame)
-        reader.screensText = false
-        do throws(DecodeError) {
-            _ = try reader.responseHeader(of: Response.api, version: version)
-            return try Response(decoding: &reader, version: version)
-        } catch {
-            throw .invalidResponse("\(Response.api.name): \(error)")
-        }
-    }
 }
 
 extension KafkaAPI {
     fileprivate var isLogin: Bool { self == .saslHandshake || self == .saslAuthenticate }
-
-    /// Later ones name topics by their identity, or ask about many groups at once, and tell this
-    /// client nothing more.
-    fileprivate var lastVersionSpoken: Int16 {
-        switch self {
-        case .produce, .fetch: 12
-        case .offsetCommit, .joinGroup: 9
-        case .offsetFetch: 7
-        case .findCoordinator: 3
-        case .syncGroup, .deleteTopics: 5
-        case .heartbeat: 3
-        case .leaveGroup: 2
-        default: versions.upperBound
-        }
-    }
 }

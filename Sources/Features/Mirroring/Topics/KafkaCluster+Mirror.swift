@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletResilience
 
 /// A group's committed offset in one partition.
 struct GroupOffset: Sendable, Equatable {
@@ -8,21 +9,14 @@ struct GroupOffset: Sendable, Equatable {
     var metadata: ByteSlice?
 }
 
-/// Repeats `body` for some seconds while a broker rejects it with an error that passes.
+/// Repeats `body` for some seconds while a broker rejects it with a transient error.
 func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
-    let deadline = ContinuousClock.now + .seconds(15)
-    var milliseconds = 10
-    while true {
-        do {
-            return try await body()
-        } catch {
-            guard error.kafkaCode?.isRetriable == true, ContinuousClock.now < deadline else {
-                throw error
-            }
-        }
-        try await Task.sleep(for: .milliseconds(milliseconds))
-        milliseconds = min(2 * milliseconds, 500)
-    }
+    try await Retry.run(
+        for: .seconds(15),
+        backoff: .exponential(initial: .milliseconds(10), maximum: .milliseconds(500)),
+        while: { $0.kafkaCode?.isRetriable == true },
+        body
+    )
 }
 
 extension KafkaErrorCode {
@@ -33,18 +27,9 @@ extension KafkaErrorCode {
     }
 }
 
-extension KafkaClient {
-    nonisolated func call<Request: KafkaMessage, Response: KafkaMessage>(
-        _ request: Request,
-        at node: Int32,
-        versionMax: Int16
-    ) async throws -> Response {
-        let responses: [Response] = try await pipeline([request], at: node, versionMax: versionMax)
-        return responses[0]
-    }
-
+extension KafkaCluster {
     /// The coordinator of a group, or of a transactional ID.
-    nonisolated func findCoordinator(
+    func findCoordinator(
         _ key: String,
         isTransaction: Bool = false
     ) async throws -> Int32 {
@@ -60,7 +45,7 @@ extension KafkaClient {
     /// A group's offsets in one partition, or in all.
     ///
     /// For one partition, it waits until no transaction has a pending offset there.
-    nonisolated func groupOffsets(
+    func groupOffsets(
         _ group: String,
         in partition: TopicPartition? = nil
     ) async throws -> [TopicPartition: GroupOffset] {
@@ -92,7 +77,7 @@ extension KafkaClient {
     /// Commits as a non-member, which a broker rejects while the group has members.
     ///
     /// Leader epochs are left out, because the source's mean nothing on the target.
-    nonisolated func commitOffsets(
+    func commitOffsets(
         _ offsets: [TopicPartition: GroupOffset],
         _ group: String
     ) async throws {
@@ -122,13 +107,15 @@ extension KafkaClient {
     }
 
     /// The offsets of all partitions of `topics`, waiting for elections where necessary.
-    nonisolated func allOffsets(
+    func allOffsets(
         _ query: OffsetQuery,
         in topics: [TopicDescription]
     ) async throws -> [TopicPartition: Int64] {
-        var found = await availableOffsets(of: query, in: topics.map(\.metadata))
+        var found = await partitions.availableOffsets(of: query, in: topics.map(\.metadata))
         for topic in topics where topic.partitions.contains(where: { found[$0] == nil }) {
-            let retried = try await retrying { try await offsets(of: query, in: topic.name) }
+            let retried = try await retrying {
+                try await partitions.offsets(of: query, in: topic.name)
+            }
             for (index, offset) in retried { found[TopicPartition(topic.name, index)] = offset }
         }
         return found

@@ -1,0 +1,45 @@
+public import MartletKafkaWire
+
+/// The API versions that a broker supports.
+public struct BrokerVersions: Sendable {
+    /// By API key.
+    private(set) var ranges: [Int16: ClosedRange<Int16>] = [:]
+
+    public init(_ response: APIVersionsResponse = APIVersionsResponse()) {
+        for api in response.apiKeys where api.minVersion <= api.maxVersion {
+            ranges[api.apiKey] = api.minVersion...api.maxVersion
+        }
+    }
+
+    /// The latest version that both sides support; `broker` is for the error message.
+    public func latest(
+        of api: KafkaAPI,
+        atMost limit: Int16?,
+        on broker: @autoclosure () -> String
+    ) throws(KafkaClientError) -> Int16 {
+        let ours = api.versions.lowerBound...(limit ?? api.preferredVersion)
+        guard let theirs = ranges[api.rawValue], theirs.overlaps(ours) else {
+            throw .refused(
+                .unsupportedVersion,
+                "\(broker()) supports no version of \(api.name) that this client does"
+            )
+        }
+        return min(ours.upperBound, theirs.upperBound)
+    }
+}
+
+extension KafkaAPI {
+    /// The version that requests are built for; later ones only name topics by ID or batch groups.
+    public var preferredVersion: Int16 {
+        switch self {
+        case .produce, .fetch: 12
+        case .offsetCommit, .joinGroup: 9
+        case .offsetFetch: 7
+        case .findCoordinator: 3
+        case .syncGroup, .deleteTopics: 5
+        case .heartbeat: 3
+        case .leaveGroup: 2
+        default: versions.upperBound
+        }
+    }
+}
