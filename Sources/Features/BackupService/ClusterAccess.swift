@@ -37,11 +37,11 @@ struct ClusterAccess: Sendable {
             .withEtcd(keyspace: keyspace, timeoutSeconds: Self.timeoutSeconds, body)
     }
 
-    func withKafka<Value>(
+    func withStreams<Value>(
         in tenant: TenantID = .default,
-        _ body: (KafkaClient) async throws -> Value
+        _ body: (any KafkaCluster) async throws -> Value
     ) async throws -> Value {
-        try await client(in: tenant).withKafka(timeoutSeconds: Self.timeoutSeconds, body)
+        try await client(in: tenant).withStreams(timeoutSeconds: Self.timeoutSeconds, body)
     }
 
     /// The metadata with every change that was acknowledged before the call.

@@ -9,7 +9,7 @@ internal import MartletKafkaWire
 /// Records that were finished after the first unfinished one are delivered again after a restore, and none
 /// is skipped.
 struct ShareProgress {
-    let kafka: KafkaClient
+    let kafka: any KafkaCluster
 
     /// The topics in the backup; the others may be offline.
     let topics: Set<String>

@@ -43,6 +43,7 @@ public struct ClusterAddress: Sendable {
         public var currentEndpoints: @Sendable () -> [Endpoint]
         var endpoints: [Endpoint] { currentEndpoints() }
         let access: @Sendable () throws -> ClientAccess
+        private var kafka: (any KafkaCluster)?
 
         /// Whether the first endpoint was just found to have a quorum.
         public var isOrdered = false
@@ -59,7 +60,21 @@ public struct ClusterAddress: Sendable {
             self.access = access
         }
 
+        /// A Kafka port that is served without connections, as inside a node.
+        public init(kafka: any KafkaCluster) {
+            self.init([]) { ClientAccess() }
+            self.kafka = kafka
+        }
+
         public func withKafka<Value>(
+            _ body: (any KafkaCluster) async throws -> Value
+        ) async throws -> Value {
+            if let kafka { return try await body(kafka) }
+            return try await withKafkaClient { try await body($0) }
+        }
+
+        /// For writers, whose transactional producers need connections of their own.
+        func withKafkaClient<Value>(
             _ body: (KafkaClient) async throws -> Value
         ) async throws -> Value {
             var settings = BrokerSettings()

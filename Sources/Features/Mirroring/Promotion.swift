@@ -28,7 +28,7 @@ public struct Promotion {
             $0.kind == .topic && ($0.isPromotable || $0.state == .promoted)
         }
         if let port = settings.target.kafka, !topics.isEmpty {
-            promoted += try await port.withKafka { client in
+            promoted += try await port.withKafkaClient { client in
                 let kept = await topicsToKeep(among: topics, on: client, warn)
                 let imported = topics.filter { $0.isPromotable && !$0.isTranslated }
                 try await TopicLedger.recordPositions(of: imported, on: client)
@@ -105,7 +105,9 @@ public struct Promotion {
         on client: KafkaClient
     ) async throws -> MirrorReport.Copy {
         var ends: [Int32: Int64] = [:]
-        if keepsAll { try await client.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")]) }
+        if keepsAll {
+            try await client.settings.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")])
+        }
         if copy.isTranslated {
             guard
                 let topic = try await TopicDescription.all(
@@ -121,10 +123,12 @@ public struct Promotion {
             try await applyDeferredSettings(of: topic, keepsAll: keepsAll, on: client)
             try await PartitionStatus.notePromotion(of: copy.name, on: client)
         } else {
-            ends = try await client.promoteTopic(copy.name)
+            ends = try await client.topics.promote(copy.name)
         }
         // A running mirror may have copied the source's value again.
-        if keepsAll { try await client.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")]) }
+        if keepsAll {
+            try await client.settings.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")])
+        }
         var result = copy
         result.state = .promoted
         for index in result.positions.indices {
@@ -151,7 +155,7 @@ public struct Promotion {
             try PartitionCheckpoint.decode(checkpoint).hasFinalSettings != true
         else { return }
         let values = deferred.filter { !keepsAll || $0.key != ExpiredBacklog.setting }
-        try await client.setTopic(topic.name, values.map { ($0.key, $0.value) })
+        try await client.settings.setTopic(topic.name, values.map { ($0.key, $0.value) })
         _ = try await repeating {
             try await fence(first, of: topic, on: client, hasFinalSettings: true)
         }

@@ -66,15 +66,6 @@ final class InternalTransport: ClientTransport {
 
     private func session(for endpoint: Endpoint) throws -> any ProtocolSession {
         let home = node.home()
-        guard service == .kafka else { return node.fronts.etcdSession(for: caller, on: home) }
-        let target =
-            endpoint == Self.local
-            ? home.shard.node
-            : home.shard.metadata?.nodes.first { Int($0.broker.number) == endpoint.port }?.id
-        guard let target, let session = node.fronts.kafkaSession(at: target, for: caller, on: home)
-        else {
-            throw ConnectionFailure.Reason.network("the node is unreachable")
-        }
-        return session
+        return node.fronts.etcdSession(for: caller, on: home)
     }
 }

@@ -1,7 +1,6 @@
 public import MartletAdministration
 public import MartletController
 public import MartletKeyspaceModel
-public import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
 
@@ -9,12 +8,10 @@ public import MartletSessions
 public protocol LocalFronts: Sendable {
     func etcdSession(for caller: InternalCaller, on home: ShardRuntime) -> any ProtocolSession
 
-    /// A session of this node's Kafka front, or a tunnel to another's; nil if that is unreachable.
-    func kafkaSession(
-        at node: NodeID,
-        for caller: InternalCaller,
-        on home: ShardRuntime
-    ) -> (any ProtocolSession)?
+    /// Starts a request at this node's Kafka handlers, or at another node's.
+    func submit(_ request: BrokerRequest, on home: ShardRuntime)
+
+    func release(_ scope: BrokerScope, on home: ShardRuntime)
 
     /// Starts a call to a keyspace or the cluster; `output` may be called before this returns.
     func start(

@@ -59,12 +59,16 @@ public struct NodeClient: Sendable {
         _ name: String? = nil,
         timeout: Duration = .seconds(10)
     ) async throws -> any KeyspaceAPI {
+        try await requireValidLogin()
+        return NodeKeyspace(client: self, name: name, timeout: timeout)
+    }
+
+    func requireValidLogin() async throws {
         if caller.identity.proof != nil,
             let rejection = await node.metadata()?.rejection(of: caller.identity)
         {
             throw rejection
         }
-        return NodeKeyspace(client: self, name: name, timeout: timeout)
     }
 
     /// The operations on members, tenants and diagnostics, which select no keyspace.
@@ -98,22 +102,12 @@ public struct NodeClient: Sendable {
         }
     }
 
-    /// Runs `body` with a Kafka client that reaches the other brokers through the peer connections.
-    public func withKafka<Value>(
-        timeoutSeconds: Int64? = nil,
-        _ body: (KafkaClient) async throws -> Value
-    ) async throws -> Value {
-        try await withTransport(to: .kafka, timeoutSeconds: timeoutSeconds) { access in
-            try await KafkaClient.withConnection(to: [InternalTransport.local], access, body)
-        }
-    }
-
     /// Runs `body` with the means to reach this node's fronts, for code that opens its own connections.
     public func withAccess<Value>(
-        _ body: (Endpoint, _ etcd: ClientAccess, _ kafka: ClientAccess) async throws -> Value
+        _ body: (Endpoint, _ etcd: ClientAccess, _ kafka: any KafkaCluster) async throws -> Value
     ) async throws -> Value {
         try await withTransport(to: .etcd, timeoutSeconds: nil) { etcd in
-            try await withTransport(to: .kafka, timeoutSeconds: nil) { kafka in
+            try await withStreams { kafka in
                 try await body(InternalTransport.local, etcd, kafka)
             }
         }

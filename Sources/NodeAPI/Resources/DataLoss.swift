@@ -90,7 +90,7 @@ public enum DataLoss {
     }
 }
 
-extension KafkaClient {
+extension KafkaSettings {
     /// The ways in which a valid update would delete records, given the topic's values and its defaults.
     public func losses(of update: TopicUpdate) async throws(KafkaClientError) -> [String] {
         let possible = DataLoss.possible(changing: update.settings.keys)
@@ -100,7 +100,7 @@ extension KafkaClient {
             resourceName: update.name,
             configurationKeys: DataLoss.settings
         )
-        let response: DescribeConfigsResponse = try await call(
+        let response: DescribeConfigsResponse = try await cluster.call(
             DescribeConfigsRequest(resources: [resource], includeSynonyms: true)
         )
         var old: [String: String] = [:]

@@ -7,7 +7,7 @@ public import MartletKeyspaceModel
 extension LossPlan {
     /// The plan of restoring an item from the trash.
     ///
-    /// `names` is the result of the restore's dry run, and `readers` calls `KafkaClient.readers(of:)`.
+    /// `names` is the result of the restore's dry run, and `readers` calls `KafkaGroups.readers(of:)`.
     public init(
         restoring item: TrashSummary,
         as names: RestoreTrashResponse,
@@ -51,14 +51,14 @@ extension LossPlan {
     }
 }
 
-extension KafkaClient {
+extension KafkaGroups {
     /// The consumer groups whose members read a topic; throws unless the caller sees all groups.
     public func readers(of topic: String) async throws -> [String] {
-        try await requireOnCluster(.describe)
+        try await cluster.permissions.requireOnCluster(.describe)
         var names: [String] = []
-        for listed in try await groups() where listed.groupState != "Empty" {
+        for listed in try await list() where listed.groupState != "Empty" {
             let name = listed.groupID.text
-            guard let group = try await group(name) else { continue }
+            guard let group = try await describe(name) else { continue }
             // During a rebalance, members have positions but no assignment.
             let offsets =
                 group.state == "Stable" ? [:] : try await committedOffsets(of: name, in: topic)

@@ -39,10 +39,10 @@ public struct OffsetReset: Sendable {
         partitions: [Int32],
         from current: [Int32: Int64],
         to position: RecordPosition,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws {
         self.topic = topic
-        topicID = try await client.topic(topic).topicID
+        topicID = try await client.topics.describe(topic).topicID
         // The ends are read first, so that a record that arrives meanwhile is not skipped.
         let ends = try await RecordPosition.end.offsets(
             in: topic,
@@ -71,8 +71,10 @@ public struct OffsetReset: Sendable {
     }
 
     /// The offsets to commit; throws if another topic has taken the name since they were resolved.
-    public func offsets(_ client: KafkaClient) async throws(KafkaClientError) -> [CommittedOffset] {
-        guard try await client.topic(topic).topicID == topicID else {
+    public func offsets(
+        _ client: any KafkaCluster
+    ) async throws(KafkaClientError) -> [CommittedOffset] {
+        guard try await client.topics.describe(topic).topicID == topicID else {
             throw .refused(.invalidRequest, "topic '\(topic)' was deleted and created again")
         }
         return moves.map {
@@ -123,7 +125,7 @@ public struct OffsetReset: Sendable {
     }
 }
 
-extension KafkaClient {
+extension KafkaGroups {
     /// A consumer group's offsets in one topic, by partition.
     public func committedOffsets(
         of group: String,

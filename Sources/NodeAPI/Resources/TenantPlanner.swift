@@ -172,7 +172,7 @@ public struct TenantPlanner {
         for new in topics {
             var old = existing.removeValue(forKey: new.name)
             // The field `replicas` manages the first, and a mirror or a restore the second.
-            for name in [TopicResource.replicasSetting, KafkaClient.importSourceSetting]
+            for name in [TopicResource.replicasSetting, PartitionImporter.sourceSetting]
             where new.settings?[name] == nil {
                 old?.settings?[name] = nil
             }

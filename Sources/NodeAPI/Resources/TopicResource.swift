@@ -90,9 +90,9 @@ public struct TopicUpdate: Sendable, Equatable {
     }
 }
 
-extension KafkaClient {
+extension KafkaTopics {
     public func create(_ topic: TopicResource, isDryRun: Bool = false) async throws {
-        _ = try await createTopic(
+        _ = try await create(
             topic.name,
             partitions: topic.partitions ?? -1,
             replicas: topic.replicas ?? -1,
@@ -105,10 +105,10 @@ extension KafkaClient {
         try topic.validate()
         if !topic.settings.isEmpty {
             let settings = topic.settings.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-            try await setTopic(topic.name, settings, isDryRun: isDryRun)
+            try await cluster.settings.setTopic(topic.name, settings, isDryRun: isDryRun)
         }
         if let count = topic.partitions {
-            try await growTopic(topic.name, to: count, isDryRun: isDryRun)
+            try await grow(topic.name, to: count, isDryRun: isDryRun)
         }
     }
 }

@@ -7,7 +7,6 @@ internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
-internal import MartletKafkaTunnel
 internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
@@ -173,9 +172,7 @@ final class ShardHost: Sendable {
             if id == .home {
                 transport?.screenPeers(by: ClusterDirectories(of: shard, founders: founders))
             }
-            let started = ShardRuntime(shard, of: runtime, environment: environment)
-            started.front(TunnelFront.self).kafka = started.front(KafkaFront.self)
-            return started
+            return ShardRuntime(shard, of: runtime, environment: environment)
         }
         if id == .home { health.homeShardStarted() }
     }

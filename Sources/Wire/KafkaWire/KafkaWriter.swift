@@ -21,6 +21,9 @@ public struct KafkaWriter: Sendable {
     /// read the rest.
     public private(set) var isOverfull = false
 
+    /// Whether a string was ever cut to ``Limits/textBytesMax``.
+    public private(set) var hasTruncatedText = false
+
     /// The first error code other than `none` that was ever written, for metrics.
     public private(set) var firstError = KafkaErrorCode.none
 
@@ -128,6 +131,7 @@ extension KafkaWriter {
     /// A text that is longer than the format allows is cut: nothing that came to us can be.
     public mutating func text(_ text: ByteSlice) {
         let count = min(text.count, Limits.textBytesMax)
+        if count < text.count { hasTruncatedText = true }
         length(count, isShort: true)
         guard hasRoom(for: count) else { return }
         own.slice(count == text.count ? text : text[0..<count])

@@ -1,10 +1,9 @@
 import MartletBytes
 import MartletController
-import MartletKafkaFront
 import MartletNodeClient
 import MartletSessions
 
-@testable import MartletKafkaTunnel
+@testable import MartletKafkaFront
 
 /// The peer notes of the tunnels that carry in-process clients' Kafka connections.
 extension FuzzTarget {

@@ -176,6 +176,6 @@ extension Connection {
     }
 }
 
-extension KafkaClient {
+extension KafkaCluster {
     package func isMartlet() async throws -> Bool { try await metadata(of: []).isFromMartlet }
 }

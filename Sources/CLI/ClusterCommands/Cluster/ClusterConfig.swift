@@ -33,7 +33,7 @@ struct ClusterConfig: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let settings = try await client.clusterSettings()
+                let settings = try await client.settings.ofCluster()
                 OutputValue.list(settings.map(\.summary)).show(as: output.format) {
                     Table.show(
                         [["SETTING", "VALUE", "SOURCE"]]
@@ -55,7 +55,7 @@ struct ClusterConfig: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let setting = try await client.clusterSettings().setting(named: name)
+                let setting = try await client.settings.ofCluster().setting(named: name)
                 setting.summary.show(as: output.format) { Output.message(setting.value ?? "") }
             }
         }
@@ -125,9 +125,9 @@ struct ClusterConfig: AsyncParsableCommand {
                 let names = changes.map(\.name)
                 var previous: [String?] = []
                 let isApproved = try await confirmation.approve {
-                    let before = try await client.clusterSettings()
+                    let before = try await client.settings.ofCluster()
                     previous = try names.map { try before.setting(named: $0).value }
-                    try await client.changeClusterSettings(changes, isDryRun: true)
+                    try await client.settings.setCluster(changes, isDryRun: true)
                     let losses =
                         DataLoss.possible(changingDefaults: names)
                         + zip(changes, previous).flatMap {
@@ -135,7 +135,7 @@ struct ClusterConfig: AsyncParsableCommand {
                         }
                     return LossPlan("change \(LossPlan.excerpt(of: names))", effects: losses)
                 }
-                if isApproved { try await client.changeClusterSettings(changes) }
+                if isApproved { try await client.settings.setCluster(changes) }
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in
                     [
                         "name": .text(change.name), "value": text(change.value),
@@ -153,7 +153,7 @@ struct ClusterConfig: AsyncParsableCommand {
                     }
                 }
                 guard !dryRun else { return }
-                warnOfOverridden(names, in: try await client.clusterSettings())
+                warnOfOverridden(names, in: try await client.settings.ofCluster())
             }
         }
 

@@ -35,7 +35,8 @@ struct SystemTopicReader {
 
     private func offset(of query: MartletClientCore.OffsetQuery) async throws -> Int64 {
         do throws(KafkaClientError) {
-            return try await client.offsets(of: query, in: topic, partitions: [0])[0] ?? 0
+            return try await client.partitions.offsets(of: query, in: topic, partitions: [0])[0]
+                ?? 0
         } catch {
             guard case .refused(.unknownTopicOrPartition, _) = error else { throw error }
             throw CommandFailure(

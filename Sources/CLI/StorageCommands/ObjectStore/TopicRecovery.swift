@@ -34,7 +34,7 @@ struct TopicRecovery {
             }
             try await fill(from: manifest, in: group)
         }
-        if problems.isEmpty || skipsDamage { _ = try await client.promoteTopic(name) }
+        if problems.isEmpty || skipsDamage { _ = try await client.topics.promote(name) }
     }
 
     private func create(overriding overrides: [SettingAssignment]) async throws {
@@ -47,21 +47,24 @@ struct TopicRecovery {
         for limit in ["retention.ms", "retention.bytes"] { settings[limit] = "-1" }
         settings["remote.log.copy.disable"] = nil
         for setting in overrides { settings[setting.name] = setting.value }
-        settings[KafkaClient.importSourceSetting] = source
+        settings[PartitionImporter.sourceSetting] = source
         do {
-            _ = try await client.createTopic(
+            _ = try await client.topics.create(
                 name,
                 partitions: Int32(topic.partitionCount),
                 settings: settings.map { ($0.key, $0.value) }
             )
         } catch {
             guard case KafkaClientError.refused(.topicAlreadyExists, _) = error else { throw error }
-            let isResumed = try await client.settings(ofTopic: name).contains {
-                $0.name == KafkaClient.importSourceSetting && $0.value == source
+            let isResumed = try await client.settings.ofTopic(name).contains {
+                $0.name == PartitionImporter.sourceSetting && $0.value == source
             }
             if isResumed {
                 guard !overrides.isEmpty else { return }
-                return try await client.setTopic(name, overrides.map { ($0.name, $0.value) })
+                return try await client.settings.setTopic(
+                    name,
+                    overrides.map { ($0.name, $0.value) }
+                )
             }
             throw CommandFailure(
                 failure: "topic \(name) already exists",

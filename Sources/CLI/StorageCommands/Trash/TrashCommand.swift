@@ -116,7 +116,7 @@ struct TrashCommand: AsyncParsableCommand {
             let kafka = try Connection(etcd.shared.settings(for: .kafka, endpoints: etcd.endpoints))
             try await kafka.locate()
             return try await KafkaClient.withConnection(to: kafka.addresses, kafka.access) {
-                try await $0.readers(of: topic)
+                try await $0.groups.readers(of: topic)
             }
         }
     }

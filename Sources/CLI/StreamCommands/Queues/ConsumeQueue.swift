@@ -69,7 +69,7 @@ struct ConsumeQueue: AsyncParsableCommand {
         configuration.startsSlowly = true
         configuration.idleTimeout = follow ? nil : Self.idleTimeout
         try await Queues.withAdmin(kafka) { _, client in
-            for topic in topics { _ = try await client.topic(topic) }
+            for topic in topics { _ = try await client.topics.describe(topic) }
             if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
             do {
                 try await client.withShareConsumer(configuration) {

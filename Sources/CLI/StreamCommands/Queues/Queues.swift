@@ -162,7 +162,9 @@ struct Queues: AsyncParsableCommand {
             try await Queues.withAdmin(kafka) { admin, client in
                 let group = try await admin.find(name)
                 try Queues.requireEmpty(name, group)
-                if confirmation.previews { try await client.requireReset(of: name, in: topic) }
+                if confirmation.previews {
+                    try await client.permissions.requireReset(of: name, in: topic)
+                }
                 let reset = try await OffsetReset(
                     of: "queue \(name)",
                     in: topic,
@@ -202,8 +204,8 @@ struct Queues: AsyncParsableCommand {
         func run() async throws {
             try await Queues.withAdmin(kafka) { admin, client in
                 if confirmation.previews {
-                    try await client.require(.delete, onGroup: name)
-                    if let topic { try await client.require(.read, onTopic: topic) }
+                    try await client.permissions.require(.delete, onGroup: name)
+                    if let topic { try await client.permissions.require(.read, onTopic: topic) }
                 }
                 let isApproved = try await confirmation.approve(typing: topic == nil ? name : nil) {
                     let queue = try await admin.describe(name)

@@ -117,7 +117,9 @@ struct Consume: AsyncParsableCommand {
         }
         let wanted = partition.isEmpty ? nil : partition
         let end = uncommitted ? OffsetQuery.end : .committedEnd
-        let ends = follow ? [:] : try await client.offsets(of: end, in: topic, partitions: wanted)
+        let ends =
+            follow
+            ? [:] : try await client.partitions.offsets(of: end, in: topic, partitions: wanted)
         let firsts = starts.byPartition(of: topic)
         var configuration =
             group.map { ConsumerConfiguration(group: $0, topics: [topic]) }

@@ -26,7 +26,7 @@ struct ConsumerGroups: AsyncParsableCommand {
         _ client: KafkaClient,
         mustExist: Bool
     ) async throws {
-        let group = try await client.group(name)
+        let group = try await client.groups.describe(name)
         guard group != nil || !mustExist else {
             throw KafkaClientError.refused(.groupIDNotFound, "there is no group '\(name)'")
         }
@@ -46,7 +46,7 @@ struct ConsumerGroups: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let groups = try await client.groups()
+                let groups = try await client.groups.list()
                 let value = OutputValue.list(
                     groups.map { group in
                         [
@@ -79,11 +79,13 @@ struct ConsumerGroups: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                if confirmation.previews { try await client.require(.delete, onGroup: name) }
+                if confirmation.previews {
+                    try await client.permissions.require(.delete, onGroup: name)
+                }
                 var offsets: [CommittedOffset] = []
                 let isApproved = try await confirmation.approve(typing: name) {
                     try await ConsumerGroups.requireEmpty(name, client, mustExist: true)
-                    offsets = try await client.committedOffsets(of: name)
+                    offsets = try await client.groups.committedOffsets(of: name)
                     return LossPlan(deletingGroup: name, offsets: offsets)
                 }
                 guard isApproved else {
@@ -96,7 +98,7 @@ struct ConsumerGroups: AsyncParsableCommand {
                         Output.message("would delete group \(name): offsets of \(partitions)")
                     }
                 }
-                try await client.deleteGroup(name)
+                try await client.groups.delete(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
                 value.show(as: output.format) { Output.message("deleted group \(name)") }
             }
@@ -134,17 +136,19 @@ struct ConsumerGroups: AsyncParsableCommand {
         func run() async throws {
             try await kafka.withClient { client in
                 try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
-                if confirmation.previews { try await client.requireReset(of: name, in: topic) }
+                if confirmation.previews {
+                    try await client.permissions.requireReset(of: name, in: topic)
+                }
                 let reset = try await OffsetReset(
                     of: "group \(name)",
                     in: topic,
                     partitions: partition,
-                    from: client.committedOffsets(of: name, in: topic),
+                    from: client.groups.committedOffsets(of: name, in: topic),
                     to: to,
                     client
                 )
                 if try confirmation.approve(reset.plan) {
-                    try await client.commit(reset.offsets(client), of: name)
+                    try await client.groups.commit(reset.offsets(client), of: name)
                 }
                 ResetReport(
                     owner: ("group", name),

@@ -19,11 +19,13 @@ extension ConsumerGroups {
 
         func run() async throws {
             try await kafka.withClient { client in
-                guard let group = try await client.group(name) else {
+                guard let group = try await client.groups.describe(name) else {
                     throw KafkaClientError.refused(.groupIDNotFound, "there is no group '\(name)'")
                 }
-                let offsets = try await client.committedOffsets(of: name)
-                let rows = try await client.addEnds(to: [GroupProgress.rows(of: group, offsets)])[0]
+                let offsets = try await client.groups.committedOffsets(of: name)
+                let rows = try await client.groups.addEnds(to: [
+                    GroupProgress.rows(of: group, offsets)
+                ])[0]
                 let value: OutputValue = [
                     "name": .text(name), "state": .text(group.state),
                     "members": .list(group.members.map(\.described)),

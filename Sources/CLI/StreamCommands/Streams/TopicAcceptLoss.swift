@@ -47,7 +47,7 @@ extension Topics {
             try await kafka.withClient { client in
                 let (effect, isTiered) = try await examine(loss, client)
                 let setting = [(name: AcceptedLoss.setting, value: Optional(loss.description))]
-                try await client.setTopic(name, setting, isDryRun: true)
+                try await client.settings.setTopic(name, setting, isDryRun: true)
                 let plan = LossPlan("give up the lost records at \(records)", effects: [effect])
                 if try confirmation.approve(plan) {
                     try await awaitMarkers(for: loss, client)
@@ -80,7 +80,9 @@ extension Topics {
             _ client: KafkaClient
         ) async throws -> (effect: String, isTiered: Bool) {
             func offset(_ query: OffsetQuery) async throws -> Int64 {
-                try await client.offsets(of: query, in: name, partitions: [partition])[partition]
+                try await client.partitions.offsets(of: query, in: name, partitions: [partition])[
+                    partition
+                ]
                     ?? -1
             }
             let (first, end) = (loss.offsets.lowerBound.number, loss.offsets.upperBound.number)
@@ -121,7 +123,7 @@ extension Topics {
             do {
                 while let offset = next, ContinuousClock.now < deadline {
                     permission.renewal = .random(in: 0...UInt64.max)
-                    try await client.setTopic(
+                    try await client.settings.setTopic(
                         name,
                         [(name: AcceptedLoss.setting, value: permission.description)]
                     )
@@ -131,7 +133,7 @@ extension Topics {
             } catch {
                 failure = error
             }
-            try await client.setTopic(name, [(name: AcceptedLoss.setting, value: nil)])
+            try await client.settings.setTopic(name, [(name: AcceptedLoss.setting, value: nil)])
             if let failure { throw failure }
             guard let next else { return }
             throw CommandFailure(
@@ -152,7 +154,7 @@ extension Topics {
             var next = range.lowerBound
             while next < range.upperBound {
                 guard
-                    let end = try await client.endOfBatches(
+                    let end = try await client.partitions.endOfBatches(
                         in: TopicPartition(name, partition),
                         at: next
                     )

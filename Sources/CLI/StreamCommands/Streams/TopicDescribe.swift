@@ -18,12 +18,12 @@ extension Topics {
 
         func run() async throws {
             try await kafka.withConnection { client, connection in
-                let topic = try await client.topic(name)
+                let topic = try await client.topics.describe(name)
                 // Only a partition's leader can report its offsets.
                 let isLed = topic.leaderless == 0
-                let starts = isLed ? try await client.offsets(of: .start, in: name) : [:]
-                let ends = isLed ? try await client.offsets(of: .end, in: name) : [:]
-                let sizes = await client.replicaSizes(of: [topic])
+                let starts = isLed ? try await client.partitions.offsets(of: .start, in: name) : [:]
+                let ends = isLed ? try await client.partitions.offsets(of: .end, in: name) : [:]
+                let sizes = await client.topics.replicaSizes(of: [topic])
                 let rows = topic.partitions.map {
                     PartitionRow(
                         partition: $0,
@@ -59,7 +59,7 @@ extension Topics {
             _ client: KafkaClient
         ) async throws -> [DescribeConfigsResponse.Config] {
             do throws(KafkaClientError) {
-                return try await client.settings(ofTopic: name)
+                return try await client.settings.ofTopic(name)
             } catch {
                 guard case .refused(.topicAuthorizationFailed, _) = error else { throw error }
                 Output.warn("the settings are omitted: they need the operation describe-configs")

@@ -50,8 +50,10 @@ extension Topics {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let topic = try await client.topic(name)
-                if confirmation.previews { try await client.require(.delete, onTopic: name) }
+                let topic = try await client.topics.describe(name)
+                if confirmation.previews {
+                    try await client.permissions.require(.delete, onTopic: name)
+                }
                 try await checkPolicy(of: topic, client)
                 let cuts = try await plan(client)
                 let count = cuts.map(\.records).saturatingSum
@@ -84,7 +86,7 @@ extension Topics {
                 )
             }
             // Reading the settings needs a permission that trimming does not.
-            let settings = (try? await client.settings(ofTopic: name)) ?? []
+            let settings = (try? await client.settings.ofTopic(name)) ?? []
             guard settings.contains(where: { $0.name == "cleanup.policy" && $0.value == "compact" })
             else { return }
             throw CommandFailure(
@@ -105,7 +107,11 @@ extension Topics {
             )
             if case .offset(let offset) = before { try check(offset, against: ends) }
             let indexes = ends.keys.sorted()
-            let starts = try await client.offsets(of: .start, in: name, partitions: indexes)
+            let starts = try await client.partitions.offsets(
+                of: .start,
+                in: name,
+                partitions: indexes
+            )
             let wanted = try await before.offsets(in: name, partitions: indexes, of: client)
             return indexes.compactMap { index in
                 guard let start = starts[index], let end = ends[index], let offset = wanted[index]
@@ -166,7 +172,7 @@ private struct Cut {
     }
 }
 
-extension KafkaClient {
+extension KafkaCluster {
     /// DeleteRecords has only the topic's name, which another topic may have taken during the prompt.
     fileprivate func apply(
         _ cut: Cut,
@@ -174,14 +180,14 @@ extension KafkaClient {
         id: KafkaUUID
     ) async throws(KafkaClientError) {
         try await persist { () async throws(KafkaClientError) in
-            let current = try await topic(name)
+            let current = try await topics.describe(name)
             guard current.topicID == id,
                 let leader = current.partitions.first(where: { $0.index == cut.partition })?
                     .leaderID
             else {
                 throw .refused(.invalidRequest, "topic '\(name)' was deleted and created again")
             }
-            _ = try await deleteRecords(
+            _ = try await partitions.deleteRecords(
                 in: TopicPartition(name, cut.partition),
                 before: cut.newStart,
                 at: leader

@@ -51,7 +51,7 @@ struct Topics: AsyncParsableCommand {
         func run() async throws {
             settings.warnOfDuplicates()
             try await kafka.withClient { client in
-                let created = try await client.createTopic(
+                let created = try await client.topics.create(
                     name,
                     partitions: partitions ?? -1,
                     replicas: replicas ?? -1,
@@ -82,7 +82,9 @@ struct Topics: AsyncParsableCommand {
         private func placement(of factor: Int, _ client: KafkaClient) async -> String {
             let asRequested = "on \(Count.of(factor, "node")) each"
             guard factor == 2, !dryRun, output.format == .table else { return asRequested }
-            guard let count = try? await client.topic(name).partitions.first?.replicaNodes.count
+            guard
+                let count = try? await client.topics.describe(name).partitions.first?.replicaNodes
+                    .count
             else { return "with replication factor 2" }
             return count > factor
                 ? "on \(count) nodes each, because 2 replicas have no majority if one fails"
@@ -107,7 +109,7 @@ struct Topics: AsyncParsableCommand {
             try await kafka.withClient { client in
                 let topics = try await client.metadata(of: nil).topics
                     .sorted { ($0.name ?? "") < ($1.name ?? "") }
-                let sizes = await client.replicaSizes(of: topics)
+                let sizes = await client.topics.replicaSizes(of: topics)
                 let rows = topics.map { (topic: $0, size: sizes.size(of: $0)) }
                 let header = [
                     "TOPIC", "PARTITIONS", "REPLICAS", "WITHOUT LEADER", "SIZE", "ON DISK",
@@ -134,18 +136,20 @@ struct Topics: AsyncParsableCommand {
 
         func run() async throws {
             try await kafka.withClient { client in
-                let partitions = try await client.topic(name).partitions
-                if confirmation.previews { try await client.require(.delete, onTopic: name) }
+                let partitions = try await client.topics.describe(name).partitions
+                if confirmation.previews {
+                    try await client.permissions.require(.delete, onTopic: name)
+                }
                 var recovery = Recoverability.unknown
                 let isApproved = try await confirmation.approve(typing: name) {
                     recovery = try await recoverability(client)
                     return .deleting(topic: name, recovery)
                 } identity: {
-                    try await client.topic(name).topicID
+                    try await client.topics.describe(name).topicID
                 }
                 guard isApproved else {
-                    let ends = try await client.offsets(of: .end, in: name)
-                    let starts = try await client.offsets(of: .start, in: name)
+                    let ends = try await client.partitions.offsets(of: .end, in: name)
+                    let starts = try await client.partitions.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
                     let value: OutputValue = [
                         "name": .text(name), "deleted": .flag(false),
@@ -158,7 +162,7 @@ struct Topics: AsyncParsableCommand {
                         )
                     }
                 }
-                try await client.deleteTopic(name)
+                try await client.topics.delete(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
                 value.show(as: output.format) { Output.message("deleted topic \(name)") }
                 if case .trash = recovery { Output.note("to undo this, see 'martlet trash list'") }
@@ -167,7 +171,7 @@ struct Topics: AsyncParsableCommand {
 
         /// Deleting a topic does not need the right to read the cluster's settings.
         private func recoverability(_ client: KafkaClient) async throws -> Recoverability {
-            guard let settings = try? await client.clusterSettings() else { return .unknown }
+            guard let settings = try? await client.settings.ofCluster() else { return .unknown }
             let isDisabled = settings.contains {
                 $0.name == "delete.topic.enable" && $0.value == "false"
             }
@@ -238,14 +242,14 @@ struct Topics: AsyncParsableCommand {
                     partitions: partitions,
                     settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
                 )
-                try await client.update(update, isDryRun: true)
+                try await client.topics.update(update, isDryRun: true)
                 let isApproved = try await confirmation.approve {
-                    .changing(topic: name, losses: try await client.losses(of: update))
+                    .changing(topic: name, losses: try await client.settings.losses(of: update))
                 } identity: {
                     // Changing a topic's settings does not need the right to describe it.
                     try await client.metadata(of: [name]).topics.first?.topicID
                 }
-                if isApproved { try await client.update(update) }
+                if isApproved { try await client.topics.update(update) }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
                 value.show(as: output.format) {
                     Output.message(

@@ -90,7 +90,7 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
         guard keyspace == nil || topicSettings?.isEmpty != false else {
             return "a keyspace has no topic settings"
         }
-        for name in [KafkaClient.importSourceSetting, PlacementPolicy.replicasSetting]
+        for name in [PartitionImporter.sourceSetting, PlacementPolicy.replicasSetting]
         where topicSettings?[name] != nil {
             return "a restore cannot override \(name)"
         }

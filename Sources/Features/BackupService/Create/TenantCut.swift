@@ -27,7 +27,7 @@ struct TenantCut: Sendable {
         private static let holdTriesMin = 3
 
         let cluster: ClusterAccess
-        let kafka: KafkaClient
+        let kafka: any KafkaCluster
         let tenant: TenantRecord
         let coordinators: [GroupID]
         let pauseSeconds: UInt8
@@ -36,7 +36,7 @@ struct TenantCut: Sendable {
 
         init(
             _ cluster: ClusterAccess,
-            _ kafka: KafkaClient,
+            _ kafka: any KafkaCluster,
             of tenant: TenantRecord,
             coordinators: [GroupID],
             pauseSeconds: UInt8,
@@ -128,7 +128,7 @@ struct TenantCut: Sendable {
         ) async throws -> TenantCut {
             let (groups, shareGroups) = (found.flatMap(\.0), found.flatMap(\.1))
             let topics = omissions.remainingTopics(of: tenant, in: image)
-            let (ends, offline) = try await kafka.offsets(of: .end, in: topics)
+            let (ends, offline) = try await kafka.partitions.offsets(of: .end, in: topics)
             if let cause = offline.values.min() { throw Interference(cause) }
             return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)
         }
@@ -143,9 +143,10 @@ struct TenantCut: Sendable {
         }
 
         private func groups(at broker: Int32) async throws -> [BackupCatalog.Group] {
-            try await kafka.groupIDs(at: broker).concurrentMap(limit: Self.parallelGroups) {
+            try await kafka.groups.ids(at: broker).concurrentMap(limit: Self.parallelGroups) {
                 [kafka] id in
-                let offsets = try await kafka.offsets(ofGroup: id, at: broker).flatMap { topic in
+                let offsets = try await kafka.groups.offsets(ofGroup: id, at: broker).flatMap {
+                    topic in
                     topic.partitions.filter { $0.committedOffset >= 0 }.map {
                         BackupCatalog.GroupOffset(
                             topic: topic.name.text,
@@ -168,14 +169,14 @@ struct Interference: Error {
     init(_ cause: String) { self.cause = cause }
 }
 
-extension KafkaClient {
+extension KafkaPartitions {
     /// The offsets in these topics, and what is wrong with each that lacks one, by its first group.
     func offsets(
         of query: OffsetQuery,
         in topics: [TopicRecord]
     ) async throws -> (found: [TopicPartition: Int64], offline: [GroupID: String]) {
         let names = Set(topics.map { TenantName.localName(of: $0.name) })
-        let described = try await metadata(of: nil).topics.filter {
+        let described = try await cluster.metadata(of: nil).topics.filter {
             names.contains($0.name?.text ?? "")
         }
         let found = await availableOffsets(of: query, in: described)

@@ -34,7 +34,7 @@ struct TopicsCopier {
     }
 
     private struct Source: PartitionSource {
-        let kafka: KafkaClient
+        let kafka: any KafkaCluster
         let partition: TopicPartition
         let topic: GroupID
         let omissions: Omissions
@@ -44,8 +44,8 @@ struct TopicsCopier {
             committedOnly: Bool
         ) async throws -> FetchResponse.Partition? {
             try await omissions.read(topic) {
-                try await KafkaClient.$isRetriedByCaller.withValue(true) {
-                    try await kafka.fetchBatches(
+                try await KafkaRetries.$areLeftToCaller.withValue(true) {
+                    try await kafka.partitions.fetchBatches(
                         of: partition,
                         from: position,
                         committedOnly: committedOnly,
@@ -94,7 +94,7 @@ struct TopicsCopier {
             let cause: String
             stage = .bulk
             do {
-                return try await cluster.withKafka(in: tenant.id) { kafka in
+                return try await cluster.withStreams(in: tenant.id) { kafka in
                     try await self.attempt(kafka, pauseSeconds: attempts.pauseSeconds)
                 }
             } catch is Omissions.Omitted {
@@ -133,7 +133,7 @@ struct TopicsCopier {
     }
 
     private mutating func attempt(
-        _ kafka: KafkaClient,
+        _ kafka: any KafkaCluster,
         pauseSeconds: UInt8
     ) async throws -> Contents {
         var image = try await cluster.metadata()
@@ -194,7 +194,7 @@ struct TopicsCopier {
 
     /// Reads the offsets between which to copy, and gives up on the topics that stay offline.
     private func bounds(
-        _ kafka: KafkaClient
+        _ kafka: any KafkaCluster
     ) async throws -> (
         MetadataImage, starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]
     ) {
@@ -202,8 +202,8 @@ struct TopicsCopier {
         while true {
             let image = try await cluster.metadata()
             let topics = omissions.remainingTopics(of: tenant, in: image)
-            let starts = try await kafka.offsets(of: .start, in: topics)
-            let ends = try await kafka.offsets(of: .committedEnd, in: topics)
+            let starts = try await kafka.partitions.offsets(of: .start, in: topics)
+            let ends = try await kafka.partitions.offsets(of: .committedEnd, in: topics)
             let offline = starts.offline.merging(ends.offline) { $1 }
             if offline.isEmpty { return (image, starts.found, ends.found) }
             for (group, reason) in offline {
@@ -216,7 +216,7 @@ struct TopicsCopier {
     }
 
     /// Every partition keeps its progress, even if another one fails.
-    private mutating func catchUp(_ kafka: KafkaClient) async throws {
+    private mutating func catchUp(_ kafka: any KafkaCluster) async throws {
         let (image, starts, ends) = try await bounds(kafka)
         let results = try await copies(in: image, kafka)
             .concurrentMap(limit: BackupLimits.parallelTransfers) {
@@ -249,7 +249,7 @@ struct TopicsCopier {
     }
 
     /// In the order of the topics and their partitions.
-    private func copies(in image: MetadataImage, _ kafka: KafkaClient) -> [Copy] {
+    private func copies(in image: MetadataImage, _ kafka: any KafkaCluster) -> [Copy] {
         omissions.remainingTopics(of: tenant, in: image).flatMap { topic in
             let previous = parent[topic.id.text] ?? []
             let mutability = PartitionCopier.Mutability(of: topic, in: image)
@@ -289,7 +289,7 @@ struct TopicsCopier {
             )
             topic.replicas = record.replicationFactor
             topic.settings = record.settings.portable
-            if topic.settings.removeValue(forKey: KafkaClient.importSourceSetting) != nil {
+            if topic.settings.removeValue(forKey: PartitionImporter.sourceSetting) != nil {
                 job.note(
                     "topic \(record.name) is a mirror's copy, and may lack records of its source"
                 )
@@ -325,7 +325,7 @@ struct TopicsCopier {
 extension TopicRecord {
     /// The ID of the backup from which this topic is being restored; nil once it is complete.
     var restoringBackup: String? {
-        let parts = setting(KafkaClient.importSourceSetting)?.split(separator: ":") ?? []
+        let parts = setting(PartitionImporter.sourceSetting)?.split(separator: ":") ?? []
         guard parts.first == "backup" else { return nil }
         return parts.dropFirst().first { $0 != "replace" }.map(String.init)
     }
@@ -333,7 +333,7 @@ extension TopicRecord {
     /// Whether it is still being filled from a backup, or by `object-store recover`.
     var isUnfinished: Bool {
         restoringBackup != nil
-            || setting(KafkaClient.importSourceSetting)?.hasPrefix("tiered:") == true
+            || setting(PartitionImporter.sourceSetting)?.hasPrefix("tiered:") == true
     }
 }
 

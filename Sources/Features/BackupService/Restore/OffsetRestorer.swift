@@ -16,9 +16,9 @@ struct OffsetRestorer: Sendable {
 
     private let restorer: Restorer
     private let partitions: [String: [BackupCatalog.Partition]]
-    private let kafka: KafkaClient
+    private let kafka: any KafkaCluster
 
-    init(_ restorer: Restorer, _ topics: [BackupCatalog.Topic], _ kafka: KafkaClient) {
+    init(_ restorer: Restorer, _ topics: [BackupCatalog.Topic], _ kafka: any KafkaCluster) {
         self.restorer = restorer
         partitions = Dictionary(topics.map { ($0.name, $0.partitions) }) { first, _ in first }
         self.kafka = kafka
@@ -33,7 +33,7 @@ struct OffsetRestorer: Sendable {
             $0.group.offsets.contains { partitions[$0.topic] != nil }
         }
         guard !wanted.isEmpty else { return [] }
-        let listed = try await restorer.cluster.retrying { try await kafka.allGroups() }
+        let listed = try await restorer.cluster.retrying { try await kafka.groups.listAll() }
         let existing = Dictionary(listed.map { ($0.groupID, $0) }) { first, _ in first }
         return wanted.compactMap { group, isShared in
             let id = ByteSlice([UInt8](group.id))
@@ -119,7 +119,7 @@ struct OffsetRestorer: Sendable {
                     }
                 )
             }
-        try await kafka.commit(topics: offsets, ofGroup: id)
+        try await kafka.groups.commit(topics: offsets, ofGroup: id)
     }
 
     /// No start offset is set past the restored records.

@@ -98,7 +98,7 @@ struct Restorer: Sendable {
 
     /// The `import.source` of `record`, if it is this backup's unfinished restore of `topic`.
     func unfinishedSource(of topic: BackupCatalog.Topic, in record: TopicRecord?) -> String? {
-        let current = record?.setting(KafkaClient.importSourceSetting)
+        let current = record?.setting(PartitionImporter.sourceSetting)
         return [false, true].map { source(of: topic, isReplacement: $0) }.first { $0 == current }
     }
 

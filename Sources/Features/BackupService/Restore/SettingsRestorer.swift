@@ -21,8 +21,8 @@ struct SettingsRestorer {
     func restore(ofCluster settings: [String: String]) async throws {
         let current = try await cluster.metadata().clusterSettings.byName
         let added = try await add(settings, to: current, "cluster setting") { part in
-            try await cluster.withKafka {
-                try await $0.changeClusterSettings(
+            try await cluster.withStreams {
+                try await $0.settings.setCluster(
                     part.map { ($0.key, $0.value) },
                     isDryRun: restorer.isDryRun
                 )
@@ -48,8 +48,8 @@ struct SettingsRestorer {
                 guard !restorer.isDryRun else {
                     return try await validate(part, ofGroup: group, in: record?.id ?? .default)
                 }
-                try await cluster.withKafka(in: image.tenant(for: tenant).id) {
-                    try await $0.setGroup(group, part.map { ($0.key, $0.value) })
+                try await cluster.withStreams(in: image.tenant(for: tenant).id) {
+                    try await $0.settings.setGroup(group, part.map { ($0.key, $0.value) })
                 }
             }
         }
@@ -99,7 +99,7 @@ struct SettingsRestorer {
                 Request.Config(name: $0.key, configOperation: 0, value: $0.value)
             }
         )
-        let response: IncrementalAlterConfigsResponse = try await cluster.withKafka(in: tenant) {
+        let response: IncrementalAlterConfigsResponse = try await cluster.withStreams(in: tenant) {
             try await $0.call(Request(resources: [resource], validateOnly: true))
         }
         for result in response.resources {

@@ -42,7 +42,7 @@ struct TopicRestorer: Sendable {
             .partitions,
             limit: owner.quotas[.partitions] ?? 0
         )
-        let accepted = try await cluster.withKafka(in: owner.id) { kafka in
+        let accepted = try await cluster.withStreams(in: owner.id) { kafka in
             let conflicts = try await conflictsOfReplacedTopics(kafka)
             return try await succeeding(tenant.topics) { original in
                 var topic = original
@@ -70,7 +70,7 @@ struct TopicRestorer: Sendable {
         var filled: Set<String> = []
         var failure: (any Error)?
         do {
-            filled = try await cluster.withKafka(in: id) { try await restore(image, $0) }
+            filled = try await cluster.withStreams(in: id) { try await restore(image, $0) }
         } catch {
             failure = error
         }
@@ -89,7 +89,7 @@ struct TopicRestorer: Sendable {
     private func preview() async throws {
         var conflicts: [GroupConflict] = []
         if let id = try await cluster.metadata().tenancy[name: tenant.name]?.id {
-            conflicts = try await cluster.withKafka(in: id) {
+            conflicts = try await cluster.withStreams(in: id) {
                 try await OffsetRestorer(restorer, tenant.topics, $0).conflicts(of: tenant)
             }
         }
@@ -106,7 +106,10 @@ struct TopicRestorer: Sendable {
     }
 
     /// Returns the topics that have all their records, which no cleanup may delete.
-    private func restore(_ image: MetadataImage, _ kafka: KafkaClient) async throws -> Set<String> {
+    private func restore(
+        _ image: MetadataImage,
+        _ kafka: any KafkaCluster
+    ) async throws -> Set<String> {
         let conflicts = try await conflictsOfReplacedTopics(kafka)
         let created = try await succeeding(tenant.topics) { topic in
             if replaced.contains(tenant.item(topic)) {
@@ -138,12 +141,12 @@ struct TopicRestorer: Sendable {
             try await cluster.retrying {
                 if topic.replicas == nil {
                     let automatic = PlacementPolicy.automaticReplicas
-                    try await kafka.setTopic(
+                    try await kafka.settings.setTopic(
                         topic.name,
                         [(PlacementPolicy.replicasSetting, automatic)]
                     )
                 }
-                try await kafka.promoteTopic(topic.name)
+                try await kafka.topics.promote(topic.name)
             }
             report.complete(tenant.item(topic))
         }
@@ -181,13 +184,15 @@ struct TopicRestorer: Sendable {
                     "\(tenant.item(topic)) is incomplete until the restore is resumed"
                 )
             } else if isUnfinished(topic, in: try await cluster.metadata()) {
-                try await cluster.withKafka(in: id) { try await $0.deleteTopic(topic.name) }
+                try await cluster.withStreams(in: id) { try await $0.topics.delete(topic.name) }
                 restorer.job.note("the unfinished \(tenant.item(topic)) was deleted")
             }
         }
     }
 
-    private func conflictsOfReplacedTopics(_ kafka: KafkaClient) async throws -> [GroupConflict] {
+    private func conflictsOfReplacedTopics(
+        _ kafka: any KafkaCluster
+    ) async throws -> [GroupConflict] {
         let topics = tenant.topics.filter { replaced.contains(tenant.item($0)) }
         return try await OffsetRestorer(restorer, topics, kafka).conflicts(of: tenant)
     }
@@ -202,7 +207,7 @@ struct TopicRestorer: Sendable {
             throw conflict.reason.error(failure: "\(failure) because of group \(conflict.id)")
         }
         let source = image.topics[key: tenant.qualify(topic.name)]?.setting(
-            KafkaClient.importSourceSetting
+            PartitionImporter.sourceSetting
         )
         guard let source, !source.isEmpty, !source.hasPrefix("backup:") else { return }
         throw BackupError(
@@ -213,7 +218,7 @@ struct TopicRestorer: Sendable {
     }
 
     /// The preflight has verified the records; the settings are checked again, now with the cluster's.
-    private func replace(_ topic: Topic, _ kafka: KafkaClient) async throws {
+    private func replace(_ topic: Topic, _ kafka: any KafkaCluster) async throws {
         try await validate(topic, underOtherName: true, kafka)
         report.replace(tenant.item(topic))
         // A cancellation between the two steps would leave the name to the next producer.
@@ -223,7 +228,7 @@ struct TopicRestorer: Sendable {
                     let image = try await cluster.metadata()
                     try restorer.checkOwnership(in: image)
                     guard image.topics[key: tenant.qualify(topic.name)] != nil else { return }
-                    try await kafka.deleteTopic(topic.name)
+                    try await kafka.topics.delete(topic.name)
                 }
                 if try await create(topic, kafka) { return }
             }
@@ -231,7 +236,7 @@ struct TopicRestorer: Sendable {
         }.value
     }
 
-    private func createOrResume(_ topic: Topic, _ kafka: KafkaClient) async throws {
+    private func createOrResume(_ topic: Topic, _ kafka: any KafkaCluster) async throws {
         if try await create(topic, kafka) { return }
         guard isUnfinished(topic, in: try await cluster.metadata()) else {
             throw BackupError(
@@ -243,14 +248,17 @@ struct TopicRestorer: Sendable {
         // The earlier attempt may have had other overrides.
         guard let overrides = restorer.request.topicSettings, !overrides.isEmpty else { return }
         try await cluster.retrying {
-            try await kafka.setTopic(topic.name, overrides.keys.map { ($0, topic.settings[$0]) })
+            try await kafka.settings.setTopic(
+                topic.name,
+                overrides.keys.map { ($0, topic.settings[$0]) }
+            )
         }
     }
 
     private func validate(
         _ original: Topic,
         underOtherName: Bool,
-        _ kafka: KafkaClient
+        _ kafka: any KafkaCluster
     ) async throws {
         var topic = original
         if underOtherName { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max))" }
@@ -260,14 +268,14 @@ struct TopicRestorer: Sendable {
     /// Returns false if the topic exists.
     private func create(
         _ topic: Topic,
-        _ kafka: KafkaClient,
+        _ kafka: any KafkaCluster,
         isDryRun: Bool = false
     ) async throws -> Bool {
         var settings = topic.settings
-        settings[KafkaClient.importSourceSetting] = source(of: topic)
+        settings[PartitionImporter.sourceSetting] = source(of: topic)
         do {
             _ = try await cluster.retrying {
-                try await kafka.createTopic(
+                try await kafka.topics.create(
                     topic.name,
                     partitions: Int32(clamping: topic.partitions.count),
                     replicas: Int16(clamping: topic.replicas ?? -1),
@@ -292,7 +300,7 @@ struct TopicRestorer: Sendable {
         _ topic: Topic,
         _ index: Int,
         from source: String,
-        _ kafka: KafkaClient
+        _ kafka: any KafkaCluster
     ) async throws {
         let partition = topic.partitions[index]
         let importer: PartitionImporter
@@ -306,11 +314,12 @@ struct TopicRestorer: Sendable {
         } catch {
             // An earlier restore may have been interrupted while it promoted the topic.
             guard case .refused(.producerFenced, _) = error,
-                try await kafka.settings(ofTopic: topic.name).contains(where: {
-                    $0.name == KafkaClient.importSourceSetting
+                try await kafka.settings.ofTopic(topic.name).contains(where: {
+                    $0.name == PartitionImporter.sourceSetting
                         && $0.value == source
                 }),
-                try await kafka.offsets(of: .end, in: topic.name)[Int32(index)] == partition.end
+                try await kafka.partitions.offsets(of: .end, in: topic.name)[Int32(index)]
+                    == partition.end
             else { throw error }
             return
         }

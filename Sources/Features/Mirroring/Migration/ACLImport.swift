@@ -182,7 +182,7 @@ public struct ACLImport: Sendable {
         return "it would make the user an admin, also of keys and services: add --include-admins"
     }
 
-    private static func rules(on client: KafkaClient) async throws -> [Rule] {
+    private static func rules(on client: any KafkaCluster) async throws -> [Rule] {
         let response: DescribeACLsResponse = try await client.call(
             DescribeACLsRequest(
                 resourceType: wildcard,

@@ -68,7 +68,7 @@ public struct Preflight: Sendable {
         await attempt("broker") { try await $0.checkBrokers(source, target) }
         await checkAccess(source, target, acls)
         await attempt("group") { report in
-            for group in try await source.withKafka({ try await $0.allGroups() })
+            for group in try await source.withKafka({ try await $0.groups.listAll() })
             where group.groupType.lowercased() == "streams"
                 && settings.groups.matches(group.groupID.text)
             {

@@ -9,7 +9,7 @@ struct TopicPreflight {
 
     /// The target's topic of the same name.
     private let copy: TopicDescription?
-    private let target: KafkaClient
+    private let target: any KafkaCluster
 
     static func check(
         _ filter: NameFilter,
@@ -69,7 +69,7 @@ struct TopicPreflight {
         var differences: [String] = []
         let values = topic.effectiveSettings
         for setting in topic.settings
-        where setting.name != KafkaClient.importSourceSetting && rejected[setting.name] == nil {
+        where setting.name != PartitionImporter.sourceSetting && rejected[setting.name] == nil {
             let name = setting.name
             guard let old = values[name] else { continue }
             if let new = wanted[name] ?? defaults[name] {
@@ -90,10 +90,14 @@ struct TopicPreflight {
         _ settings: [String: String]
     ) async throws -> (settings: [String: String], replicas: Int) {
         if let copy {
-            try await target.setTopic(topic.name, settings.map { ($0, $1) }, isDryRun: true)
+            try await target.settings.setTopic(
+                topic.name,
+                settings.map { ($0, $1) },
+                isDryRun: true
+            )
             return (copy.effectiveSettings, Self.replicas(of: copy))
         }
-        let created = try await target.createTopic(
+        let created = try await target.topics.create(
             topic.name,
             partitions: Int32(topic.partitions.count),
             settings: settings.map { ($0, $1) },

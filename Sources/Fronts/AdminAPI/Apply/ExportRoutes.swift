@@ -45,7 +45,7 @@ enum ExportRoutes {
         all += image.groupConfigs.compactMap { tenant.id.localID(of: $0.group) }
             .map { "the settings of group or queue \($0.text)" }
         for topic in image.topics(of: tenant)
-        where topic.setting(KafkaClient.importSourceSetting)?.isEmpty == false {
+        where topic.setting(PartitionImporter.sourceSetting)?.isEmpty == false {
             all.append("the mirror or restore into topic \(TenantName.localName(of: topic.name))")
         }
         return all
@@ -85,7 +85,7 @@ enum ExportRoutes {
     {
         var topic = stored
         topic.omitRegions(inheritedFrom: tenantRegions)
-        topic.settings?[KafkaClient.importSourceSetting] = nil
+        topic.settings?[PartitionImporter.sourceSetting] = nil
         let factor = topic.settings?.removeValue(forKey: TopicResource.replicasSetting)
         if factor == PlacementPolicy.automaticReplicas { topic.replicas = nil }
         return topic

@@ -99,10 +99,10 @@ struct ManagedTenant {
     /// Notes in each update of a topic how it would delete records.
     func addLosses(to changes: inout [PlannedChange]) async throws {
         guard changes.contains(where: { !$0.change.expectedLosses.isEmpty }) else { return }
-        try await caller.client(forTopicsOf: name).withKafka { client in
+        try await caller.client(forTopicsOf: name).withStreams { client in
             for index in changes.indices {
                 guard case .updateTopic(let update) = changes[index].operation else { continue }
-                changes[index].change.losses = try await client.losses(of: update)
+                changes[index].change.losses = try await client.settings.losses(of: update)
             }
         }
     }

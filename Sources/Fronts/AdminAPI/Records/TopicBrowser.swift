@@ -28,17 +28,17 @@ struct TopicBrowser {
         let tail: OffsetCursor
     }
 
-    private let client: KafkaClient
+    private let client: any KafkaCluster
     private let topic: MetadataResponse.Topic
     private let isBackward: Bool
 
     init(
-        _ client: KafkaClient,
+        _ client: any KafkaCluster,
         topic name: String,
         partition: Int32?,
         isBackward: Bool
     ) async throws {
-        var topic = try await client.topic(name)
+        var topic = try await client.topics.describe(name)
         if let partition {
             topic.partitions = topic.partitions.filter { $0.index == partition }
             guard !topic.partitions.isEmpty else {
@@ -85,7 +85,10 @@ struct TopicBrowser {
         while case let offsets = scan.nextFetch(isLate: .now >= deadline, confirm: confirm),
             !offsets.isEmpty
         {
-            scan.receive(try await client.fetchAvailable(from: offsets, in: topic), for: offsets)
+            scan.receive(
+                try await client.partitions.fetchAvailable(from: offsets, in: topic),
+                for: offsets
+            )
             try await prepare()
         }
         let remaining = scan.remaining
@@ -123,7 +126,7 @@ struct TopicBrowser {
     }
 
     private func offsets(of query: MartletClientCore.OffsetQuery) async -> [Int32: Int64] {
-        let found = await client.availableOffsets(of: query, in: [topic])
+        let found = await client.partitions.availableOffsets(of: query, in: [topic])
         return Dictionary(uniqueKeysWithValues: found.map { ($0.key.index, $0.value) })
     }
 }

@@ -22,13 +22,13 @@ enum AuditRoutes {
                 caller.audit("ReadAudit", "topic \(SystemTopic.audit)", .denied)
                 throw APIError(.forbidden, "the audit log belongs to the tenant 'default'")
             }
-            return try await caller.client.withKafka { try .json(await list(request, $0)) }
+            return try await caller.client.withStreams { try .json(await list(request, $0)) }
         }
     }
 
     private static func list(
         _ request: APIRequest,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> Page<AuditRecord> {
         let outcome: Outcome? = try request.choice("outcome")
         let (search, limit) = try (request.search(), request.limit)

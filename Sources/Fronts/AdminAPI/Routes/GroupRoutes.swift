@@ -47,7 +47,7 @@ enum GroupRoutes {
         func perform(
             for owner: String,
             from current: [Int32: Int64],
-            _ client: KafkaClient,
+            _ client: any KafkaCluster,
             commit: ([CommittedOffset]) async throws -> Void
         ) async throws -> Moved {
             let reset = try await OffsetReset(
@@ -85,29 +85,29 @@ enum GroupRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "groups", query: PageRequest.parameters + ["topic"]) { request, caller in
             let paging = try PageRequest(request)
-            return try await caller.client.withKafka {
+            return try await caller.client.withStreams {
                 try .json(await list(paging, topic: request["topic"], $0))
             }
         }
         table.add(.get, "groups/{name}") { request, caller in
             let name = try request.exactName()
-            return try await caller.client.withKafka { client in
+            return try await caller.client.withStreams { client in
                 guard let (group, rows) = try await describe(name, client) else {
                     throw APIError(.notFound, "there is no group '\(name)'")
                 }
-                return try .json(GroupView(name, group, await client.addEnds(to: [rows])[0]))
+                return try .json(GroupView(name, group, await client.groups.addEnds(to: [rows])[0]))
             }
         }
         table.add(.delete, "groups/{name}", query: Consent.parameters) { request, caller in
             let name = try request.exactName()
             if try Consent(request).isDryRun { return try .plan(await deletion(of: name, caller)) }
-            try await caller.client.withKafka { try await $0.deleteGroup(name) }
+            try await caller.client.withStreams { try await $0.groups.delete(name) }
             return .done
         }
         table.add(.post, "groups/{name}/offsets") { request, caller in
             let (name, body) = try await (request.exactName(), request.body(Reset.self))
             if body.dryRun != true { try caller.requireAuditRoom() }
-            let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
+            let moved = try await caller.client.withStreams { try await reset(name, body, $0) }
             // To the Kafka front a reset is an ordinary commit, and those are not audited.
             if body.dryRun != true {
                 caller.audit("ResetOffsets", "group \(name), topic \(body.topic)", .succeeded)
@@ -124,30 +124,32 @@ enum GroupRoutes {
 
     private static func deletion(of name: String, _ caller: Caller) async throws -> LossPlan {
         try caller.require(.delete, .group(ByteSlice(name)), as: "group \(name)")
-        return try await caller.client.withKafka { client in
-            guard let group = try await client.group(name) else {
+        return try await caller.client.withStreams { client in
+            guard let group = try await client.groups.describe(name) else {
                 throw APIError(.notFound, "there is no group '\(name)'")
             }
             try requireEmpty(name, group.members)
             return LossPlan(
                 deletingGroup: name,
-                offsets: try await client.committedOffsets(of: name)
+                offsets: try await client.groups.committedOffsets(of: name)
             )
         }
     }
 
     private static func describe(
         _ name: String,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> Details? {
-        guard let group = try await client.group(name) else { return nil }
-        return (group, GroupProgress.rows(of: group, try await client.committedOffsets(of: name)))
+        guard let group = try await client.groups.describe(name) else { return nil }
+        return (
+            group, GroupProgress.rows(of: group, try await client.groups.committedOffsets(of: name))
+        )
     }
 
     /// Describes groups concurrently; `unknown` has those whose coordinator does not answer.
     private static func describe(
         _ names: [String],
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async -> (found: [ByteSlice: Details], unknown: Set<ByteSlice>) {
         var found: [ByteSlice: Details] = [:]
         var unknown: Set<ByteSlice> = []
@@ -174,9 +176,9 @@ enum GroupRoutes {
     private static func list(
         _ paging: PageRequest,
         topic: String?,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> Page<GroupRow> {
-        var all = try await client.groups()
+        var all = try await client.groups.list()
         if let topic {
             let (described, unknown) = await describe(all.map(\.groupID.text), client)
             // A group that cannot be described may read the topic.
@@ -187,7 +189,7 @@ enum GroupRoutes {
         }
         let (groups, page) = paging.select(all) { $0.groupID.text }
         let described = await describe(groups.map(\.groupID.text), client).found
-        let progress = try await client.addEnds(
+        let progress = try await client.groups.addEnds(
             to: groups.map { described[$0.groupID]?.1 ?? [] }
         )
         let rows = zip(groups, progress).map { group, progress in
@@ -210,13 +212,15 @@ enum GroupRoutes {
     private static func reset(
         _ name: String,
         _ reset: Reset,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> Moved {
-        try requireEmpty(name, await client.group(name)?.members ?? [])
-        if reset.dryRun == true { try await client.requireReset(of: name, in: reset.topic) }
-        let current = try await client.committedOffsets(of: name, in: reset.topic)
+        try requireEmpty(name, await client.groups.describe(name)?.members ?? [])
+        if reset.dryRun == true {
+            try await client.permissions.requireReset(of: name, in: reset.topic)
+        }
+        let current = try await client.groups.committedOffsets(of: name, in: reset.topic)
         return try await reset.perform(for: "group \(name)", from: current, client) {
-            try await client.commit($0, of: name)
+            try await client.groups.commit($0, of: name)
         }
     }
 }

@@ -3,7 +3,6 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
-internal import MartletClient
 internal import MartletClientCore
 internal import MartletModel
 internal import MartletNodeClient
@@ -47,7 +46,7 @@ enum MessageRoutes {
         ]
         table.add(.get, "topics/{name}/messages", query: query) { request, caller in
             let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
-            var page = try await caller.client.withKafka { client in
+            var page = try await caller.client.withStreams { client in
                 guard registry != nil, request["filter"] != nil else {
                     return try await list(request, client, registry, caller)
                 }
@@ -64,14 +63,14 @@ enum MessageRoutes {
         }
         table.add(.post, "topics/{name}/messages") { request, caller in
             let (topic, message) = try await (request.topic, request.body(NewMessage.self))
-            return try await caller.client.withKafka { try await produce(message, to: topic, $0) }
+            return try await caller.client.withStreams { try await produce(message, to: topic, $0) }
         }
         table.add(.get, "topics/{name}/partitions/{partition}/messages/{offset}", query: ["decode"])
         {
             request,
             caller in
             let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
-            var message = try await caller.client.withKafka { try await read(request, $0) }
+            var message = try await caller.client.withStreams { try await read(request, $0) }
             if let registry {
                 var decoder = MessageDecoder(registry, for: caller, limit: APILimits.bodyBytesMax)
                 await message.decode(with: &decoder)
@@ -82,7 +81,7 @@ enum MessageRoutes {
 
     private static func list(
         _ request: APIRequest,
-        _ client: KafkaClient,
+        _ client: any KafkaCluster,
         _ registry: SchemaRegistry?,
         _ caller: Caller
     ) async throws -> MessagePage {
@@ -144,7 +143,7 @@ enum MessageRoutes {
 
     private static func read(
         _ request: APIRequest,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> MessageView {
         let partition = try request.integer("partition", in: 0...Int32.max) ?? 0
         let offset = try request.integer("offset", in: 0...APILimits.integerMax) ?? 0
@@ -171,7 +170,7 @@ enum MessageRoutes {
     private static func produce(
         _ message: NewMessage,
         to topic: String,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> Response {
         let record = try ProducedRecord(
             key: message.key?.bytes(of: "key"),
@@ -182,21 +181,8 @@ enum MessageRoutes {
             timestamp: Date().milliseconds,
             partition: message.partition
         )
-        let producer = try await client.withWriter(to: topic) { producer in
-            try await producer.send(record)
-            try await producer.flush()
-            return producer
-        }
-        if let refusal = producer.refusal {
-            throw KafkaClientError.refused(refusal.code, refusal.reason)
-        }
-        guard let (partition, tally) = producer.tallies.first else {
-            throw APIError(.internal, "the record was neither accepted nor rejected")
-        }
-        return try .json(
-            ["partition": Int64(partition), "offset": tally.lastOffset],
-            status: .created
-        )
+        let (partition, offset) = try await IdempotentProducer(client).produce(record, to: topic)
+        return try .json(["partition": Int64(partition), "offset": offset], status: .created)
     }
 }
 

@@ -39,7 +39,7 @@ enum MirrorRoutes {
     private static func report(for caller: Caller) async throws -> MirrorReport {
         try await caller.client.withAccess { node, etcd, kafka in
             let target = ClusterAddress(
-                kafka: ClusterAddress.Port([node]) { kafka },
+                kafka: ClusterAddress.Port(kafka: kafka),
                 etcd: ClusterAddress.Port([node]) { etcd }
             )
             let source = ClusterAddress(kafka: nil, etcd: nil)

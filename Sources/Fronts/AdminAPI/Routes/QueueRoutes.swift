@@ -31,13 +31,13 @@ enum QueueRoutes {
     static func add(to table: inout RouteTable) {
         table.add(.get, "queues", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
-            return try await caller.client.withKafka {
+            return try await caller.client.withStreams {
                 try .json(await list(paging, ShareGroupAdmin($0)))
             }
         }
         table.add(.get, "queues/{name}") { request, caller in
             let name = try request.exactName()
-            return try await caller.client.withKafka {
+            return try await caller.client.withStreams {
                 try .json(QueueView(name, await ShareGroupAdmin($0).describe(name)))
             }
         }
@@ -45,18 +45,18 @@ enum QueueRoutes {
             let name = try request.exactName()
             if try Consent(request).isDryRun {
                 try caller.require(.delete, .group(ByteSlice(name)), as: "group \(name)")
-                let queue = try await caller.client.withKafka {
+                let queue = try await caller.client.withStreams {
                     try await ShareGroupAdmin($0).describe(name)
                 }
                 try GroupRoutes.requireEmpty(name, queue.members)
                 return try .plan(LossPlan(deletingQueue: name, queue))
             }
-            try await caller.client.withKafka { try await ShareGroupAdmin($0).delete(name) }
+            try await caller.client.withStreams { try await ShareGroupAdmin($0).delete(name) }
             return .done
         }
         table.add(.post, "queues/{name}/offsets") { request, caller in
             let (name, body) = try await (request.exactName(), request.body(GroupRoutes.Reset.self))
-            let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
+            let moved = try await caller.client.withStreams { try await reset(name, body, $0) }
             return try .json(moved)
         }
         addSettings(to: &table)
@@ -64,7 +64,7 @@ enum QueueRoutes {
 
     private static func addSettings(to table: inout RouteTable) {
         table.add(.get, "queues/{name}/settings") { request, caller in
-            let settings = try await caller.client.withKafka {
+            let settings = try await caller.client.withStreams {
                 try await ShareGroupAdmin($0).settings(of: request.exactName())
             }
             let views = settings.map {
@@ -80,7 +80,7 @@ enum QueueRoutes {
         table.add(.patch, "queues/{name}/settings") { request, caller in
             let body = try await request.body(SettingChanges.self, bytesMax: settingsBytesMax)
             let changes = Dictionary(body.settings.map { ($0.name, $0.value) }) { $1 }
-            try await caller.client.withKafka {
+            try await caller.client.withStreams {
                 try await ShareGroupAdmin($0).changeSettings(of: request.exactName(), changes)
             }
             return .done
@@ -110,12 +110,12 @@ enum QueueRoutes {
     private static func reset(
         _ name: String,
         _ reset: GroupRoutes.Reset,
-        _ client: KafkaClient
+        _ client: any KafkaCluster
     ) async throws -> GroupRoutes.Moved {
         let admin = ShareGroupAdmin(client)
         let queue = try await admin.find(name)
         if reset.dryRun == true {
-            try await client.requireReset(of: name, in: reset.topic)
+            try await client.permissions.requireReset(of: name, in: reset.topic)
             try GroupRoutes.requireEmpty(name, queue?.members ?? [])
         }
         let current = queue?.startOffsets(in: reset.topic) ?? [:]

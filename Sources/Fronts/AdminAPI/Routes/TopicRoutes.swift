@@ -28,7 +28,7 @@ enum TopicRoutes {
             let client = try await caller.client(forTopicsOf: request["tenant"])
             let all = try await client.perform(ListTopics(.local)).map(\.name)
             let (names, page) = paging.select(all) { $0 }
-            return try await client.withKafka { try .json(page.with(await rows(of: names, $0))) }
+            return try await client.withStreams { try .json(page.with(await rows(of: names, $0))) }
         }
         table.add(.post, "topics", query: ["tenant"]) { request, caller in
             let topic = try await request.body(TopicResource.self)
@@ -38,7 +38,7 @@ enum TopicRoutes {
         }
         table.add(.get, "topics/{name}", query: ["tenant"]) { request, caller in
             let client = try await caller.client(forTopicsOf: request["tenant"])
-            return try await client.withKafka {
+            return try await client.withStreams {
                 try .json(await TopicView(request.topic, $0, client))
             }
         }
@@ -54,7 +54,9 @@ enum TopicRoutes {
             )
             try await client.update(change, isDryRun: true)
             if update.dryRun == true {
-                let losses = try await client.withKafka { try await $0.losses(of: change) }
+                let losses = try await client.withStreams {
+                    try await $0.settings.losses(of: change)
+                }
                 return try .json(
                     Preview(losses: losses, plan: .changing(topic: name, losses: losses))
                 )
@@ -76,11 +78,16 @@ enum TopicRoutes {
     }
 
     /// Offsets are known only to the partitions' leaders, which the Kafka client asks.
-    private static func rows(of names: [String], _ client: KafkaClient) async throws -> [TopicRow] {
+    private static func rows(
+        of names: [String],
+        _ client: any KafkaCluster
+    ) async throws -> [TopicRow] {
         let topics = try await client.metadata(of: names).topics.filter { $0.errorCode == .none }
-        async let reported = client.replicaSizes(of: topics)
-        async let starts = client.availableOffsets(of: .start, in: topics)
-        let offsets = await (ends: client.availableOffsets(of: .end, in: topics), starts: starts)
+        async let reported = client.topics.replicaSizes(of: topics)
+        async let starts = client.partitions.availableOffsets(of: .start, in: topics)
+        let offsets = await (
+            ends: client.partitions.availableOffsets(of: .end, in: topics), starts: starts
+        )
         let sizes = await reported
         return topics.map {
             TopicRow($0, sizes.size(of: $0), starts: offsets.starts, ends: offsets.ends)
@@ -160,11 +167,13 @@ private struct TopicView: Encodable {
     let partitions: [Partition]
     let settings: [Setting]?
 
-    init(_ name: String, _ client: KafkaClient, _ admin: NodeClient) async throws {
-        let topic = try await client.topic(name)
-        async let reported = client.replicaSizes(of: [topic])
-        async let starts = client.availableOffsets(of: .start, in: [topic])
-        let offsets = await (ends: client.availableOffsets(of: .end, in: [topic]), starts: starts)
+    init(_ name: String, _ client: any KafkaCluster, _ admin: NodeClient) async throws {
+        let topic = try await client.topics.describe(name)
+        async let reported = client.topics.replicaSizes(of: [topic])
+        async let starts = client.partitions.availableOffsets(of: .start, in: [topic])
+        let offsets = await (
+            ends: client.partitions.availableOffsets(of: .end, in: [topic]), starts: starts
+        )
         self.name = name
         id = "\(topic.topicID)"
         self.internal = topic.isInternal

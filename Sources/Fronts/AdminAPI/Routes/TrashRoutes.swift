@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletAdministration
+internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -78,7 +79,7 @@ enum TrashRoutes {
             })
         else { throw APIError(.notFound, "the trash has no item '\(id)'") }
         var plan = await LossPlan(restoring: item, as: result) { topic in
-            try await client.withKafka { try await $0.readers(of: topic) }
+            try await client.withStreams { try await $0.groups.readers(of: topic) }
         }
         if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
             request.dryRun = false

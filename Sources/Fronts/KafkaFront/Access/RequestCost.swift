@@ -1,13 +1,11 @@
-internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletSessions
 
 // A request's cost is known before it is decoded.
 extension RequestCost {
     /// Whether the request makes an audited change that is no `AdminOperation`, which has its own limit.
-    static func isAudited(_ request: ByteSlice) -> Bool {
-        guard request.count >= 2, request[0] == 0 else { return false }
-        switch KafkaAPI(rawValue: Int16(request[1])) {
+    static func isAudited(_ request: InboundRequest) -> Bool {
+        switch request.api {
         case .deleteRecords, .deleteGroups, .offsetDelete, .electLeaders, .writeTxnMarkers,
             .alterShareGroupOffsets, .deleteShareGroupOffsets:
             return true
@@ -16,15 +14,14 @@ extension RequestCost {
     }
 
     /// Nil for a request that precedes a login or has no known API.
-    init?(of request: ByteSlice) {
-        guard request.count >= 2, request[0] == 0, let api = KafkaAPI(rawValue: Int16(request[1]))
-        else { return nil }
+    init?(of request: InboundRequest) {
+        guard let api = request.api else { return nil }
         self.init(.control, billing: .paced)
         switch api {
         case .apiVersions, .saslHandshake, .saslAuthenticate: return nil
         case .produce:
-            priority = request.count > Limits.bulkRequestBytes ? .bulk : .interactive
-            transfer = .write(byteCount: request.count)
+            priority = request.byteCount > Limits.bulkRequestBytes ? .bulk : .interactive
+            transfer = .write(byteCount: request.byteCount)
         case .fetch, .shareFetch: (priority, transfer) = (.bulk, .read)
         case .listOffsets, .offsetForLeaderEpoch, .describeProducers, .initProducerID,
             .addPartitionsToTxn, .addOffsetsToTxn:

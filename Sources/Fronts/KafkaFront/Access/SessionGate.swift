@@ -51,7 +51,7 @@ struct SessionGate {
 
     /// Whether the connection's next request must wait; no quota holds one until its client times out.
     mutating func holds(
-        _ request: ByteSlice,
+        _ request: InboundRequest,
         of scope: CallerScope,
         _ pipeline: RequestPipeline,
         at now: Instant
@@ -64,7 +64,7 @@ struct SessionGate {
         let obstacle = pipeline.obstacle(
             for: scope.identity,
             cost,
-            client: Self.clientID(of: request),
+            client: request.clientID,
             isFirstAttempt: earlier == nil
         )
         guard case .throttled(let delay) = obstacle else { return obstacle != nil }
@@ -72,11 +72,6 @@ struct SessionGate {
         guard now < since + Limits.throttleNanosecondsMax else { return false }
         hold = (since, now + min(delay, Limits.throttleRecheckNanoseconds))
         return true
-    }
-
-    private static func clientID(of request: ByteSlice) -> ByteSlice {
-        var reader = KafkaReader(request, elementsMax: Limits.elementsOfRequestMax)
-        return (try? KafkaRequestHeader(decoding: &reader))?.clientID ?? .empty
     }
 }
 

@@ -231,7 +231,7 @@ public final class StreamsClient: Service, Sendable {
 
     private func attempt<Value>(_ body: () async throws -> Value) async throws -> Value {
         do {
-            return try await KafkaClient.$isRetriedByCaller.withValue(true) { try await body() }
+            return try await KafkaRetries.$areLeftToCaller.withValue(true) { try await body() }
         } catch {
             guard let error = error as? KafkaClientError else { throw error }
             if error.code != nil, error.isRetriable { await core.switchDefaultBroker() }

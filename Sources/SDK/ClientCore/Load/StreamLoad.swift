@@ -120,11 +120,12 @@ public enum StreamLoad {
         of plan: StreamLoadPlan,
         _ client: KafkaClient
     ) async throws(KafkaClientError) -> [Lane] {
-        let partitions = try await client.ledTopic(plan.topic).partitions
+        let partitions = try await client.topics.describeWhenLed(plan.topic).partitions
         let leaders = Set(partitions.map(\.leaderID)).sorted()
         let isConsuming = plan.operation == .consume
-        let starts = isConsuming ? try await client.offsets(of: .start, in: plan.topic) : [:]
-        let ends = isConsuming ? try await client.offsets(of: .end, in: plan.topic) : [:]
+        let starts =
+            isConsuming ? try await client.partitions.offsets(of: .start, in: plan.topic) : [:]
+        let ends = isConsuming ? try await client.partitions.offsets(of: .end, in: plan.topic) : [:]
         var lanes: [Lane] = []
         for number in 0..<max(plan.connections, leaders.count) {
             let leader = leaders[number % leaders.count]
@@ -192,7 +193,8 @@ private struct Lane: Sendable {
                     break
                 }
                 report.note(refusal)
-                guard refusal.isRetriable, NIODeadline.now() < giveUp, await Pause.beforeNextTry()
+                guard refusal.isRetriable, NIODeadline.now() < giveUp,
+                    (try? await Task.sleep(for: .milliseconds(100))) != nil
                 else {
                     report.errors += 1
                     break
@@ -236,7 +238,7 @@ private struct Lane: Sendable {
     ) async throws(KafkaClientError) -> [Int32: BrokerConnection] {
         try await client.persist { () async throws(KafkaClientError) in
             var moved: [Int32: BrokerConnection] = [:]
-            for partition in try await client.ledTopic(topic).partitions
+            for partition in try await client.topics.describeWhenLed(topic).partitions
             where partition.leaderID != leader || !connection.isOpen {
                 moved[partition.index] = try await client.connection(toNode: partition.leaderID)
             }

@@ -7,9 +7,9 @@ package struct KafkaTopicSource: TopicSource {
     /// The client retries only within its timeout, which one request to a frozen leader uses up.
     private static let attemptsMax = 3
 
-    private let client: KafkaClient
+    private let client: any KafkaCluster
 
-    package init(_ client: KafkaClient) { self.client = client }
+    package init(_ client: any KafkaCluster) { self.client = client }
 
     package func names() async throws -> [String] {
         // A query starts with this request, so a wrong address fails at once.
@@ -17,7 +17,7 @@ package struct KafkaTopicSource: TopicSource {
     }
 
     package func offsets(of query: OffsetQuery, in topic: String) async throws -> [Int32: Int64] {
-        try await retrying { try await client.offsets(of: query, in: topic) }
+        try await retrying { try await client.partitions.offsets(of: query, in: topic) }
     }
 
     package func fetch(
@@ -26,7 +26,7 @@ package struct KafkaTopicSource: TopicSource {
         bytesMax: Int
     ) async throws -> RecordPage? {
         let answer = try await retrying {
-            try await client.fetchBatches(
+            try await client.partitions.fetchBatches(
                 of: partition,
                 from: offset,
                 committedOnly: true,

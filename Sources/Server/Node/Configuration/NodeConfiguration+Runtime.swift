@@ -2,7 +2,6 @@ internal import MartletAdministration
 internal import MartletClusterMetrics
 internal import MartletController
 internal import MartletDiagnostics
-internal import MartletKafkaTunnel
 internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
@@ -57,7 +56,7 @@ extension NodeConfiguration {
             etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas),
             meteringFront(meter),
             diagnostics.front,
-            { TunnelFront($0) }, { AdministrationFront($0) },
+            { AdministrationFront($0) },
         ]
     }
 

@@ -3,7 +3,6 @@ internal import MartletController
 internal import MartletEtcdFront
 internal import MartletGroups
 internal import MartletKafkaFront
-internal import MartletKafkaTunnel
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -20,16 +19,12 @@ struct HomeFronts: LocalFronts {
         EtcdSession(home.front(EtcdFront.self), authenticatedAs: caller.identity)
     }
 
-    func kafkaSession(
-        at node: NodeID,
-        for caller: InternalCaller,
-        on home: ShardRuntime
-    ) -> (any ProtocolSession)? {
-        home.front(TunnelFront.self).session(
-            at: node,
-            for: caller,
-            listener: listener(on: home.shard)
-        )
+    func submit(_ request: BrokerRequest, on home: ShardRuntime) {
+        home.front(KafkaFront.self).submit(request, on: listener(on: home.shard))
+    }
+
+    func release(_ scope: BrokerScope, on home: ShardRuntime) {
+        home.front(KafkaFront.self).release(scope)
     }
 
     func start(

@@ -57,7 +57,7 @@ actor KafkaLink {
     private func lookUp(_ topic: String) -> Task<[Int32], any Error> {
         if let lookup = leaders[topic] { return lookup }
         let lookup = Task<[Int32], any Error> { [client] in
-            try await client.topic(topic).partitions.map(\.leaderID)
+            try await client.topics.describe(topic).partitions.map(\.leaderID)
         }
         leaders[topic] = lookup
         return lookup

@@ -64,7 +64,7 @@ struct TopicTraffic: Sendable {
         var isRepeated = false
         try await Retry.run(for: patienceSeconds, onRetry: { isRepeated = true }) {
             do {
-                _ = try await admin.createTopic(
+                _ = try await admin.topics.create(
                     names[index],
                     partitions: Int32(topic.partitions),
                     replicas: Int16(topic.replicas ?? -1),
@@ -80,7 +80,7 @@ struct TopicTraffic: Sendable {
     func connect() async throws {
         for name in names {
             try await Retry.run(for: patienceSeconds) {
-                _ = try await admin.offsets(of: .end, in: name)
+                _ = try await admin.partitions.offsets(of: .end, in: name)
             }
             for link in links {
                 try await Retry.run(for: patienceSeconds) { try await link.connect(to: name) }
@@ -165,7 +165,7 @@ struct TopicTraffic: Sendable {
     func deleteTopic(_ name: String) async throws {
         try await Retry.run(for: patienceSeconds) {
             do {
-                try await admin.deleteTopic(name)
+                try await admin.topics.delete(name)
             } catch KafkaClientError.refused(.unknownTopicOrPartition, _) {
                 return
             }
@@ -175,7 +175,7 @@ struct TopicTraffic: Sendable {
     func deleteGroup(_ name: String) async throws {
         try await Retry.run(for: patienceSeconds) {
             do {
-                try await admin.deleteGroup(name)
+                try await admin.groups.delete(name)
             } catch KafkaClientError.refused(.groupIDNotFound, _) {
                 return
             } catch KafkaClientError.refused(.nonEmptyGroup, _) {
@@ -190,7 +190,7 @@ struct TopicTraffic: Sendable {
         let coordinator: FindCoordinatorResponse = try await admin.call(
             FindCoordinatorRequest(key: ByteSlice(group))
         )
-        for member in try await admin.group(group)?.members ?? [] {
+        for member in try await admin.groups.describe(group)?.members ?? [] {
             let _: LeaveGroupResponse = try await admin.call(
                 LeaveGroupRequest(groupID: ByteSlice(group), memberID: ByteSlice(member.id)),
                 at: coordinator.nodeID

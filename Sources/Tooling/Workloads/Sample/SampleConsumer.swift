@@ -41,6 +41,6 @@ struct SampleConsumer: Sendable {
         let now = WallClock.now
         // The delay changes more slowly than time passes, so offsets never move back.
         let delay = delaySeconds * (1 + 0.4 * sin(Double(now) / 100_000))
-        return try await client.offsets(of: .time(now - Int64(delay * 1_000)), in: topic)
+        return try await client.partitions.offsets(of: .time(now - Int64(delay * 1_000)), in: topic)
     }
 }

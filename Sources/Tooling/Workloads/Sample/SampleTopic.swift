@@ -61,7 +61,7 @@ struct SampleTopic: Sendable {
     /// Creates the topic if it is missing, and produces until the task is cancelled.
     func produce(with client: KafkaClient) async throws {
         try await create(with: client)
-        var number = try await client.offsets(of: .end, in: name).values.reduce(0, +)
+        var number = try await client.partitions.offsets(of: .end, in: name).values.reduce(0, +)
         var second = WallClock.now / 1_000 - (number == 0 ? Self.backfillSeconds : 0)
         try await client.withWriter(to: name) { producer in
             while true {
@@ -96,7 +96,7 @@ struct SampleTopic: Sendable {
     private func create(with client: KafkaClient) async throws {
         let cleanup = isCompacted ? [("cleanup.policy", "compact")] : Self.retention
         do {
-            _ = try await client.createTopic(
+            _ = try await client.topics.create(
                 name,
                 partitions: partitions,
                 settings: (cleanup + Self.segmentSettings).map { (name: $0, value: $1) }

@@ -38,7 +38,7 @@ extension StreamsAdmin {
     /// - Returns: The groups' names, in order.
     /// - Throws: ``MartletError`` if a broker cannot be asked.
     public func listGroups() async throws -> [String] {
-        try await client.perform("list_groups") { try await core.groups().map(\.groupID.text) }
+        try await client.perform("list_groups") { try await core.groups.list().map(\.groupID.text) }
     }
 
     /// Describes a consumer group of either protocol.
@@ -48,7 +48,9 @@ extension StreamsAdmin {
     /// - Throws: ``MartletError``, with the code `notFound` if there is no such group.
     public func describeGroup(_ name: String) async throws -> GroupDescription {
         try MartletError.validate(name: name, of: "group")
-        let found = try await client.perform("describe_group") { try await core.group(name) }
+        let found = try await client.perform("describe_group") {
+            try await core.groups.describe(name)
+        }
         guard let found else { throw MartletError(.notFound, "there is no group '\(name)'") }
         let members = found.members.map(GroupDescription.Member.init)
         return GroupDescription(name: name, state: found.state, members: members)
@@ -61,7 +63,7 @@ extension StreamsAdmin {
     public func deleteGroup(_ name: String) async throws {
         try MartletError.validate(name: name, of: "group")
         try await client.perform("delete_group", isIdempotent: false) {
-            try await core.deleteGroup(name)
+            try await core.groups.delete(name)
         }
     }
 
@@ -121,7 +123,9 @@ extension StreamsAdmin {
         let committed = offsets.map {
             CommittedOffset(topic: $0.key.topic, partition: $0.key.partition, offset: $0.value)
         }
-        try await client.perform("alter_offsets") { try await core.commit(committed, of: group) }
+        try await client.perform("alter_offsets") {
+            try await core.groups.commit(committed, of: group)
+        }
     }
 
     /// Deletes a group's offsets in partitions that its members do not subscribe to.

@@ -31,7 +31,7 @@ public struct StreamsAdmin: Sendable {
     ) async throws {
         try MartletError.validate(name: name, of: "topic")
         let created = try await client.perform("create_topic", isIdempotent: false) {
-            try await core.createTopic(
+            try await core.topics.create(
                 name,
                 partitions: partitions ?? -1,
                 replicas: replicationFactor ?? -1,
@@ -52,7 +52,7 @@ public struct StreamsAdmin: Sendable {
     public func deleteTopic(_ name: String) async throws {
         try MartletError.validate(name: name, of: "topic")
         try await client.perform("delete_topic", isIdempotent: false) {
-            try await core.deleteTopic(name)
+            try await core.topics.delete(name)
         }
     }
 
@@ -74,7 +74,9 @@ public struct StreamsAdmin: Sendable {
     /// - Throws: ``MartletError``, with the code `notFound` if there is no such topic.
     public func describeTopic(_ name: String) async throws -> TopicDescription {
         try MartletError.validate(name: name, of: "topic")
-        let topic = try await client.perform("describe_topic") { try await core.topic(name) }
+        let topic = try await client.perform("describe_topic") {
+            try await core.topics.describe(name)
+        }
         let partitions = topic.partitions.map {
             TopicDescription.Partition(
                 index: $0.index,
@@ -95,7 +97,7 @@ public struct StreamsAdmin: Sendable {
     public func increasePartitions(of topic: String, to count: Int32) async throws {
         try MartletError.validate(name: topic, of: "topic")
         try await client.perform("increase_partitions", isIdempotent: false) {
-            try await core.growTopic(topic, to: count)
+            try await core.topics.grow(topic, to: count)
         }
     }
 
@@ -107,7 +109,7 @@ public struct StreamsAdmin: Sendable {
     public func configs(ofTopic topic: String) async throws -> [String: TopicConfig] {
         try MartletError.validate(name: topic, of: "topic")
         let configs = try await client.perform("describe_configs") {
-            try await core.settings(ofTopic: topic)
+            try await core.settings.ofTopic(topic)
         }
         return configs.reduce(into: [:]) {
             $0[$1.name] = TopicConfig(value: $1.value, isSetOnTopic: $1.origin == .topic)
@@ -123,7 +125,7 @@ public struct StreamsAdmin: Sendable {
     public func alterConfigs(ofTopic topic: String, _ changes: [String: String?]) async throws {
         try MartletError.validate(name: topic, of: "topic")
         try await client.perform("alter_configs", isIdempotent: false) {
-            try await core.setTopic(topic, changes.map { ($0.key, $0.value) })
+            try await core.settings.setTopic(topic, changes.map { ($0.key, $0.value) })
         }
     }
 
@@ -148,7 +150,7 @@ public struct StreamsAdmin: Sendable {
             case .timestamp(let milliseconds): .time(max(0, milliseconds))
             }
         return try await client.perform("list_offsets") {
-            try await core.offsets(of: query, in: topic)
+            try await core.partitions.offsets(of: query, in: topic)
         }
     }
 
@@ -170,7 +172,7 @@ public struct StreamsAdmin: Sendable {
             throw MartletError(.invalidArgument, "the offset must not be negative")
         }
         return try await client.perform("delete_records") {
-            let all = try await core.topic(partition.topic).partitions
+            let all = try await core.topics.describe(partition.topic).partitions
             guard let leader = all.first(where: { $0.index == partition.partition })?.leaderID
             else {
                 throw ProducerState.noPartition(
@@ -179,7 +181,7 @@ public struct StreamsAdmin: Sendable {
                     count: all.count
                 )
             }
-            return try await core.deleteRecords(
+            return try await core.partitions.deleteRecords(
                 in: .init(partition.topic, partition.partition),
                 before: offset,
                 at: leader

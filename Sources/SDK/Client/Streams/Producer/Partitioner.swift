@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClientCore
 
 /// How a record's key selects its partition.
 ///
@@ -27,32 +28,9 @@ public enum Partitioner: Sendable {
 
     func index(of key: ByteSlice, among count: Int) -> Int? {
         switch self {
-        case .murmur2: Int(key.withSpan { Self.murmur2Hash($0) } & 0x7fff_ffff) % count
+        case .murmur2: key.murmur2Partition(among: count)
         case .crc32: key.isEmpty ? nil : Int(key.withSpan { Self.crc32Hash($0) }) % count
         }
-    }
-
-    /// MurmurHash2 by Austin Appleby, 32 bits, with Kafka's seed.
-    private static func murmur2Hash(_ key: Span<UInt8>) -> UInt32 {
-        let multiplier: UInt32 = 0x5bd1_e995
-        var hash = 0x9747_b28c ^ UInt32(truncatingIfNeeded: key.count)
-        var position = 0
-        while position < key.count {
-            let length = min(4, key.count - position)
-            var word: UInt32 = 0
-            for byte in 0..<length { word |= UInt32(key[position + byte]) << UInt32(8 * byte) }
-            if length == 4 {
-                word &*= multiplier
-                word ^= word >> 24
-                hash = (hash &* multiplier) ^ (word &* multiplier)
-            } else {
-                hash = (hash ^ word) &* multiplier
-            }
-            position += length
-        }
-        hash ^= hash >> 13
-        hash &*= multiplier
-        return hash ^ (hash >> 15)
     }
 
     /// The CRC-32 of zlib, which differs from the CRC-32C of record batches.

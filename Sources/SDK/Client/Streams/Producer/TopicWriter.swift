@@ -97,7 +97,7 @@ extension KafkaClient {
         _ body: (TopicWriter) async throws -> Value
     ) async throws -> Value {
         // A missing topic or permission is reported before any input is read.
-        _ = try await ledTopic(topic)
+        _ = try await topics.describeWhenLed(topic)
         let identity = try await persist { () async throws(KafkaClientError) in
             try await self.requestProducerIdentity()
         }

@@ -343,14 +343,7 @@ final class ProducerEngine: Sendable {
 extension KafkaClient {
     /// Asks once for the ID of an idempotent producer.
     nonisolated func requestProducerIdentity() async throws(KafkaClientError) -> ProducerIdentity {
-        let response: InitProducerIDResponse = try await call(
-            InitProducerIDRequest(transactionalID: nil, transactionTimeoutMs: timeoutMilliseconds)
-        )
-        // Write on any topic is enough for an ID, so that is the permission to ask for.
-        guard response.errorCode != .clusterAuthorizationFailed else {
-            throw .refused(.topicAuthorizationFailed, "not authorized to write to any topic")
-        }
-        try response.errorCode.check(about: "producer ID")
-        return ProducerIdentity(id: response.producerID, epoch: response.producerEpoch)
+        let (id, epoch) = try await IdempotentProducer(self).requestID()
+        return ProducerIdentity(id: id, epoch: epoch)
     }
 }

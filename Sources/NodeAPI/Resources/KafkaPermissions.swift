@@ -3,10 +3,16 @@ public import MartletClientCore
 public import MartletController
 internal import MartletKafkaWire
 
-// Most Kafka requests have no dry run, so a preview asks for the authorized operations (KIP-430).
-extension KafkaClient {
+extension KafkaCluster {
+    public var permissions: KafkaPermissions { KafkaPermissions(cluster: self) }
+}
+
+/// Most Kafka requests have no dry run, so a preview asks for the authorized operations (KIP-430).
+public struct KafkaPermissions: Sendable {
     /// Later versions of DescribeGroups tell nothing about a group that does not exist (KIP-1043).
     private static let describeGroupsVersionMax: Int16 = 5
+
+    let cluster: any KafkaCluster
 
     /// Throws if the cluster reports that the caller may not do this with a topic.
     public func require(_ operation: ACLOperation, onTopic name: String) async throws {
@@ -16,7 +22,7 @@ extension KafkaClient {
             allowAutoTopicCreation: false,
             includeTopicAuthorizedOperations: true
         )
-        let response: MetadataResponse = try await call(request)
+        let response: MetadataResponse = try await cluster.call(request)
         for topic in response.topics where operation.isMissing(in: topic.topicAuthorizedOperations)
         {
             try KafkaErrorCode.topicAuthorizationFailed.check(about: "topic '\(name)'")
@@ -29,10 +35,10 @@ extension KafkaClient {
             groups: [ByteSlice(name)],
             includeAuthorizedOperations: true
         )
-        try await persist { () async throws(KafkaClientError) in
-            let response: DescribeGroupsResponse = try await call(
+        try await cluster.persist { () async throws(KafkaClientError) in
+            let response: DescribeGroupsResponse = try await cluster.call(
                 request,
-                at: locateCoordinator(of: name),
+                at: cluster.locateCoordinator(of: name),
                 versionLimit: Self.describeGroupsVersionMax
             )
             for group in response.groups {
@@ -45,7 +51,7 @@ extension KafkaClient {
 
     func requireOnCluster(_ operation: ACLOperation) async throws {
         let request = DescribeClusterRequest(includeClusterAuthorizedOperations: true)
-        let response: DescribeClusterResponse = try await call(request)
+        let response: DescribeClusterResponse = try await cluster.call(request)
         guard operation.isMissing(in: response.clusterAuthorizedOperations) else { return }
         try KafkaErrorCode.clusterAuthorizationFailed.check(about: "the cluster")
     }
