@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletAPIKit
-internal import MartletClientCore
+internal import MartletEnvironment
 internal import MartletFlagModel
 
 /// The body of a request for an evaluation, `{"context": {…}}`; an empty body is an empty context.
@@ -12,7 +12,7 @@ struct EvaluationRequest {
     }
 
     private let context: FlagContext
-    private let timestamp = Date().milliseconds / 1_000
+    private let timestamp = Runtime.wallMilliseconds / 1_000
 
     init(reading request: APIRequest) async throws {
         let bytes = [UInt8](try await request.bodyBytes(bytesMax: Limits.contextBytesMax))

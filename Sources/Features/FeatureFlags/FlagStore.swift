@@ -1,11 +1,12 @@
-internal import FoundationEssentials
 internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletFlagModel
 internal import MartletKeyspaceModel
+internal import MartletResilience
 internal import MartletResources
 internal import MartletSystemKeyspaces
 
@@ -51,8 +52,8 @@ struct FlagStore: Sendable {
         for caller: Caller
     ) async throws -> (FlagSet, EntityTag) {
         let request = RangeRequest(key: FlagRecord.Key.version(name, number).bytes)
-        let response: RangeResponse? = try await views.keyspace.read(for: caller) {
-            try await $0.call(.range, request)
+        let response = try await views.keyspace.read(for: caller) {
+            try await $0.call(request)
         }
         guard let value = response?.kvs.first?.value else {
             throw APIError(.notFound, "the history of flag set \(name) has no version \(number)")
@@ -92,7 +93,7 @@ struct FlagStore: Sendable {
         for caller: Caller,
         _ edit: (FlagView.Current?) throws -> FlagDefinition
     ) async throws -> Outcome {
-        for _ in 0..<Limits.changeAttempts {
+        try await Retry.run(attempts: Limits.changeAttempts, after: Self.contended(name)) {
             let (view, lineage) = try await viewToChange(for: caller)
             let current = view.sets[name]
             try Self.check(change.expectedVersion, of: name, in: view)
@@ -110,7 +111,7 @@ struct FlagStore: Sendable {
             let version = FlagSetVersion(
                 name: name,
                 number: max(view.lastNumber(of: name), lineage?.floor ?? 0) + 1,
-                timeMilliseconds: Date().milliseconds,
+                timeMilliseconds: Runtime.wallMilliseconds,
                 user: caller.identity.user,
                 changes: change.note + definition.changes(since: old?.definition),
                 comment: change.comment,
@@ -125,11 +126,9 @@ struct FlagStore: Sendable {
             if let expired = view.newestExpired(of: name, adding: value.count) {
                 operations.append(Self.deleteHistory(of: name, through: expired))
             }
-            if try await commit(operations, to: name, seen: current, in: lineage, for: caller) {
-                return outcome
-            }
+            try await commit(operations, to: name, seen: current, in: lineage, for: caller)
+            return outcome
         }
-        throw Self.contended(name)
     }
 
     func planDeletion(
@@ -151,7 +150,7 @@ struct FlagStore: Sendable {
 
     /// Deletes a set and its history.
     func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
-        for _ in 0..<Limits.changeAttempts {
+        try await Retry.run(attempts: Limits.changeAttempts, after: Self.contended(name)) {
             let (view, lineage) = try await viewToChange(for: caller)
             guard let current = view.sets[name] else { throw Self.missing(name) }
             try Self.check(expectedVersion, of: name, in: view)
@@ -163,18 +162,15 @@ struct FlagStore: Sendable {
                 ),
                 Self.deleteHistory(of: name, through: view.lastNumber(of: name)),
             ]
-            if try await commit(
+            try await commit(
                 operations,
                 to: name,
                 seen: current,
                 in: lineage,
                 isDeletion: true,
                 for: caller
-            ) {
-                return
-            }
+            )
         }
-        throw Self.contended(name)
     }
 
     private func viewToChange(for caller: Caller) async throws -> (FlagView, Lineage?) {
@@ -191,7 +187,7 @@ struct FlagStore: Sendable {
         in lineage: Lineage?,
         isDeletion: Bool = false,
         for caller: Caller
-    ) async throws -> Bool {
+    ) async throws {
         let isUnchanged = Compare(
             result: .equal,
             target: .mod,
@@ -199,11 +195,12 @@ struct FlagStore: Sendable {
             targetUnion: .modRevision(seen?.modRevision ?? 0)
         )
         let transaction = TxnRequest(compare: [isUnchanged], success: operations)
-        return try await views.keyspace.commit(
+        let isCommitted = try await views.keyspace.commit(
             lineage?.recorded(in: transaction) ?? transaction,
             isDeletion: isDeletion,
             for: caller
         )
+        guard isCommitted else { throw Self.contended(name) }
     }
 
     private static func deleteHistory(of name: String, through number: Int64) -> RequestOp {

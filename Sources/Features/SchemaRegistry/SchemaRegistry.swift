@@ -1,10 +1,10 @@
 public import MartletAPIKit
-internal import MartletClientCore
 internal import MartletController
-internal import MartletEtcdWire
+internal import MartletEnvironment
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletResilience
 internal import MartletSessions
 public import MartletSystemKeyspaces
 
@@ -34,7 +34,12 @@ public final class SchemaRegistry: APIRoutes {
     /// The caller's registry with every change that completed before the call.
     func snapshot(for caller: Caller) async throws -> RegistrySnapshot {
         let view = try await views.current(for: caller).view
-        return RegistrySnapshot(view: view, tenant: caller.identity.tenant, cache: parsed)
+        return RegistrySnapshot(
+            view: view,
+            tenant: caller.identity.tenant,
+            cache: parsed,
+            deadline: .now + RegistryLimits.requestDuration
+        )
     }
 
     /// A tenant's registry for the node's own use, or nil if there is no such tenant.
@@ -68,16 +73,17 @@ public final class SchemaRegistry: APIRoutes {
         // Most registrations find their schema, and need not wait for a turn.
         var (planned, lineage) = try await prepare(for: caller, plan)
         guard planned.change != nil else { return planned.value }
-        let deadline = ContinuousClock.now + RegistryLimits.requestDuration
+        let deadline = Runtime.now + RegistryLimits.requestDuration
+        let busy = RegistryError(.timeout, "The registry is busy with other changes: retry")
         return try await turns.withTurn(of: caller.identity.tenant) {
-            while let change = planned.change {
-                guard ContinuousClock.now < deadline else {
-                    throw RegistryError(.timeout, "The registry is busy with other changes: retry")
-                }
-                if try await commit(change, in: lineage, for: caller) { break }
+            guard Runtime.now < deadline else { throw busy }
+            return try await Retry.run(for: deadline - .now, after: busy) {
+                guard let change = planned.change,
+                    try await !commit(change, in: lineage, for: caller)
+                else { return planned.value }
                 (planned, lineage) = try await prepare(for: caller, plan)
+                throw busy
             }
-            return planned.value
         }
     }
 
@@ -91,7 +97,8 @@ public final class SchemaRegistry: APIRoutes {
             view: current.view,
             tenant: tenant,
             cache: parsed,
-            lineage: lineage
+            lineage: lineage,
+            deadline: .now + RegistryLimits.requestDuration
         )
         return (try await caller.compute { try await plan(snapshot) }, lineage)
     }

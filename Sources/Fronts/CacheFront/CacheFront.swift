@@ -1,10 +1,10 @@
-internal import MartletCacheCluster
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 public import MartletGroups
 public import MartletModel
 public import MartletSessions
+internal import MartletSystemKeyspaces
 public import MartletTelemetry
 internal import Synchronization
 
@@ -32,7 +32,7 @@ public final class CacheFront: ProtocolFront {
     private var hasSeenIsolationLevel = false
     private var storage = StorageGauge()
 
-    private(set) var sessions: [UInt64: CacheSession] = [:]
+    private(set) var sessions: [UInt64: any CommandSource] = [:]
     private var lastNumber: UInt64 = 0
     private var reviewedVersion: UInt64 = 0
 
@@ -51,7 +51,7 @@ public final class CacheFront: ProtocolFront {
         router = Router(context.routes)
         buffers = BudgetAccount(node.buffers)
         let isHome = context.shard.id == .home
-        keeper = isHome ? OwnershipKeeper(context, node: LocalPartitions(node: node)) : nil
+        keeper = isHome ? OwnershipKeeper(context, node: node) : nil
         view = node.state.makeView()
         links = PeerLinks(context, node: node, view: view, post: router.poster)
         router.attach(self)
@@ -80,7 +80,7 @@ public final class CacheFront: ProtocolFront {
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if reviewedVersion != context.shard.metadataVersion {
             reviewedVersion = context.shard.metadataVersion
-            for session in sessions.values { session.reviewAccess() }
+            for session in sessions.valuesByKey { session.reviewAccess() }
         }
         for number in exchange(&sleepers, with: []) { sessions[number]?.wake() }
     }
@@ -94,10 +94,10 @@ public final class CacheFront: ProtocolFront {
 
     public func beginShutdown() {
         isShuttingDown = true
-        for session in sessions.values { session.resume() }
+        for session in sessions.valuesByKey { session.resume() }
     }
 
-    public func finishShutdown() { for session in sessions.values { session.close() } }
+    public func finishShutdown() { for session in sessions.valuesByKey { session.close() } }
 
     public func writeMetrics(into page: inout Exposition) {
         guard node.settings.holdsPartitions else { return }
@@ -131,7 +131,7 @@ public final class CacheFront: ProtocolFront {
     }
 
     /// Returns the session's number, which is unique on the node.
-    func register(_ session: CacheSession) -> UInt64 {
+    func register(_ session: any CommandSource) -> UInt64 {
         lastNumber += 1
         let number = lastNumber * UInt64(router.shardCount) + UInt64(router.shard.number)
         sessions[number] = session
@@ -215,7 +215,7 @@ extension CacheNode {
         page.write(.cacheMemory, UInt64(bytes))
         page.write(.cacheMemoryLimit, UInt64(settings.memoryBytes))
         page.write(.cachePartitions, UInt64(partitions))
-        page.write(.cacheUnflushed, UInt64(backings.reduce(0) { $0 + $1.unflushedCount }))
+        page.write(.cacheUnflushed, UInt64(unflushedCount))
         page.write(.cacheLostWrites, counters.lostWrites)
     }
 }

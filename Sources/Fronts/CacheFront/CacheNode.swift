@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCacheScripts
 public import MartletCacheStore
 internal import MartletController
+internal import MartletEnvironment
 public import MartletModel
 internal import MartletRESPWire
 public import MartletSessions
@@ -89,6 +90,9 @@ public final class CacheNode: Sendable {
     /// See `Store.allocatedBytes`.
     public var allocatedBytes: Int { state.withLock { $0.store.allocatedBytes } }
 
+    /// The node's tenures at this moment.
+    public var leases: PartitionLeases { state.read { $0.leases } }
+
     /// Connects the cache to the keyspaces; it must be called before the shards start.
     public func start(with keyspaces: SystemKeyspaces) {
         let views = keyspaces.cache(of: PrefixView.self, in: .cache)
@@ -105,7 +109,7 @@ public final class CacheNode: Sendable {
         state.withLock { $0.stage = .leaving }
         let deadline = now().instant + PartitionLeases.leaseNanoseconds
         while !state.withLock({ $0.leases.hasLeft }), now().instant < deadline, !Task.isCancelled {
-            try? await Task.sleep(for: .milliseconds(10))
+            try? await Runtime.sleep(for: .milliseconds(10))
         }
         await Backing.awaitPeerFlushes(backings)
     }
@@ -124,9 +128,9 @@ public final class CacheNode: Sendable {
 
     /// Holds back the commands of a tenant, or of all, until its rules have been read again.
     func suspendRules(of tenant: TenantID? = nil) {
-        for follower in rules.withLock({ $0.followers })
-        where tenant == nil || follower.key == tenant {
-            follower.value.suspend()
+        for follower in rules.withLock({ $0.followers.valuesByKey })
+        where tenant == nil || follower.tenant == tenant {
+            follower.suspend()
         }
     }
 
@@ -137,7 +141,7 @@ public final class CacheNode: Sendable {
             $0.timeShares = tenancy.dividesBudgets ? $0.timeShares ?? TimeShares() : nil
         }
         for follower in rules.withLock({ $0.remove { tenancy[$0] == nil } }) {
-            Task {
+            Runtime.task {
                 await follower.stop()
                 state.withLock { $0.remove(follower.tenant) }
             }
@@ -145,7 +149,7 @@ public final class CacheNode: Sendable {
     }
 
     /// The backed prefixes of all tenants, which may have unflushed writes.
-    var backings: [Backing] { rules.withLock { $0.followers.values.flatMap(\.backings) } }
+    var backings: [Backing] { rules.withLock { $0.followers.valuesByKey.flatMap(\.backings) } }
 
     /// Removes the keys under some prefixes, and lets commands run between the partitions.
     func purge(_ prefixes: [ByteSlice], of tenant: TenantID) async {
@@ -195,7 +199,7 @@ private struct RuleFollowers {
     }
 
     mutating func remove(where isGone: (TenantID) -> Bool) -> [RuleFollower] {
-        followers.keys.filter(isGone).compactMap { followers.removeValue(forKey: $0) }
+        followers.keys.filter(isGone).sorted().compactMap { followers.removeValue(forKey: $0) }
     }
 
     mutating func stop() -> [RuleFollower] {

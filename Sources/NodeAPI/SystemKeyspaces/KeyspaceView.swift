@@ -43,3 +43,8 @@ extension Dictionary {
         return value
     }
 }
+
+extension Dictionary where Key: Comparable {
+    /// The values in the order of their keys, for effects that must not depend on hash order.
+    public var valuesByKey: [Value] { sorted { $0.key < $1.key }.map(\.value) }
+}

@@ -1,7 +1,6 @@
-internal import FoundationEssentials
 public import MartletBytes
-internal import MartletClientCore
 public import MartletController
+internal import MartletEnvironment
 public import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
@@ -100,7 +99,7 @@ extension SystemKeyspace {
             origin: "\(image.identity ?? "")/\(tenant.number)",
             resets: image.identifierResets(of: name, in: tenant),
             highest: view.highestIdentifier,
-            nowSeconds: Date().milliseconds / 1_000
+            nowSeconds: Runtime.wallMilliseconds / 1_000
         )
     }
 }

@@ -17,22 +17,15 @@ extension SystemKeyspace {
         try caller.requireAuditRoom()
         let tenant = caller.identity.tenant
         guard isDeletion, caller.metadata.tenancy[tenant]?.quotas[.storageBytes] != nil else {
-            let response: TxnResponse = try await write(for: caller) {
-                try await $0.call(.txn, transaction)
-            }
-            return response.succeeded
+            return try await write(for: caller) { try await $0.call(transaction).succeeded }
         }
         try await caller.confirmUnchanged()
-        return try await maintain(tenant) { client in
-            let response: TxnResponse = try await client.call(.txn, transaction)
-            if response.succeeded, let revision = response.header?.revision {
-                // If this fails, the next deletion or the view's follower frees the space.
-                let _: CompactionResponse? = try? await client.call(
-                    .compact,
-                    CompactionRequest(revision: revision)
-                )
-            }
-            return response.succeeded
+        let keyspace = try await unmetered(in: tenant)
+        let response = try await keyspace.call(transaction)
+        if response.succeeded, let revision = response.header?.revision {
+            // If this fails, the next deletion or the view's follower frees the space.
+            _ = try? await keyspace.call(CompactionRequest(revision: revision))
         }
+        return response.succeeded
     }
 }

@@ -19,21 +19,21 @@ public struct SystemKeyspace: Sendable {
         self.node = node
     }
 
-    /// Runs `body` with a connection to the caller's keyspace, which is created if it does not exist.
+    /// Runs `body` on the caller's keyspace, which is created if it does not exist.
     public func write<Value>(
         as identity: Identity,
         from host: String,
-        _ body: (EtcdClient) async throws -> Value
+        _ body: (any KeyspaceAPI) async throws -> Value
     ) async throws -> Value {
         if await group(of: identity.tenant) == nil { try await create(for: identity.tenant) }
-        return try await client(identity, host).withEtcd(keyspace: name.rawValue, body)
+        return try await body(client(identity, host).keyspace(name.rawValue))
     }
 
-    /// Runs `body` with a connection to the caller's keyspace, or returns nil if it does not exist.
+    /// Runs `body` on the caller's keyspace, or returns nil if it does not exist.
     public func read<Value>(
         as identity: Identity,
         from host: String,
-        _ body: (EtcdClient) async throws -> Value
+        _ body: (any KeyspaceAPI) async throws -> Value
     ) async throws -> Value? {
         let client = client(identity, host)
         if await group(of: identity.tenant) == nil {
@@ -41,13 +41,13 @@ public struct SystemKeyspace: Sendable {
             _ = try await node.currentMetadata()
             guard await group(of: identity.tenant) != nil else { return nil }
         }
-        return try await client.withEtcd(keyspace: name.rawValue, body)
+        return try await body(client.keyspace(name.rawValue))
     }
 
     /// Throws if the caller has lost a permission while its request waited, for its turn or for the keyspace.
     public func write<Value>(
         for caller: Caller,
-        _ body: (EtcdClient) async throws -> Value
+        _ body: (any KeyspaceAPI) async throws -> Value
     ) async throws -> Value {
         try await write(as: caller.identity, from: caller.host) { client in
             try await caller.confirmUnchanged()
@@ -57,7 +57,7 @@ public struct SystemKeyspace: Sendable {
 
     public func read<Value>(
         for caller: Caller,
-        _ body: (EtcdClient) async throws -> Value
+        _ body: (any KeyspaceAPI) async throws -> Value
     ) async throws -> Value? {
         try await read(as: caller.identity, from: caller.host, body)
     }
@@ -70,12 +70,9 @@ public struct SystemKeyspace: Sendable {
         return image.keyspace(named: record.qualify(name.rawValue))?.group
     }
 
-    /// Runs `body` with a connection that is nobody's request.
-    func maintain<Value>(
-        _ tenant: TenantID,
-        _ body: (EtcdClient) async throws -> Value
-    ) async throws -> Value {
-        try await client(.maintenance(in: tenant), "").withEtcd(keyspace: name.rawValue, body)
+    /// The tenant's keyspace for the node's own calls, which count towards no quota.
+    func unmetered(in tenant: TenantID) async throws -> any KeyspaceAPI {
+        try await client(.maintenance(in: tenant), "").keyspace(name.rawValue)
     }
 
     private func client(_ identity: Identity, _ host: String) -> NodeClient {

@@ -2,6 +2,7 @@ public import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 public import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -41,15 +42,15 @@ public actor ViewCache<View: KeyspaceView> {
         try await read(as: identity, from: host, isSerializable: false)
     }
 
-    /// A view that is at least as new as a read through the etcd front.
+    /// A view that is at least as new as a read of the keyspace.
     private nonisolated func read(
         as identity: Identity,
         from host: String,
         isSerializable: Bool
     ) async throws -> Snapshot {
         let request = RangeRequest(key: "\0", serializable: isSerializable, countOnly: true)
-        let response: RangeResponse? = try await keyspace.read(as: identity, from: host) {
-            try await $0.call(.range, request)
+        let response = try await keyspace.read(as: identity, from: host) {
+            try await $0.call(request)
         }
         guard let revision = response?.header?.revision,
             let group = await keyspace.group(of: identity.tenant)
@@ -95,7 +96,7 @@ public actor ViewCache<View: KeyspaceView> {
         lastSubscriber += 1
         entries[tenant]?.subscribers[lastSubscriber] = continuation
         continuation.onTermination = { [id = lastSubscriber] _ in
-            Task { await self.unsubscribe(id, from: tenant) }
+            Runtime.task { await self.unsubscribe(id, from: tenant) }
         }
         return stream
     }
@@ -112,11 +113,11 @@ public actor ViewCache<View: KeyspaceView> {
     func stop() async {
         isStopped = true
         sweeper?.cancel()
-        let stopped = entries.values
+        let stopped = entries.valuesByKey
         entries = [:]
         for entry in stopped {
             entry.follower.cancel()
-            for subscriber in entry.subscribers.values { subscriber.finish() }
+            for subscriber in entry.subscribers.valuesByKey { subscriber.finish() }
         }
         for entry in stopped {
             await entry.follower.value
@@ -132,9 +133,9 @@ public actor ViewCache<View: KeyspaceView> {
         _ tenant: TenantID,
         within limit: Duration
     ) async throws -> (snapshot: Snapshot, revision: Int64) {
-        let start = ContinuousClock.now
+        let start = Runtime.now
         let period = start..<start + max(limit, .zero)
-        while !isStopped, ContinuousClock.now < period.upperBound {
+        while !isStopped, Runtime.now < period.upperBound {
             if use(tenant) == nil {
                 _ = await first(of: tenant, within: period.upperBound - .now) { _ in true }
             } else if let revision = try await entries[tenant]?.catchUp.revision(during: period),
@@ -171,7 +172,7 @@ public actor ViewCache<View: KeyspaceView> {
                     .revision
             }
             entries[tenant] = Entry(follower: follow(tenant), catchUp: catchUp)
-            if sweeper == nil { sweeper = Task { await sweep() } }
+            if sweeper == nil { sweeper = Runtime.task { await sweep() } }
             return nil
         }
         entries[tenant]?.wasUsed = true
@@ -196,7 +197,7 @@ public actor ViewCache<View: KeyspaceView> {
         let follower = ViewFollower<View>(keyspace: keyspace, tenant: tenant) {
             await self.publish($0, of: tenant)
         }
-        return Task {
+        return Runtime.task {
             await previous?.value
             await follower.run()
         }
@@ -205,7 +206,7 @@ public actor ViewCache<View: KeyspaceView> {
     private func publish(_ snapshot: Snapshot, of tenant: TenantID) {
         guard !Task.isCancelled, let entry = entries[tenant] else { return }
         entries[tenant]?.snapshot = snapshot
-        for subscriber in entry.subscribers.values { subscriber.yield(snapshot) }
+        for subscriber in entry.subscribers.valuesByKey { subscriber.yield(snapshot) }
     }
 
     private func unsubscribe(_ id: UInt64, from tenant: TenantID) {
@@ -214,8 +215,8 @@ public actor ViewCache<View: KeyspaceView> {
     }
 
     private func sweep() async {
-        while !entries.isEmpty, (try? await Task.sleep(for: Self.idleInterval)) != nil {
-            for (tenant, entry) in entries {
+        while !entries.isEmpty, (try? await Runtime.sleep(for: Self.idleInterval)) != nil {
+            for (tenant, entry) in entries.sorted(by: { $0.key < $1.key }) {
                 entries[tenant]?.wasUsed = false
                 guard !entry.wasUsed, entry.subscribers.isEmpty else { continue }
                 entry.follower.cancel()

@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletNodeClient
 
@@ -11,7 +12,7 @@ actor ViewCatchUp {
         let revision: Int64
 
         /// When the read began, or the epoch was last found unchanged.
-        var checkedAt: ContinuousClock.Instant
+        var checkedAt: Runtime.Instant
     }
 
     /// Spares most reads a message to the keyspace's shard; being cut off takes much longer.
@@ -39,8 +40,8 @@ actor ViewCatchUp {
     /// The revision at which the view last caught up, or zero if there is no leader to catch up with.
     ///
     /// Nil if the view is still behind at the end of `period`, which begins with the caller's request.
-    func revision(during period: Range<ContinuousClock.Instant>) async throws -> Int64? {
-        while !isStopped, case let now = ContinuousClock.now, now < period.upperBound {
+    func revision(during period: Range<Runtime.Instant>) async throws -> Int64? {
+        while !isStopped, case let now = Runtime.now, now < period.upperBound {
             if let known = confirmation, period.lowerBound < known.checkedAt + Self.epochLifetime {
                 return known.revision
             }
@@ -52,7 +53,7 @@ actor ViewCatchUp {
                 return known.revision
             }
             guard !isStopped else { break }
-            if reader == nil { reader = Task { await confirm(group, epoch: epoch) } }
+            if reader == nil { reader = Runtime.task { await confirm(group, epoch: epoch) } }
             let (completion, waiter) = AsyncStream.makeStream(of: Void.self)
             waiters.append(waiter)
             _ = await completion.first(within: period.upperBound - .now) { _ in true }
@@ -67,11 +68,11 @@ actor ViewCatchUp {
     }
 
     private func confirm(_ group: GroupID, epoch: UInt64) async {
-        let start = ContinuousClock.now
+        let start = Runtime.now
         confirmation = (try? await read()).map {
             Confirmation(group: group, epoch: epoch, revision: $0, checkedAt: start)
         }
-        if confirmation == nil { try? await Task.sleep(for: Self.epochLifetime) }
+        if confirmation == nil { try? await Runtime.sleep(for: Self.epochLifetime) }
         reader = nil
         for waiter in waiters { waiter.finish() }
         waiters = []

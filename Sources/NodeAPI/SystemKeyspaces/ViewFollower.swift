@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -21,18 +22,18 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
         while !Task.isCancelled {
             if let group = await keyspace.group(of: tenant) {
                 isAbsent = false
-                try? await keyspace.maintain(tenant) { try await follow(group, with: $0) }
+                try? await follow(group, with: keyspace.unmetered(in: tenant))
             } else if !isAbsent, await keyspace.node.servingMetadata()?.tenancy[tenant] != nil,
                 await keyspace.group(of: tenant) == nil
             {
                 isAbsent = true
                 await publish(ViewSnapshot())
             }
-            try? await Task.sleep(for: Self.retryInterval)
+            try? await Runtime.sleep(for: Self.retryInterval)
         }
     }
 
-    private func follow(_ group: GroupID, with client: EtcdClient) async throws {
+    private func follow(_ group: GroupID, with client: any KeyspaceAPI) async throws {
         var snapshot = try await load(with: client)
         guard await keyspace.group(of: tenant) == group else { return }
         snapshot.group = group
@@ -64,11 +65,11 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
         }
     }
 
-    private func load(with client: EtcdClient) async throws -> ViewSnapshot<View> {
+    private func load(with client: any KeyspaceAPI) async throws -> ViewSnapshot<View> {
         var snapshot = ViewSnapshot<View>()
         var request = RangeRequest(key: "\0", rangeEnd: "\0", limit: Self.pageSize)
         while true {
-            let page: RangeResponse = try await client.call(.range, request)
+            let page = try await client.call(request)
             if request.revision == 0 { request.revision = page.header?.revision ?? 0 }
             for entry in page.kvs { snapshot.view.put(entry) }
             guard page.more, let last = page.kvs.last else { break }
@@ -79,11 +80,8 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
     }
 
     /// Every node that follows the keyspace tries this, and all but the first fail.
-    private func compact(upTo revision: Int64, with client: EtcdClient) async {
+    private func compact(upTo revision: Int64, with client: any KeyspaceAPI) async {
         guard revision > 0 else { return }
-        let _: CompactionResponse? = try? await client.call(
-            .compact,
-            CompactionRequest(revision: revision)
-        )
+        _ = try? await client.call(CompactionRequest(revision: revision))
     }
 }

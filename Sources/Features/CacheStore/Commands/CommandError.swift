@@ -8,6 +8,19 @@ public struct CommandError: Error, Sendable, Equatable {
 
     public init(_ text: String) { self.text = text }
 
+    /// The error codes that callers tell apart.
+    public enum Code: Substring, Sendable {
+        case noPermission = "NOPERM"
+        case loginRequired = "NOAUTH"
+        case unavailable = "CLUSTERDOWN"
+        case wrongType = "WRONGTYPE"
+        case outOfMemory = "OOM"
+    }
+
+    /// Nil for `ERR` and the other codes.
+    public var code: Code? { Code(rawValue: text.prefix { $0 != " " }) }
+    public var message: String { String(text.drop { $0 != " " }.dropFirst()) }
+
     public static let syntax = CommandError("ERR syntax error")
     public static let notInteger = CommandError("ERR value is not an integer or out of range")
     public static let keyTooLarge = CommandError(

@@ -140,5 +140,7 @@ extension Store {
 
 extension CacheKey {
     /// An order that does not depend on the process's hash seed.
-    func precedes(_ other: CacheKey) -> Bool { (database, bytes) < (other.database, other.bytes) }
+    public func precedes(_ other: CacheKey) -> Bool {
+        (database, bytes) < (other.database, other.bytes)
+    }
 }

@@ -1,3 +1,4 @@
+internal import MartletEnvironment
 internal import MartletSchemas
 
 /// A schema from a request, parsed against one snapshot, and how it relates to a subject's versions.
@@ -11,7 +12,6 @@ struct Candidate {
     private let inherited: SchemaMetadata?
     private let isNormalized: Bool
     private let snapshot: RegistrySnapshot
-    private let deadline = ContinuousClock.now + RegistryLimits.requestDuration
 
     /// Parses `submitted`, in which the version -1 of a reference means the latest.
     init(
@@ -138,7 +138,7 @@ struct Candidate {
     /// Lets other requests run between the versions of a large subject.
     private func pause() async throws(RegistryError) {
         await Task.yield()
-        guard ContinuousClock.now < deadline, !Task.isCancelled else {
+        guard snapshot.deadline.map({ Runtime.now < $0 }) ?? true, !Task.isCancelled else {
             throw RegistryError(
                 .timeout,
                 "Comparing the schema with the versions of '\(subject)' took too long: "

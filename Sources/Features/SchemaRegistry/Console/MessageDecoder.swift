@@ -1,6 +1,7 @@
 public import MartletAPIKit
 public import MartletBytes
 internal import MartletController
+internal import MartletEnvironment
 public import MartletSchemas
 
 /// A key or value as its schema describes it.
@@ -19,7 +20,7 @@ public struct MessageDecoder {
     private let limit: Int
 
     /// Read at the first field with a schema ID, and so after the records; nil until then.
-    private var loaded: (snapshot: Result<RegistrySnapshot, APIError>, at: ContinuousClock.Instant)?
+    private var loaded: (snapshot: Result<RegistrySnapshot, APIError>, at: Runtime.Instant)?
 
     /// Creates a decoder that cuts each result off after `limit` bytes.
     public init(_ registry: SchemaRegistry, for caller: Caller, limit: Int) {
@@ -53,7 +54,7 @@ public struct MessageDecoder {
         return field
     }
 
-    private mutating func load() async throws -> (RegistrySnapshot, ContinuousClock.Instant) {
+    private mutating func load() async throws -> (RegistrySnapshot, Runtime.Instant) {
         if let loaded { return (try loaded.snapshot.get(), loaded.at) }
         do {
             loaded = (.success(try await registry.snapshot(for: access.caller)), .now)

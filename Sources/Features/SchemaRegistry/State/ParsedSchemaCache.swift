@@ -1,5 +1,4 @@
 internal import MartletBytes
-internal import MartletClient
 internal import MartletController
 internal import MartletSchemas
 internal import Synchronization
@@ -30,7 +29,9 @@ final class ParsedSchemaCache: Sendable {
             )
             tables[key.tenant, default: empty].insert(schema, for: key, cost: cost)
             while tables.values.reduce(0, { $0 + $1.totalCost }) > bytesMax,
-                let largest = tables.max(by: { $0.value.totalCost < $1.value.totalCost })?.key
+                let largest = tables.max(by: {
+                    ($0.value.totalCost, $0.key) < ($1.value.totalCost, $1.key)
+                })?.key
             {
                 tables[largest]?.removeOldest()
                 if tables[largest]?.totalCost == 0 { tables[largest] = nil }

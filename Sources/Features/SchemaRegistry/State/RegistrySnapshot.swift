@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletSchemas
 internal import MartletSystemKeyspaces
 
@@ -11,6 +12,9 @@ struct RegistrySnapshot: Sendable {
 
     /// Set only for planning a change.
     var lineage: Lineage?
+
+    /// When a request stops comparing schemas; nil for no limit.
+    var deadline: Runtime.Instant?
 
     func parsed(_ id: Int32) throws(RegistryError) -> Schema {
         var visited: [Int32: Schema?] = [:]

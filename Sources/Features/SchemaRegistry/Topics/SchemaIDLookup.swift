@@ -1,10 +1,12 @@
+internal import MartletEnvironment
 internal import MartletSchemas
 public import MartletSessions
+internal import MartletSystemKeyspaces
 internal import Synchronization
 
 /// Answers the Kafka front's questions about schema IDs.
 ///
-/// The front is created before the registry, which is a client of the fronts, so the registry is attached later.
+/// The front is created before the registry, which needs the running node, so the registry is attached later.
 public final class SchemaIDLookup: SchemaIDVerifier {
     private struct State {
         /// Nil before `attach` and after `stop`.
@@ -23,7 +25,7 @@ public final class SchemaIDLookup: SchemaIDVerifier {
     public func stop() async {
         let lookups = state.withLock { state in
             state.registry = nil
-            return Array(state.lookups.values)
+            return state.lookups.valuesByKey
         }
         for lookup in lookups { lookup.cancel() }
         for lookup in lookups { await lookup.value }
@@ -38,7 +40,7 @@ public final class SchemaIDLookup: SchemaIDVerifier {
         let isStarted = state.withLock { state in
             guard let registry = state.registry else { return false }
             state.lastLookup += 1
-            state.lookups[state.lastLookup] = Task { [id = state.lastLookup] in
+            state.lookups[state.lastLookup] = Runtime.task { [id = state.lastLookup] in
                 completion(try? await Self.registered(queries, topic, tenant, in: registry))
                 self.state.withLock { $0.lookups[id] = nil }
             }

@@ -2,6 +2,7 @@ internal import HTTPTypes
 internal import Hummingbird
 public import MartletAPIKit
 internal import MartletBytes
+internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
 internal import MartletNodeClient
@@ -45,11 +46,11 @@ public struct CacheRoutes: APIRoutes {
     private static let keyParameters = ["key", "encoding"]
 
     private let node: CacheNode
-    private let connection: InternalConnection
+    private let cache: LocalCache
 
     public init(_ node: CacheNode, runtime: NodeRuntime) {
         self.node = node
-        connection = InternalConnection(runtime: runtime)
+        cache = LocalCache(runtime: runtime)
     }
 
     public func add(to table: inout RouteTable) {
@@ -62,26 +63,21 @@ public struct CacheRoutes: APIRoutes {
         }
         table.add(.put, "cache/key", query: Self.keyParameters) { request, caller in
             let body = try await request.body(NewValue.self)
-            var command: [ByteSlice] = [
-                "set", try Self.key(in: request), try body.value.bytes(of: "value"),
-            ]
-            if let ttl = body.ttlMs { command += ["px", ByteSlice(String(ttl))] }
-            _ = try await connection.run([command], as: caller)
+            var arguments = [try Self.key(in: request), try body.value.bytes(of: "value")]
+            if let ttl = body.ttlMs { arguments += ["px", ByteSlice(String(ttl))] }
+            try await cache.run(.set, arguments, as: caller)
             return .done
         }
         table.add(.delete, "cache/key", query: Self.keyParameters) { request, caller in
-            let replies = try await connection.run(
-                [["del", try Self.key(in: request)]],
-                as: caller
-            )
-            return try .json(["deleted": replies[0].integer ?? 0])
+            let reply = try await cache.run(.del, [Self.key(in: request)], as: caller)
+            return try .json(["deleted": reply.integer ?? 0])
         }
-        let prefixes = PrefixRoutes(node: node, connection: connection)
+        let prefixes = PrefixRoutes(node: node, cache: cache)
         table.add(.delete, "cache/keys", query: Consent.parameters) { request, caller in
             if try Consent(request).isDryRun {
                 return try .plan(await prefixes.planFlush(for: caller))
             }
-            _ = try await connection.run([["flushall"]], as: caller)
+            try await cache.run(.flushall, as: caller)
             return .done
         }
         table.metered(as: .feature) { prefixes.add(to: &$0) }
@@ -99,7 +95,7 @@ public struct CacheRoutes: APIRoutes {
         guard await caller.node.metadata()?.cache.members.isEmpty == false else {
             return Status(nodes: [])
         }
-        let usage = try await connection.run([["usage"]], as: caller)[0].elements
+        let usage = try await cache.run(.usage, as: caller).elements
         let image = await caller.node.metadata() ?? caller.metadata
         var nodes: [NodeID: Status.Node] = [:]
         for (owner, sizes) in zip(image.cache.owners.map(\.node), usage.map(\.elements)) {
@@ -117,10 +113,8 @@ public struct CacheRoutes: APIRoutes {
         var cursor = try request.cursor ?? "0"
         var keys: [ByteSlice] = []
         for _ in 0..<Self.scansPerPage where keys.count < limit {
-            let scan: [ByteSlice] = [
-                "scan", cursor, "match", pattern, "count", ByteSlice(String(limit)),
-            ]
-            let parts = try await connection.run([scan], as: caller)[0].elements
+            let arguments = [cursor, "match", pattern, "count", ByteSlice(String(limit))]
+            let parts = try await cache.run(.scan, arguments, as: caller).elements
             cursor = parts.first?.bytes ?? "0"
             keys += parts.last?.elements.compactMap(\.bytes) ?? []
             if cursor == "0" { break }
@@ -130,20 +124,26 @@ public struct CacheRoutes: APIRoutes {
     }
 
     private func read(_ key: ByteSlice, for caller: Caller) async throws -> Key {
-        let commands: [[ByteSlice]] = [["type", key], ["pttl", key], ["mget", key]]
-        let replies = try await connection.run(commands, as: caller)
+        let replies = try await cache.run(
+            [(.type, [key]), (.pttl, [key]), (.mget, [key])],
+            as: caller.identity,
+            from: caller.host,
+            on: caller.node
+        )
         let ttl = replies[1].integer.flatMap { $0 < 0 ? nil : $0 }
         if let value = replies[2].elements.first?.bytes {
             return Key(key: BytesField(key), type: "string", ttlMs: ttl, value: BytesField(value))
         }
-        let readers: [String: [ByteSlice]] = [
-            "hash": ["hgetall", key], "set": ["smembers", key], "list": ["lrange", key, "0", "-1"],
-            "zset": ["zrange", key, "0", "-1", "withscores"],
+        let readers: [String: LocalCall.Invocation] = [
+            "hash": (.hgetall, [key]), "set": (.smembers, [key]),
+            "list": (.lrange, [key, "0", "-1"]),
+            "zset": (.zrange, [key, "0", "-1", "withscores"]),
         ]
         guard case .status(let type) = replies[0], let reader = readers[type] else {
             throw APIError(.notFound, "the key is not in the cache")
         }
-        let parts = try await connection.run([reader], as: caller)[0].elements.compactMap(\.bytes)
+        let parts = try await cache.run(reader.command, reader.arguments, as: caller).elements
+            .compactMap(\.bytes)
         var pairs: [(name: ByteSlice, value: ByteSlice)] =
             switch type {
             case "set": parts.map { ($0, .empty) }

@@ -3,12 +3,14 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBytes
+internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletResilience
 internal import MartletResources
 internal import MartletSessions
 internal import MartletSystemKeyspaces
@@ -27,7 +29,7 @@ struct PrefixRoutes: Sendable {
     private static let attemptsMax = 5
 
     let node: CacheNode
-    let connection: InternalConnection
+    let cache: LocalCache
 
     func add(to table: inout RouteTable) {
         table.add(.get, "cache/prefixes") { _, caller in
@@ -129,9 +131,8 @@ struct PrefixRoutes: Sendable {
             )
         }
         // This fails if the keyspace does not exist, or has users of its own that would exclude the cache.
-        _ = try await caller.client.withEtcd(keyspace: rule.keyspace) {
-            try await KeyspaceCalls(client: $0).currentRevision()
-        }
+        try await caller.client.keyspace(rule.keyspace)
+            .call(RangeRequest(key: KeyspaceCalls.fenceKey, countOnly: true))
     }
 
     private func store(_ rule: PrefixRule?, at prefix: String, for caller: Caller) async throws {
@@ -141,7 +142,11 @@ struct PrefixRoutes: Sendable {
                 .requestPut(PutRequest(key: key, value: ByteSlice(Array(try JSON.encode($0)))))
             }
             ?? .requestDeleteRange(DeleteRangeRequest(key: key))
-        for _ in 0..<Self.attemptsMax {
+        let conflict = APIError(
+            .conflict,
+            "the prefixes are being changed by another request: try again"
+        )
+        try await Retry.run(attempts: Self.attemptsMax, after: conflict) {
             let snapshot = try await views.current(for: caller)
             try Self.check(rule, at: prefix, against: snapshot.view.rules)
             // A keyspace that does not exist yet will begin at revision 1.
@@ -156,15 +161,14 @@ struct PrefixRoutes: Sendable {
                 compare: [isUnchanged],
                 success: [RequestOp(request: operation)]
             )
-            let response: TxnResponse = try await views.keyspace.write(for: caller) {
-                try await $0.call(.txn, request)
+            let response = try await views.keyspace.write(for: caller) {
+                try await $0.call(request)
             }
-            guard response.succeeded else { continue }
-            let target = rule.map { "\($0.mode.rawValue) to keyspace \($0.keyspace)" } ?? "volatile"
-            caller.audit("SetCachePrefix", "cache prefix \(prefix): \(target)", .succeeded)
-            return try await awaitNodes(for: caller)
+            guard response.succeeded else { throw conflict }
         }
-        throw APIError(.conflict, "the prefixes are being changed by another request: try again")
+        let target = rule.map { "\($0.mode.rawValue) to keyspace \($0.keyspace)" } ?? "volatile"
+        caller.audit("SetCachePrefix", "cache prefix \(prefix): \(target)", .succeeded)
+        try await awaitNodes(for: caller)
     }
 
     private static func check(
@@ -194,7 +198,7 @@ struct PrefixRoutes: Sendable {
         node.suspendRules(of: caller.identity.tenant)
         let own = Identity.maintenance(in: caller.identity.tenant)
         do throws(APIError) {
-            _ = try await connection.run([["usage"]], as: own, from: "", on: caller.node)
+            _ = try await cache.run([(.usage, [])], as: own, from: "", on: caller.node)
         } catch {
             throw APIError(
                 .unavailable,

@@ -1,9 +1,10 @@
 internal import MartletBytes
 internal import MartletCacheStore
-internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletRESPWire
+internal import MartletResilience
 internal import Synchronization
 
 /// Completes `FLUSHDB` and `FLUSHALL` by deleting the stored keys of the prefixes that allow it.
@@ -40,13 +41,12 @@ struct BackedFlush: Sendable {
     }
 
     func complete(_ completion: @escaping @Sendable (BatchResult) -> Void) {
-        Task {
+        Runtime.task {
             var replies = replies
             do {
                 try await deleteStoredKeys()
             } catch {
-                let failure =
-                    error as? CommandError ?? (error as? ClientError)?.rejection ?? .partialFlush
+                let failure = CommandError(rejection: error) ?? .partialFlush
                 for index in partitions.keys {
                     replies[index] = RESPWriter.encode { $0.error(failure) }
                 }
@@ -66,26 +66,30 @@ struct BackedFlush: Sendable {
                     in: rest,
                     by: routing.ownership
                 )
-                try await delete(rest.flatMap { listing.keys[$0] ?? [] }, of: backing)
+                try await delete(rest.sorted().flatMap { listing.keys[$0] ?? [] }, of: backing)
                 rest.subtract(listing.partitions)
             }
         }
     }
 
     private func delete(_ keys: [ByteSlice], of backing: Backing) async throws {
-        var (rest, progressAt) = (keys[...], node.now().instant)
+        var rest = keys[...]
         while !rest.isEmpty {
-            let replies = await execute(deleting: rest.prefix(backing.operationsMax))
-                .separateReplies
-            rest.removeFirst(replies.count)
-            if replies.isEmpty {
-                try await Task.sleep(for: .milliseconds(20))
-            } else {
-                progressAt = node.now().instant
+            let next = rest.prefix(backing.operationsMax)
+            let replies = try await Retry.run(
+                for: .nanoseconds(Limits.commandNanoseconds),
+                backoff: .constant(.milliseconds(20)),
+                while: { _ in backing.isAccepting },
+                { () async throws(CommandError) in
+                    let replies = await execute(deleting: next).separateReplies
+                    guard !replies.isEmpty else { throw .partialFlush }
+                    return replies
+                }
+            )
+            guard !replies.contains(where: \.isErrorReply), backing.isAccepting else {
+                throw CommandError.partialFlush
             }
-            guard !replies.contains(where: \.isErrorReply), backing.isAccepting,
-                node.now().instant < progressAt + Limits.commandNanoseconds
-            else { throw CommandError.partialFlush }
+            rest.removeFirst(replies.count)
         }
     }
 

@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletCacheStore
-internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletRESPWire
 internal import Synchronization
 
@@ -66,7 +66,7 @@ struct BackedListing: Sendable {
     }
 
     func complete(_ completion: @escaping @Sendable (BatchResult) -> Void) {
-        Task { completion(await amendedResult()) }
+        Runtime.task { completion(await amendedResult()) }
     }
 
     private static func position(of key: ByteSlice) -> Int64 { storedStart + Int64(CRC32C.of(key)) }
@@ -74,7 +74,8 @@ struct BackedListing: Sendable {
     /// The batch's other operations have been executed, so a failure is a reply and not a rejection.
     private func amendedResult() async -> BatchResult {
         var (replies, byteCount) = (replies, 0)
-        for (pattern, queries) in Dictionary(grouping: queries, by: \.pattern) {
+        let groups = Dictionary(grouping: queries, by: \.pattern)
+        for (pattern, queries) in groups.sorted(by: { $0.value[0].index < $1.value[0].index }) {
             do {
                 let started = Set(queries.filter { $0.scan?.position ?? 0 == 0 }.map(\.partition))
                 var listings: [StoredKeys.Listing] = []
@@ -96,8 +97,7 @@ struct BackedListing: Sendable {
                     guard byteCount <= Batch.replyBytesMax else { throw CommandError.replyTooLarge }
                 }
             } catch {
-                let failure =
-                    error as? CommandError ?? (error as? ClientError)?.rejection ?? .noOwner
+                let failure = CommandError(rejection: error) ?? .noOwner
                 for query in queries {
                     replies[query.index] = RESPWriter.encode { $0.error(failure) }
                 }

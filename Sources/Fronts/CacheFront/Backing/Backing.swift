@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletRESPWire
@@ -98,16 +99,15 @@ final class Backing: Sendable {
             ? min(listLength * listLength, Limits.blindWritesPerRound) : 0
     }
 
-    /// Runs `body` with a connection to the rule's keyspace.
-    func connect(_ body: (KeyspaceCalls, Identity) async throws -> Void) async throws {
+    /// The rule's keyspace, under the identity that the cache has now.
+    func keyspace() async throws -> KeyspaceCalls {
         let identity = await KeyspaceCalls.identity(in: tenant, on: local)
-        let client = local.client(as: identity, from: SessionPeer(host: "", isLoopback: false))
-        try await client.withEtcd(
-            keyspace: rule.keyspace,
-            timeoutSeconds: KeyspaceCalls.timeoutSeconds
-        ) {
-            try await body(KeyspaceCalls(client: $0, areCharged: identity.isAnonymous), identity)
-        }
+        let client = try await local.client(
+            as: identity,
+            from: SessionPeer(host: "", isLoopback: false)
+        )
+        .keyspace(rule.keyspace, timeout: KeyspaceCalls.timeout)
+        return KeyspaceCalls(client: client, identity: identity)
     }
 
     func unflushedWrites() async -> [ByteSlice: WriteBuffer.Write] {
@@ -140,7 +140,7 @@ final class Backing: Sendable {
             state.jobs.append(job)
             if state.running == nil {
                 let worker = BackingWorker(self, on: node, via: local)
-                state.running = (worker, Task { await worker.run() })
+                state.running = (worker, Runtime.task { await worker.run() })
             }
             state.waiter.take()?.resume()
             return true
@@ -162,7 +162,7 @@ final class Backing: Sendable {
         guard let node = backings.first(where: { $0.rule.mode == .writeBack })?.node,
             node.state.withLock({ !$0.leases.ownership.members.isEmpty })
         else { return }
-        try? await Task.sleep(for: .seconds(1))
+        try? await Runtime.sleep(for: .seconds(1))
     }
 
     /// Flushes, unless the task is cancelled, and stops.
@@ -238,6 +238,9 @@ final class Backing: Sendable {
 }
 
 extension CacheNode {
+    /// The keys of write-back prefixes whose acknowledged writes are not in their keyspaces yet.
+    public var unflushedCount: Int { backings.reduce(0) { $0 + $1.unflushedCount } }
+
     /// The acknowledged writes of write-back prefixes that this node has given up since it started.
     public var lostWriteCount: UInt64 { state.withLock { $0.counters.lostWrites } }
 }

@@ -1,12 +1,16 @@
 internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletEnvironment
 
 /// The jobs that share one read and one write of their keyspace.
 struct BackingRound {
     let jobs: [BackingJob]
     private let mode: PrefixRule.Mode
     private(set) var keys: [ByteSlice: CacheKey] = [:]
+
+    /// The same keys in the order of their first use.
+    private(set) var orderedKeys: [CacheKey] = []
 
     /// The keys without the jobs' foreign ones.
     private(set) var ownKeys: [ByteSlice: CacheKey] = [:]
@@ -33,17 +37,18 @@ struct BackingRound {
                     mode == .writeThrough && operation.command.isBlindWrite(operation.request)
                 for key in operation.keys where key.bytes.count <= CacheKey.bytesMax {
                     let isOwn = !job.foreignKeys.contains(key.bytes)
-                    keys[key.bytes] = key
+                    if keys.updateValue(key, forKey: key.bytes) == nil { orderedKeys.append(key) }
                     if isOwn, hasForeignKeys { ownKeys[key.bytes] = key }
                     if !operation.isWrite { readCount += 1 }
                     if isBlind, isOwn { continue }
-                    read.insert(key.bytes)
-                    if hasWrites { compared.insert(key.bytes) }
+                    if read.insert(key.bytes).inserted { keysToRead.append(key.bytes) }
+                    if hasWrites, compared.insert(key.bytes).inserted {
+                        keysToCompare.append(key.bytes)
+                    }
                 }
             }
         }
         if !hasForeignKeys { ownKeys = keys }
-        (keysToRead, keysToCompare) = (Array(read), Array(compared))
     }
 
     /// Executes the jobs on the keys' values, and returns their results and what has changed.
@@ -62,11 +67,11 @@ struct BackingRound {
         let scratch = Store(
             limitBytes: .max,
             entryBytesMax: largest,
-            policy: EvictionPolicy(.lru, seed: .random(in: 0...UInt64.max)),
+            policy: EvictionPolicy(.lru, seed: Runtime.random(in: 0...UInt64.max)),
             isPartitioned: false
         )
-        for (bytes, key) in keys {
-            if let value = values[bytes] { scratch.put(value, at: key, of: tenant, now: now) }
+        for key in orderedKeys {
+            if let value = values[key.bytes] { scratch.put(value, at: key, of: tenant, now: now) }
         }
         for operation in jobs.lazy.flatMap(\.operations)
         where operation.command == .keyversion || operation.command == .checkversion {
@@ -85,14 +90,14 @@ struct BackingRound {
             )
         }
         var writes: [KeyspaceCalls.Write] = []
-        for (bytes, key) in keys {
-            let former = values[bytes].flatMap {
+        for key in orderedKeys {
+            let former = values[key.bytes].flatMap {
                 $0.expiresAt == 0 || now <= $0.expiresAt ? $0 : nil
             }
             let value = scratch.value(of: key, of: tenant, now: now).map {
                 Store.Value($0.bytes, expiresAt: ExpiryLease.rounded($0.expiresAt))
             }
-            if value != former { writes.append((bytes, value)) }
+            if value != former { writes.append((key.bytes, value)) }
         }
         return (results, writes)
     }

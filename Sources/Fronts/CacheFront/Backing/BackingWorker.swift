@@ -2,6 +2,8 @@ internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
@@ -55,14 +57,17 @@ actor BackingWorker {
     }
 
     func run() async {
-        let background = [Task { await followKeyspace() }, Task { await upkeep.run() }]
+        let background = [
+            Runtime.task { await followKeyspace() }, Runtime.task { await upkeep.run() },
+        ]
+        var current: KeyspaceCalls?
         while await backing.waitForWork() {
-            var isConnected = false
-            try? await backing.connect { calls, _ in
-                isConnected = true
-                repeat { try await step(calls) } while await backing.waitForWork()
+            if current == nil { current = try? await backing.keyspace() }
+            if let calls = current {
+                // The cluster may have been secured, which changes the cache's identity.
+                do { try await step(calls) } catch { current = nil }
+                continue
             }
-            guard !isConnected else { continue }
             for job in backing.takeJobs(operationsMax: .max, bytesMax: .max) {
                 job.completion(.rejected)
             }
@@ -81,11 +86,11 @@ actor BackingWorker {
         )
         scheduleFlush(in: 0)
         while buffer.hasWrites(upTo: sequence), node.now().instant < deadline, !Task.isCancelled {
-            try? await Task.sleep(for: .milliseconds(5))
+            try? await Runtime.sleep(for: .milliseconds(5))
         }
     }
 
-    /// Throws if the connection should be replaced.
+    /// Flushes if that is due, and executes one round; it answers the jobs before it throws.
     private func step(_ calls: KeyspaceCalls) async throws {
         var failure: (any Error)?
         if let flushAt, node.now().instant >= flushAt {
@@ -103,13 +108,13 @@ actor BackingWorker {
     }
 
     /// Deletions can still be flushed then, and are accepted.
-    private var isKeyspaceFull: Bool { (flushFailure as? ClientError)?.isNoSpace == true }
+    private var isKeyspaceFull: Bool { flushFailure?.failureReason == .noSpace }
 
     /// Answers a job that cannot run, and returns whether it can.
     private func admit(_ job: BackingJob) -> Bool {
         let failure = job.hasWrites && !isKeyspaceFull ? flushFailure : nil
         guard failure != nil || node.now().instant >= job.deadline else { return true }
-        let rejection = (failure as? ClientError)?.rejection
+        let rejection = failure.flatMap { CommandError(rejection: $0) }
         job.completion(rejection.map { .failure($0, count: job.operations.count) } ?? .rejected)
         return false
     }
@@ -129,13 +134,13 @@ actor BackingWorker {
             for job in jobs { job.completion(.rejected) }
         } catch {
             grantedDeadlines = []
-            if let rejection = (error as? ClientError)?.rejection {
+            if let rejection = CommandError(rejection: error) {
                 let isAlone = jobs.count == 1 && jobs[0].isSuspect
                 guard isAlone else { return backing.retrySeparately(jobs) }
                 jobs[0].completion(.failure(rejection, count: jobs[0].operations.count))
             } else {
                 let isUnknown = round.isCommitting
-                if isUnknown { drop(round.keys.keys) }
+                if isUnknown { drop(round.orderedKeys.map(\.bytes)) }
                 for job in jobs { job.completion(isUnknown ? .unknown : .rejected) }
             }
             throw error
@@ -198,7 +203,7 @@ actor BackingWorker {
             round.isCommitting = false
             guard committed != nil else { return nil }
         }
-        var values = readings.map { ($0.key, before[$0.key], $0.value.revision) }
+        var values = round.keysToRead.map { ($0, before[$0], readings[$0]?.revision ?? 0) }
         values += outcome.writes.map {
             ($0.key, $0.value, committed ?? readings[$0.key]?.revision ?? 0)
         }
@@ -237,11 +242,11 @@ actor BackingWorker {
         for (key, reading) in readings where reading.modRevision == 0 {
             buffer.noteAbsence(of: key, at: now)
         }
-        let superseded = readings.filter { key, reading in
-            buffer.writes[key].map { $0.base.modRevision != reading.modRevision } ?? false
+        let superseded = keys.filter { key in
+            buffer.writes[key].map { $0.base.modRevision != readings[key]?.modRevision } ?? false
         }
-        for key in superseded.keys { buffer.remove(key) }
-        drop(superseded.keys)
+        for key in superseded { buffer.remove(key) }
+        drop(superseded)
         return readings
     }
 
@@ -283,11 +288,11 @@ actor BackingWorker {
             return revision
         } catch {
             // A sweep has revoked a lease since this node granted it.
-            if case .refused(_, "etcdserver: requested lease not found") = error {
+            if error.reason == .leaseNotFound {
                 grantedDeadlines = []
                 return nil
             }
-            if error.rejection == nil { self.fence = nil }
+            if CommandError(rejection: error) == nil { self.fence = nil }
             throw error
         }
     }
@@ -329,13 +334,13 @@ extension BackingWorker {
         _ writes: [KeyspaceCalls.Write],
         of round: BackingRound,
         _ readings: [ByteSlice: KeyspaceCalls.Reading]
-    ) throws(ClientError) {
+    ) throws {
         for (key, value) in writes {
-            guard value == nil || !isKeyspaceFull else { throw .noRoom }
+            guard value == nil || !isKeyspaceFull else { throw CommandError.noRoom }
             let valueBytes = value?.bytes.count ?? 0
             // The key is in a comparison too.
             guard 2 * key.count + valueBytes <= entryBytesMax else {
-                throw .refused(code: 3, "etcdserver: request is too large")
+                throw ClientError(.requestTooLarge, "etcdserver: request is too large")
             }
         }
         for (key, value) in writes {
@@ -365,10 +370,14 @@ extension BackingWorker {
     }
 
     private func scheduleFlush(in nanoseconds: UInt64) {
-        flushAt = node.now().instant + nanoseconds
+        let due = node.now().instant + nanoseconds
+        flushAt = due
         guard nanoseconds > 0 else { return backing.signal() }
-        Task { [backing] in
-            try? await Task.sleep(for: .nanoseconds(nanoseconds), clock: .suspending)
+        Runtime.task { [backing, node] in
+            // Unlike the node's clock, that of a sleep runs while the machine is suspended.
+            while case let now = node.now().instant, now < due {
+                try await Runtime.sleep(for: .nanoseconds(due.number - now.number))
+            }
             backing.signal()
         }
     }
@@ -433,15 +442,15 @@ extension BackingWorker {
 extension BackingWorker {
     private func followKeyspace() async {
         while !Task.isCancelled {
-            try? await backing.connect { try await watch($0, as: $1) }
+            try? await watch(backing.keyspace())
             backing.setCoherent(until: .zero)
             if coherence.watchEnded() { await node.purge([backing.prefix], of: backing.tenant) }
-            try? await Task.sleep(for: .nanoseconds(Self.retryNanoseconds))
+            try? await Runtime.sleep(for: .nanoseconds(Self.retryNanoseconds))
         }
     }
 
     /// Returns or throws when events may have been missed.
-    private func watch(_ calls: KeyspaceCalls, as identity: Identity) async throws {
+    private func watch(_ calls: KeyspaceCalls) async throws {
         let request = WatchCreateRequest(
             key: backing.prefix,
             rangeEnd: KeyspaceCalls.end(of: backing.prefix)
@@ -464,7 +473,7 @@ extension BackingWorker {
                     continue
                 }
                 probe = (now, try await calls.currentRevision())
-                guard await KeyspaceCalls.identity(in: backing.tenant, on: local) == identity,
+                guard await KeyspaceCalls.identity(in: backing.tenant, on: local) == calls.identity,
                     probe.revision >= watch.revision
                 else { return }
             }

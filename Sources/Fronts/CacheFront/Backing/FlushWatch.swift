@@ -1,4 +1,5 @@
 public import MartletController
+internal import MartletEnvironment
 
 /// Finds the write-back prefixes whose oldest write is overdue, whatever keeps it from being flushed.
 public struct FlushWatch: Sendable {
@@ -11,7 +12,7 @@ public struct FlushWatch: Sendable {
     /// How long a flush may take after its prefix's delay; it spans an election.
     private static let grace = Duration.seconds(8)
 
-    private var oldest: [ObjectIdentifier: (sequence: UInt64, due: ContinuousClock.Instant)] = [:]
+    private var oldest: [ObjectIdentifier: (sequence: UInt64, due: Runtime.Instant)] = [:]
 
     public init() {}
 
@@ -23,7 +24,7 @@ public struct FlushWatch: Sendable {
             let sequences = await backing.unflushedWrites().values.map(\.sequence)
             guard let first = sequences.min() else { continue }
             let (id, rule) = (ObjectIdentifier(backing), backing.rule)
-            var due = ContinuousClock.now + Self.grace + Duration.milliseconds(rule.delayMs ?? 0)
+            var due = Runtime.now + Self.grace + Duration.milliseconds(rule.delayMs ?? 0)
             if let known = previous[id], known.sequence == first { due = known.due }
             oldest[id] = (first, due)
             guard due < .now else { continue }

@@ -60,7 +60,7 @@ struct KeyspaceCalls: Sendable {
     typealias Condition = (key: ByteSlice, modRevision: Int64)
 
     static let fenceKey: ByteSlice = "__martlet_cache_fence"
-    static let timeoutSeconds: Int64 = 4
+    static let timeout = Duration.seconds(4)
     private static let concurrentGrantsMax = 128
 
     /// The fence, and the markers of retired leases under it.
@@ -68,10 +68,13 @@ struct KeyspaceCalls: Sendable {
         request: .requestRange(RangeRequest(key: fenceKey, rangeEnd: end(of: fenceKey)))
     )
 
-    let client: EtcdClient
+    let client: any KeyspaceAPI
 
-    /// Whether the etcd front charges the calls to the tenant, as it does in an open cluster.
-    var areCharged = false
+    /// The identity under which `client` calls.
+    let identity: Identity
+
+    /// Whether the keyspace charges the calls to the tenant, as it does in an open cluster.
+    var areCharged: Bool { identity.isAnonymous }
 
     /// The first key after those with a prefix, which must have a byte other than 0xff.
     static func end(of prefix: ByteSlice) -> ByteSlice {
@@ -98,7 +101,9 @@ struct KeyspaceCalls: Sendable {
         do throws(ClientError) {
             return try await changeFence(.requestPut(PutRequest(key: Self.fenceKey)))
         } catch {
-            guard error.isNoSpace, writes.allSatisfy({ $0.value == nil }) else { throw error }
+            guard error.reason == .noSpace, writes.allSatisfy({ $0.value == nil }) else {
+                throw error
+            }
             return try await changeFence(
                 .requestDeleteRange(DeleteRangeRequest(key: Self.fenceKey))
             )
@@ -107,7 +112,7 @@ struct KeyspaceCalls: Sendable {
 
     private func changeFence(_ change: RequestOp.Request) async throws(ClientError) -> Fence {
         let request = TxnRequest(success: [RequestOp(request: change), Self.readFence])
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         return try Fence(response)
     }
 
@@ -115,16 +120,16 @@ struct KeyspaceCalls: Sendable {
     func compact(upTo revision: Int64) async throws(ClientError) {
         do throws(ClientError) {
             let request = CompactionRequest(revision: revision, physical: true)
-            let _: CompactionResponse = try await client.call(.compact, request)
+            try await client.call(request)
         } catch {
-            // OutOfRange: another client has compacted further.
-            guard case .refused(11, _) = error else { throw error }
+            // Another client has compacted further, or the keyspace was restored to an earlier revision.
+            guard [.compacted, .outOfRange].contains(error.reason) else { throw error }
         }
     }
 
     func currentRevision() async throws(ClientError) -> Int64 {
         let request = RangeRequest(key: Self.fenceKey, countOnly: true)
-        let response: RangeResponse = try await client.call(.range, request)
+        let response = try await client.call(request)
         return response.header?.revision ?? 0
     }
 
@@ -138,7 +143,7 @@ struct KeyspaceCalls: Sendable {
                 Self.readFence
             ]
         )
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         guard response.responses.count == keys.count + 1 else {
             throw .invalidResponse("a read is missing")
         }
@@ -186,17 +191,14 @@ struct KeyspaceCalls: Sendable {
                 return RequestOp(request: .requestTxn(TxnRequest(success: list)))
             }
         }
-        let response: TxnResponse = try await client.call(
-            .txn,
-            TxnRequest(compare: compares, success: operations)
-        )
+        let response = try await client.call(TxnRequest(compare: compares, success: operations))
         return response.succeeded ? response.header?.revision ?? 0 : nil
     }
 
     /// Grants the leases for these deadlines, unless they exist.
     func grantLeases(until deadlines: Set<Int64>, now: Int64) async throws {
         try await withThrowingTaskGroup(of: Void.self) { tasks in
-            for (number, deadline) in deadlines.enumerated() {
+            for (number, deadline) in deadlines.sorted().enumerated() {
                 if number >= Self.concurrentGrantsMax { try await tasks.next() }
                 tasks.addTask { try await grantLease(until: deadline, now: now) }
             }
@@ -210,9 +212,9 @@ struct KeyspaceCalls: Sendable {
             id: ExpiryLease.id(for: deadline)
         )
         do throws(ClientError) {
-            let _: LeaseGrantResponse = try await client.call(.leaseGrant, request)
+            try await client.call(request)
         } catch {
-            guard case .refused(_, "etcdserver: lease already exists") = error else { throw error }
+            guard error.reason == .leaseExists else { throw error }
         }
     }
 }
@@ -242,31 +244,31 @@ enum ExpiryLease {
     }
 }
 
-extension ClientError {
-    private static let noRoomText =
-        "OOM the prefix's keyspace is nearly full: delete keys and compact it, "
-        + "or set the prefix with --compact"
-
+extension CommandError {
     /// The cache's own refusal to use the rest of a keyspace's quota.
-    static var noRoom: ClientError { .refused(code: 8, noRoomText) }
+    static let noRoom = CommandError(
+        "OOM the prefix's keyspace is nearly full: delete keys and compact it, "
+            + "or set the prefix with --compact"
+    )
 
-    var isNoSpace: Bool {
-        if case .refused(_, "etcdserver: mvcc: database space exceeded") = self {
-            true
+    /// The failures after which the keyspace has certainly not executed a call, and would reject it again.
+    private static let rejections: [FailureReason] = [
+        .compacted, .outOfRange, .invalid, .requestTooLarge, .messageTooLarge, .tooManyOperations,
+        .notFound, .leaseNotFound, .leaseExists, .unauthenticated, .loginRequired,
+        .authenticationDisabled, .permissionDenied, .throttled, .noSpace, .exhausted,
+        .failedPrecondition,
+    ]
+
+    /// The reply to a command that was rejected; nil if the error is transient or its outcome unknown.
+    init?(rejection error: any Error) {
+        if let own = error as? CommandError {
+            self = own
+        } else if let status = (error as? ClientError)?.status,
+            Self.rejections.contains(status.reason)
+        {
+            self.init("ERR the prefix's keyspace rejected the command: \(status.message)")
         } else {
-            false
-        }
-    }
-
-    /// The error reply, if the keyspace has certainly not executed the call and would reject it again.
-    var rejection: CommandError? {
-        // InvalidArgument, NotFound, PermissionDenied, ResourceExhausted, FailedPrecondition, OutOfRange
-        // and Unauthenticated.
-        guard case .refused(let code, let message) = self, [3, 5, 7, 8, 9, 11, 16].contains(code)
-        else {
             return nil
         }
-        guard message != Self.noRoomText else { return CommandError(message) }
-        return CommandError("ERR the prefix's keyspace rejected the command: \(message)")
     }
 }

@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -63,7 +64,7 @@ actor KeyspaceUpkeep {
                 try await calls.compact(upTo: calls.currentRevision())
                 room = try await measureRoom(calls) - unflushed
             }
-            guard room >= needed else { throw ClientError.noRoom }
+            guard room >= needed else { throw CommandError.noRoom }
             // Other nodes and prefixes use the same room.
             allowance = (room / 32, node.now().instant + Self.allowanceNanoseconds)
         }
@@ -72,12 +73,12 @@ actor KeyspaceUpkeep {
 
     /// Runs until it is cancelled; what fails is tried again after the next interval.
     func run() async {
-        while case let aged = writtenRevision, (try? await Task.sleep(for: Self.interval)) != nil {
-            if backing.rule.compacts, aged != compactedRevision {
-                try? await backing.connect { calls, _ in
-                    try await calls.compact(upTo: aged)
-                    compactedRevision = aged
-                }
+        while case let aged = writtenRevision, (try? await Runtime.sleep(for: Self.interval)) != nil
+        {
+            if backing.rule.compacts, aged != compactedRevision,
+                (try? await backing.keyspace().compact(upTo: aged)) != nil
+            {
+                compactedRevision = aged
             }
             sinceSweep.intervals += 1
             let isOverdue = sinceSweep.intervals >= Self.sweepIntervalsMax
@@ -85,7 +86,7 @@ actor KeyspaceUpkeep {
             guard sinceSweep.writes >= (isOverdue ? 1 : max(Self.sweepWritesMin, sweepCost)),
                 let level = await local.metadata()?.level, level >= .isolation
             else { continue }
-            try? await backing.connect { calls, _ in try await sweepLeases(calls) }
+            try? await sweepLeases(backing.keyspace())
         }
     }
 
@@ -99,8 +100,11 @@ actor KeyspaceUpkeep {
 
     /// The bytes that the cache may add.
     private func measureRoom(_ calls: KeyspaceCalls) async throws -> Int {
-        let status: StatusResponse = try await calls.client.call(.status, StatusRequest())
-        guard !status.errors.contains(where: { $0.contains("NOSPACE") }) else { return 0 }
+        let status = try await calls.client.call(StatusRequest())
+        if !status.errors.isEmpty {
+            let active = try await calls.client.call(AlarmRequest(action: .get)).alarms
+            if active.contains(where: { $0.alarm == .noSpace }) { return 0 }
+        }
         let storage = await local.metadata()?.tenancy[backing.tenant]?.quotas[.storageBytes]
         let own = status.dbSizeQuota > 0 ? Int(status.dbSizeQuota) : Int.max
         let total = Int(clamping: storage ?? UInt64.max)

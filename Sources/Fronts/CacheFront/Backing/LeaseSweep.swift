@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
@@ -17,12 +18,12 @@ struct LeaseSweep: Sendable {
     /// Each batch makes the keyspace's writers repeat a round.
     private static let pause = Duration.milliseconds(20)
 
-    let client: EtcdClient
+    let client: any KeyspaceAPI
     let operationsMax: Int
 
     /// Returns the cost of sweeping what remains, in calls; nil if another node's sweep got in the way.
     func run(now: Int64) async throws -> Int? {
-        let all: LeaseLeasesResponse = try await client.call(.leaseLeases, LeaseLeasesRequest())
+        let all = try await client.call(LeaseLeasesRequest())
         let ids = all.leases.map(\.id).filter {
             ExpiryLease.deadline(of: $0) > now + Self.remainingMillisecondsMin
         }
@@ -40,9 +41,9 @@ struct LeaseSweep: Sendable {
                 let unused = leases.filter { $0.ttl > 0 && $0.keys.isEmpty }.map(\.id)
                 guard !unused.isEmpty else { continue }
                 // A batch that was cancelled halfway would leave its markers behind.
-                let revocation = Task { try await revoke(unused) }
+                let revocation = Runtime.task { try await revoke(unused) }
                 if try await !revocation.value { isComplete = false }
-                try await Task.sleep(for: Self.pause)
+                try await Runtime.sleep(for: Self.pause)
             }
         }
         return isComplete ? cost : nil
@@ -56,7 +57,7 @@ struct LeaseSweep: Sendable {
         try await withThrowingTaskGroup(of: LeaseTimeToLiveResponse.self) { tasks in
             for id in ids {
                 let request = LeaseTimeToLiveRequest(id: id, keys: true)
-                tasks.addTask { try await client.call(.leaseTimeToLive, request) }
+                tasks.addTask { try await client.call(request) }
             }
             var leases: [LeaseTimeToLiveResponse] = []
             for try await lease in tasks { leases.append(lease) }
@@ -74,7 +75,7 @@ struct LeaseSweep: Sendable {
             },
             success: puts.map { RequestOp(request: .requestPut($0)) }
         )
-        let response: TxnResponse = try await client.call(.txn, request)
+        let response = try await client.call(request)
         guard response.succeeded else { return false }
         let leases = try await inspect(ids)
         try await withThrowingDiscardingTaskGroup { tasks in
@@ -88,10 +89,10 @@ struct LeaseSweep: Sendable {
         let marker = Self.marker(of: lease.id)
         if lease.keys == [marker] {
             let request = LeaseRevokeRequest(id: lease.id)
-            let _: LeaseRevokeResponse = try await client.call(.leaseRevoke, request)
+            try await client.call(request)
         } else {
             let request = DeleteRangeRequest(key: marker)
-            let _: DeleteRangeResponse = try await client.call(.deleteRange, request)
+            try await client.call(request)
         }
     }
 }

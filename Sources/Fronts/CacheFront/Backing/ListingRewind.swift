@@ -38,7 +38,7 @@ struct ListingRewind {
             operations.append(operation)
         }
         guard !probes.isEmpty else { return nil }
-        for key in probedAfter.keys { probe(key) }
+        for key in probedAfter.keys.sorted(by: { $0.precedes($1) }) { probe(key) }
     }
 
     /// Turns the replies to `operations` into those to the unit.
@@ -89,7 +89,7 @@ struct ListingRewind {
         var listed = (isScan ? parts[2].elements : parts).compactMap(\.bytes).filter {
             keys[$0] == nil
         }
-        listed += present.filter { glob.matches($0) && query.covers($0, before: next) }
+        listed += present.filter { glob.matches($0) && query.covers($0, before: next) }.sorted()
         return RESPWriter.encode {
             if isScan {
                 $0.array(3)

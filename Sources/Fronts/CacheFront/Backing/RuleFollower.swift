@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletSystemKeyspaces
 internal import Synchronization
 
@@ -35,7 +36,7 @@ final class RuleFollower: Sendable {
             bufferingPolicy: .bufferingNewest(1)
         )
         self.requests = requests
-        let task = Task { await run(stream) }
+        let task = Runtime.task { await run(stream) }
         state.withLock { $0.task = task }
     }
 
@@ -66,7 +67,9 @@ final class RuleFollower: Sendable {
                 let suspensions = state.withLock { $0.suspensions }
                 let snapshot = try? await views.current(as: .maintenance(in: tenant), from: "")
                 if let snapshot { await apply(snapshot.view.rules, suspensions) } else { refresh() }
-                try? await Task.sleep(for: snapshot == nil ? Self.retryInterval : Self.readInterval)
+                try? await Runtime.sleep(
+                    for: snapshot == nil ? Self.retryInterval : Self.readInterval
+                )
                 if Task.isCancelled { break }
             }
             tasks.cancelAll()

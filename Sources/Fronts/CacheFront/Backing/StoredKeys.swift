@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -106,7 +107,7 @@ actor StoredKeys {
         guard backing.isAccepting, let first = wanted.min() else { throw CancellationError() }
         let partitions = wanted.union(ownPartitions(by: ownership).filter { $0 > first })
         let deadline = node.now().instant + Limits.commandNanoseconds
-        let task = Task { [previous = lastEnd] () async throws -> Listing in
+        let task = Runtime.task { [previous = lastEnd] () async throws -> Listing in
             await previous?.value
             guard backing.isAccepting, node.now().instant < deadline else {
                 throw ClientError.timedOut
@@ -116,10 +117,12 @@ actor StoredKeys {
         passes = Array(passes.filter { $0.pattern != pattern }.suffix(Self.passesMax - 1))
         passes.append(Pass(pattern: pattern?.compacted, epoch: ownership.epoch, task: task))
         expiry?.cancel()
-        lastEnd = Task { _ = await task.result }
-        expiry = Task {
+        lastEnd = Runtime.task { _ = await task.result }
+        expiry = Runtime.task {
             await lastEnd?.value
-            if (try? await Task.sleep(for: Self.lifetime)) != nil, !Task.isCancelled { passes = [] }
+            if (try? await Runtime.sleep(for: Self.lifetime)) != nil, !Task.isCancelled {
+                passes = []
+            }
         }
         return try await task.value
     }
@@ -156,7 +159,7 @@ actor StoredKeys {
         }
         // These are taken first, so that a flush in between hides no key.
         let delayed = await backing.unflushedWrites()
-        for (key, write) in delayed {
+        for (key, write) in delayed.sorted(by: { $0.value.sequence < $1.value.sequence }) {
             if let value = write.value { add(key, expiresAt: value.expiresAt) }
         }
         var request = RangeRequest(
@@ -165,21 +168,19 @@ actor StoredKeys {
             limit: Self.pageKeys,
             keysOnly: true
         )
-        try await backing.connect { calls, _ in
-            while backing.isAccepting {
-                let page: RangeResponse = try await calls.client.call(.range, request)
-                let start = node.now().instant
-                for entry in page.kvs where delayed[entry.key] == nil {
-                    add(entry.key, expiresAt: ExpiryLease.deadline(of: entry.lease))
-                }
-                node.chargeTime(since: start, to: backing.tenant)
-                try listing.fit(into: node.buffers, for: holder)
-                guard page.more, let last = page.kvs.last else { return }
-                request.key = ByteSlice(last.key.array + [0])
+        let calls = try await backing.keyspace()
+        while backing.isAccepting {
+            let page = try await calls.client.call(request)
+            let start = node.now().instant
+            for entry in page.kvs where delayed[entry.key] == nil {
+                add(entry.key, expiresAt: ExpiryLease.deadline(of: entry.lease))
             }
-            throw CancellationError()
+            node.chargeTime(since: start, to: backing.tenant)
+            try listing.fit(into: node.buffers, for: holder)
+            guard page.more, let last = page.kvs.last else { return listing }
+            request.key = ByteSlice(last.key.array + [0])
         }
-        return listing
+        throw CancellationError()
     }
 }
 

@@ -1,5 +1,4 @@
 internal import MartletBytes
-internal import MartletCacheCluster
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment

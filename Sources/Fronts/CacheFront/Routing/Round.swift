@@ -150,7 +150,7 @@ final class Round {
         let first = steps.count
         let selected = database
         defer { database = selected }
-        for (key, version) in watched {
+        for (key, version) in watched.sorted(by: { $0.key.precedes($1.key) }) {
             database = key.database
             addStep(.checkversion, key: key.bytes, arguments: [ByteSlice(String(version))])
         }

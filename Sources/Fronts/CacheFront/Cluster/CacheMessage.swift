@@ -1,15 +1,15 @@
-public import MartletBytes
-public import MartletSessions
+internal import MartletBytes
+internal import MartletSessions
 
-/// A peer note of the cache.
+/// A peer message of the cache.
 ///
 ///     0xf1 · kind + 8 × shard: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
 ///
 /// A link's messages are a number and a `Batch`, or that number and a `BatchResult`.
-public enum CacheMessage: PeerMessage, Equatable, Sendable {
-    public static let kind = PeerMessageKind.cache
+enum CacheMessage: PeerMessage, Equatable, Sendable {
+    static let kind = PeerMessageKind.cache
 
-    public enum LinkMessage: Equatable, Sendable {
+    enum LinkMessage: Equatable, Sendable {
         case open
         case request(ReliableStream.Segment)
         case response(ReliableStream.Segment)
@@ -21,7 +21,7 @@ public enum CacheMessage: PeerMessage, Equatable, Sendable {
     /// `shard` is the one that opened the link; it is zero below the feature level `isolation`.
     case link(UInt64, LinkMessage, shard: UInt8)
 
-    /// A new owner asks for a `released` note.
+    /// A new owner asks for a `released` message.
     case releaseWanted
 
     /// The sender has given up every partition that it does not own in this epoch.
@@ -30,7 +30,7 @@ public enum CacheMessage: PeerMessage, Equatable, Sendable {
     /// The sender is a member that cannot renew its lease, and asks to be removed.
     case leaseLost
 
-    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+    init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         try reader.skip(1)
         let (kind, number) = try (reader.byte(), reader.varint())
@@ -49,7 +49,7 @@ public enum CacheMessage: PeerMessage, Equatable, Sendable {
         }
     }
 
-    public var encoded: ByteSlice {
+    var encoded: ByteSlice {
         let (kind, number, segment): (UInt8, UInt64, ReliableStream.Segment?) =
             switch self {
             case .link(let id, .open, let shard): (1 | shard << 3, id, nil)

@@ -2,14 +2,14 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
-public import MartletModel
-public import MartletSessions
+internal import MartletModel
+internal import MartletSessions
 
 /// Runs a node's part in assigning the partitions, on its home shard (ADR 52).
 ///
 /// It joins and leaves the cache, renews the node's lease and releases the partitions that it has lost.
 /// On the control group's leader it also removes the members that are silent or cannot renew their leases.
-public final class OwnershipKeeper {
+final class OwnershipKeeper {
     private static let renewalNanoseconds: UInt64 = 250_000_000
     private static let proposalNanoseconds: UInt64 = 250_000_000
 
@@ -22,8 +22,7 @@ public final class OwnershipKeeper {
 
     private let shard: Shard
     private let peers: PeerRPC
-    private let wallClock: any WallClock
-    private let node: any PartitionHolder
+    private let node: CacheNode
     private var followedVersion: UInt64?
     private var tenancyVersion: UInt64 = 0
     private var ownership = CacheOwnership()
@@ -41,28 +40,27 @@ public final class OwnershipKeeper {
     /// An epoch with departed nodes, and when their leases will have expired.
     private var settlement: (epoch: UInt64, due: Instant)?
 
-    public init(_ context: FrontContext, node: any PartitionHolder) {
+    init(_ context: FrontContext, node: CacheNode) {
         shard = context.shard
         peers = context.peers
-        wallClock = context.wallClock
         self.node = node
     }
 
     private var isMember: Bool { ownership.members.contains(shard.node) }
 
     /// Keeps a lease for a while on a node that holds no partitions.
-    public func noteUse() { usedUntil = node.now + Self.internalUseNanoseconds }
+    func noteUse() { usedUntil = node.now().instant + Self.internalUseNanoseconds }
 
-    public func tick() {
-        guard node.holdsPartitions || ownership.epoch > 0 else { return }
-        let (now, milliseconds) = (node.now, wallClock.milliseconds)
-        if node.holdsPartitions || isMember || now < usedUntil { renew(at: now, milliseconds) }
-        let awaited = node.withLeases { leases, store in
-            leases.advance(to: now)
-            store.maintain(now: milliseconds)
-            return leases.awaitedNodes
+    func tick() {
+        guard node.settings.holdsPartitions || ownership.epoch > 0 else { return }
+        let moment = node.now()
+        let now = moment.instant
+        if node.settings.holdsPartitions || isMember || now < usedUntil { renew(at: moment) }
+        let (awaited, hasLease) = node.state.withLock { state in
+            state.leases.advance(to: now)
+            state.store.maintain(now: moment.milliseconds)
+            return (state.leases.awaitedNodes, state.hasLease(at: moment))
         }
-        let hasLease = node.hasLease
         if hasLease { renewalsWithoutLease = 0 }
         if hasStalled(at: now) { leadingSince = nil }
         lastTick = now
@@ -77,7 +75,7 @@ public final class OwnershipKeeper {
     }
 
     /// Ends and begins tenures as the metadata says; it does not call the shard, which may be in a step.
-    public func followMetadata() {
+    func followMetadata() {
         guard followedVersion != shard.metadataVersion, let image = shard.metadata else { return }
         followedVersion = shard.metadataVersion
         if tenancyVersion != image.tenancy.version {
@@ -85,21 +83,28 @@ public final class OwnershipKeeper {
             node.retainTenants(in: image.tenancy)
         }
         guard image.cache != ownership else { return }
-        let (latest, now, wasMember) = (image.cache, node.now, isMember)
+        let (latest, now, wasMember) = (image.cache, node.now().instant, isMember)
         let skipsEpochs = latest.epoch > ownership.epoch + 1
         ownership = latest
         // A node that was away may have missed a change of the rules.
         if isMember, !wasMember || skipsEpochs { node.suspendRules() }
-        let (lost, droppedKeys) = node.withLeases { leases, store in
-            let lost = leases.follow(latest, at: now)
-            return (lost, lost.reduce(0) { $0 + store.drop(partition: $1) })
+        let lost = node.state.withLock { state in
+            let lost = state.leases.follow(latest, at: now)
+            for partition in lost {
+                state.counters.moved += UInt64(state.store.drop(partition: partition))
+            }
+            return lost
         }
-        if !lost.isEmpty { node.handOver(lost, lostIn: latest.epoch, droppedKeys: droppedKeys) }
+        guard !lost.isEmpty else { return }
+        Runtime.task { [node, backings = node.backings] in
+            await Backing.drain(backings)
+            node.state.withLock { $0.leases.finishHandovers(of: lost, lostIn: latest.epoch) }
+        }
     }
 
-    /// Handles a peer's note, unless it belongs to a link.
-    public func receive(_ note: CacheMessage, from peer: NodeID) {
-        switch note {
+    /// Handles a peer's message, unless it belongs to a link.
+    func receive(_ message: CacheMessage, from peer: NodeID) {
+        switch message {
         case .releaseWanted: announceRelease(to: peer)
         case .released(let epoch): noteRelease(upTo: epoch, by: peer)
         case .leaseLost: noteLostLease(of: peer)
@@ -108,20 +113,20 @@ public final class OwnershipKeeper {
     }
 
     private func announceRelease(to other: NodeID) {
-        let epoch = node.withLeases { leases, _ in leases.releasedEpoch }
+        let epoch = node.state.read { $0.leases.releasedEpoch }
         peers.send(CacheMessage.released(epoch: epoch), to: other)
     }
 
     private func noteRelease(upTo epoch: UInt64, by other: NodeID) {
-        let now = node.now
-        node.withLeases { leases, _ in leases.noteRelease(upTo: epoch, by: other, at: now) }
+        let now = node.now().instant
+        node.state.withLock { $0.leases.noteRelease(upTo: epoch, by: other, at: now) }
     }
 
     /// Removes a member that still sends heartbeats but cannot serve, as when its peer port is blocked.
     ///
     /// A leader that is new or has stalled waits, because all members lose their leases while none responds.
     private func noteLostLease(of other: NodeID) {
-        let now = node.now
+        let now = node.now().instant
         guard let leadingSince, ownership.members.contains(other), !hasStalled(at: now),
             now >= leadingSince + PartitionLeases.leaseNanoseconds
         else { return }
@@ -134,17 +139,19 @@ public final class OwnershipKeeper {
     }
 
     private func announceNewRelease() {
-        let epoch = node.withLeases { leases, _ in leases.releasedEpoch }
+        let epoch = node.state.read { $0.leases.releasedEpoch }
         guard epoch > announcedEpoch else { return }
         announcedEpoch = epoch
         for other in ownership.members where other != shard.node { announceRelease(to: other) }
     }
 
     /// Reads overlap, so that one which went to a dead leader delays nothing.
-    private func renew(at now: Instant, _ milliseconds: Int64) {
-        guard now >= nextRenewal else { return }
-        nextRenewal = now + Self.renewalNanoseconds
-        if isMember || node.holdsPartitions, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
+    private func renew(at now: Moment) {
+        guard now.instant >= nextRenewal else { return }
+        nextRenewal = now.instant + Self.renewalNanoseconds
+        if isMember || node.settings.holdsPartitions,
+            renewalsWithoutLease >= Self.renewalsWithoutLeaseMax
+        {
             // A node that receives nothing knows neither the leader nor whether it has joined.
             for peer in shard.controlPlane.cluster.peers {
                 peers.send(CacheMessage.leaseLost, to: peer)
@@ -154,12 +161,13 @@ public final class OwnershipKeeper {
         shard.controlPlane.requests.readControl { [weak self] outcome in
             guard outcome == .readable, let self else { return }
             followMetadata()
-            node.renewLease(readStartedAt: now, milliseconds: milliseconds)
+            node.state.withLock { $0.renewLease(readStartedAt: now) }
         }
     }
 
     private func ownChanges() -> [CacheChange] {
-        let wantsPartitions = node.holdsPartitions && !node.isLeaving
+        let wantsPartitions =
+            node.settings.holdsPartitions && node.state.read { $0.stage != .leaving }
         let cluster = shard.controlPlane.cluster
         guard wantsPartitions != isMember, cluster.commonLevel >= .services,
             cluster.image.member(shard.node) != nil

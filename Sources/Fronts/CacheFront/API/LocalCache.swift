@@ -1,0 +1,60 @@
+internal import MartletAPIKit
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletRESPWire
+
+/// Runs the admin API's commands, which are authorized, limited and audited like any other.
+struct LocalCache: Sendable {
+    let runtime: NodeRuntime
+
+    @discardableResult
+    func run(
+        _ command: Command,
+        _ arguments: [ByteSlice] = [],
+        as caller: Caller
+    ) async throws(APIError) -> Reply {
+        let commands = [(command, arguments)]
+        return try await run(commands, as: caller.identity, from: caller.host, on: caller.node)[0]
+    }
+
+    /// Returns a reply for each command, or throws the first error among them.
+    func run(
+        _ commands: [LocalCall.Invocation],
+        as identity: Identity,
+        from host: String,
+        on node: LocalNode
+    ) async throws(APIError) -> [Reply] {
+        guard await node.metadata()?.cache.members.isEmpty == false else {
+            throw APIError(
+                .conflict,
+                "no node holds the cache: start the nodes with --resp HOST:PORT"
+            )
+        }
+        let (results, sink) = AsyncStream.makeStream(of: [Reply].self)
+        runtime.execute(on: .home, with: CacheFront.self) { front in
+            LocalCall(commands, on: front) { sink.yield($0) }.start(as: identity, from: host)
+        }
+        let replies = await results.first { _ in true } ?? []
+        for case .error(let text) in replies { throw APIError(command: CommandError(text)) }
+        guard replies.count == commands.count else {
+            throw APIError(.unavailable, "the cache closed the connection")
+        }
+        return replies
+    }
+}
+
+extension APIError {
+    fileprivate init(command error: CommandError) {
+        switch error.code {
+        case .noPermission, .loginRequired:
+            self.init(.forbidden, "permission denied: \(error.message.lowercased())")
+        case .unavailable: self.init(.unavailable, error.message)
+        case .wrongType, .outOfMemory: self.init(.conflict, error.message)
+        case nil: self.init(.invalidRequest, error.message)
+        }
+    }
+}
