@@ -45,6 +45,18 @@ public struct HTTPContext: Hummingbird.RequestContext {
         connection = source.connection
         exchange = source.exchange
     }
+
+    /// The context of a request without a socket, as in the simulator.
+    public init(from connection: HTTPConnection, memory: SharedBudget) {
+        let exchange = HTTPExchange(on: nil, memory: memory)
+        self.init(
+            source: Source(
+                logger: Logger(label: "http"),
+                connection: connection,
+                exchange: exchange
+            )
+        )
+    }
 }
 
 /// A set of routes that the HTTP port serves besides the probes.

@@ -1,37 +1,38 @@
 public import MartletController
+internal import MartletEnvironment
 public import MartletSessions
 internal import NIOCore
 internal import Synchronization
 
 /// What one request holds of the port's budgets, until its response has been sent.
 public final class HTTPExchange: Sendable {
+    typealias Socket = (channel: any Channel, pool: ConnectionPool<BudgetHolder>)
+
     private static let retryInterval = Duration.milliseconds(20)
 
-    private let channel: any Channel
-    private let pool: ConnectionPool<BudgetHolder>
+    private let socket: Socket?
     private let memory: SharedBudget
     private let holder = Mutex(BudgetHolder.unauthenticated)
     private let leases = Mutex<[BudgetLease]>([])
 
-    init(on channel: any Channel, in pool: ConnectionPool<BudgetHolder>, memory: SharedBudget) {
-        self.channel = channel
-        self.pool = pool
+    init(on socket: Socket?, memory: SharedBudget) {
+        self.socket = socket
         self.memory = memory
     }
 
     /// Charges the connection, and the memory that is reserved from now on, to `owner`.
     public func attribute(to owner: BudgetHolder) {
         holder.withLock { $0 = owner }
-        pool.noteUse(of: channel, by: owner)
+        if let socket { socket.pool.noteUse(of: socket.channel, by: owner) }
     }
 
     /// Reserves memory for as long as the result is kept; nil if the holder gets no room in time.
-    public func reserve(_ byteCount: Int, within patience: Duration) async -> BudgetLease? {
-        let (deadline, holder) = (ContinuousClock.now + patience, holder.withLock { $0 })
+    public func reserve(_ byteCount: Int, within limit: Duration) async -> BudgetLease? {
+        let (deadline, holder) = (Runtime.now + limit, holder.withLock { $0 })
         while true {
             if let lease = memory.lease(counted(byteCount), for: holder) { return lease }
-            guard ContinuousClock.now < deadline,
-                (try? await Task.sleep(for: Self.retryInterval)) != nil
+            guard Runtime.now < deadline,
+                (try? await Runtime.sleep(for: Self.retryInterval)) != nil
             else { return nil }
         }
     }
@@ -53,8 +54,8 @@ public final class HTTPExchange: Sendable {
 
     /// Waits until the socket has taken a response that holds memory, or has closed.
     func waitUntilSent() async {
-        guard leases.withLock({ !$0.isEmpty }) else { return }
-        let sent = channel.eventLoop.flatSubmit { [channel] () -> EventLoopFuture<Void> in
+        guard let channel = socket?.channel, leases.withLock({ !$0.isEmpty }) else { return }
+        let sent = channel.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
             let context = try? channel.pipeline.syncOperations.context(
                 handlerType: ConnectionCloseHandler.self
             )

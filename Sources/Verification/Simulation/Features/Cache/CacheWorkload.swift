@@ -1,0 +1,259 @@
+internal import HTTPTypes
+internal import MartletBytes
+internal import MartletCacheFront
+internal import MartletCacheStore
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletJSON
+internal import MartletModel
+internal import MartletSessions
+internal import MartletSystemKeyspaces
+
+/// Runs the cache on every node, while nodes stop, lose their leases and return, and prefixes change.
+///
+/// It checks the partitions' owners, and tells `CacheClients` which unflushed writes a failure may lose.
+final class CacheWorkload: SimulationComponent, SimulatedFeature, NodeObserver, TurnObserver {
+    /// The cache of one process.
+    private final class Instance {
+        let cache: CacheNode
+        var port: SimulatedHTTP?
+        /// When it last had no unflushed writes, and the keys that it has owned since.
+        var flushedAt: UInt64
+        var ownedKeys: Set<Int> = []
+        var lostWriteCount: UInt64 = 0
+
+        init(_ cache: CacheNode, at now: UInt64) {
+            self.cache = cache
+            flushedAt = now
+        }
+    }
+
+    let context: SimulationContext
+    private let host: NodeHost
+    private let clients: CacheClients
+    private var random: SeededGenerator
+    /// By node index; nil while the node is down.
+    private var instances: [Instance?]
+    /// For each of the clients' keys, its partition and the latest tenure in which that was served.
+    private var samples: [(partition: Int, owner: (node: SimulatedNode, since: UInt64)?)]
+
+    init(_ host: NodeHost, network: ClientNetwork) {
+        context = host.context
+        self.host = host
+        clients = CacheClients(network)
+        random = SeededGenerator(seed: context.options.seed, subsystem: "cache")
+        instances = host.cluster.nodes.map { _ in nil }
+        samples = clients.keys.map { (CacheKey.partition(of: ByteSlice($0.key)), nil) }
+    }
+
+    private var cluster: Cluster { host.cluster }
+
+    func start() {
+        clients.start()
+        pollBuffers()
+        for mode in [CacheMode.writeThrough, .writeBack] { setPrefix(mode) }
+        if !options.faults.isEmpty { schedule(after: 4_000_000_000) { self.outlastLease() } }
+        schedule(after: random.between(UInt64(3_000_000_000)...8_000_000_000)) { self.restart() }
+    }
+
+    func fronts(of node: SimulatedNode) -> [FrontFactory] {
+        var settings = CacheNode.Settings()
+        settings.holdsPartitions = true
+        settings.shardCount = node.volumes.count
+        let clocks = ThreadConfined((node, context))
+        let cache = CacheNode(settings, id: node.id, seed: random.next()) {
+            let (node, context) = clocks.value
+            return Moment(
+                node.clock.reading(at: context.now),
+                milliseconds: context.wallMilliseconds
+            )
+        }
+        instances[node.index] = Instance(cache, at: now)
+        return [cache.front]
+    }
+
+    func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) {
+        guard let instance = instances[node.index] else { return }
+        let (cache, keyspaces) = (instance.cache, SystemKeyspaces(on: process.localNode))
+        cache.start(with: keyspaces)
+        instance.port = SimulatedHTTP(CacheRoutes(cache, runtime: process.runtime), on: process) {
+            await cache.stop()
+            await keyspaces.stop()
+        }
+    }
+
+    func nodeStopped(_ node: SimulatedNode) {
+        if let instance = instances[node.index].take() {
+            accountForLosses(of: instance, hasEnded: true)
+        }
+    }
+
+    /// Paused and partitioned nodes count too: only its lease stops a node from serving a client.
+    func turnEnded(_ effects: ShardEffects, on shard: ShardHost) throws(Violation) {
+        guard shard.id == .home, let instance = instances[shard.node.index] else { return }
+        let (leases, time) = (instance.cache.leases, shard.node.clock.reading(at: now))
+        for index in samples.indices {
+            guard let since = leases.tenure(of: samples[index].partition, at: time) else {
+                continue
+            }
+            instance.ownedKeys.insert(index)
+            try checkFormerOwner(of: index, replacedBy: shard.node, since: since)
+            samples[index].owner = (shard.node, since)
+        }
+    }
+
+    var unfinishedWork: String? {
+        clients.activeCount == 0 ? nil : "the cache does not serve all keys"
+    }
+
+    func pendingConvergence() -> Violation? {
+        var unserved = Array(0..<CacheOwnership.partitionCount)
+        for node in cluster.healedMembers {
+            guard let cache = instances[node.index]?.cache else { continue }
+            guard cache.unflushedCount == 0 else {
+                return Violation(.cacheDurability, "node \(node.id) does not flush its writes")
+            }
+            let (leases, time) = (cache.leases, node.clock.reading(at: now))
+            unserved.removeAll { leases.tenure(of: $0, at: time) != nil }
+        }
+        return unserved.first.map {
+            Violation(.availability, "no node serves cache partition \($0)")
+        }
+    }
+
+    func checkResults() throws(Violation) {
+        for case let instance? in instances { accountForLosses(of: instance, hasEnded: true) }
+        for key in clients.keys { try key.check() }
+    }
+
+    /// Sets a prefix until that succeeds, and later changes its settings but not its mode.
+    private func setPrefix(_ mode: CacheMode) {
+        guard isFaulty || !clients.modes.contains(mode) else { return }
+        guard let node = cluster.reachableNodes.randomElement(using: &random),
+            let port = instances[node.index]?.port
+        else { return schedule(after: 100_000_000) { self.setPrefix(mode) } }
+        let rule: JSONValue = [
+            "mode": .string(mode.rawValue), "keyspace": "default",
+            "compact": .bool(random.happens(permille: 500)),
+            "delay_ms": mode == .writeBack ? .integer(random.pick([10, 300, 2_000])) : nil,
+        ]
+        port.send(
+            .put,
+            "/api/v1/cache/prefix?prefix=\(mode.rawValue)",
+            body: rule,
+            timeout: 3_000_000_000
+        ) { [self] in
+            if $0?.status == 200 { clients.modes.insert(mode) }
+            let pause: UInt64 = clients.modes.contains(mode) ? 8_000_000_000 : 100_000_000
+            schedule(after: random.heavyTailed(pause)) { self.setPrefix(mode) }
+        }
+    }
+
+    /// Stops a node as an operator would: one at a time, and after it has handed over its partitions.
+    private func restart() {
+        guard isFaulty else { return }
+        schedule(after: random.between(UInt64(5_000_000_000)...9_000_000_000)) { self.restart() }
+        let node = random.pick(cluster.nodes)
+        guard cluster.awakeNodes == cluster.nodes, let tasks = node.process?.tasks,
+            let cache = instances[node.index]?.cache
+        else { return }
+        log("node \(node.id) leaves the cache")
+        tasks.spawn { [self] in
+            await cache.leave()
+            await cache.stop()
+            schedule(after: 0) { [self] in
+                guard instances[node.index]?.cache === cache else { return }
+                host.crash(node, losesPower: false)
+                host.start(node, after: random.heavyTailed(300_000_000))
+            }
+        }
+    }
+
+    /// Pauses or cuts off a node for longer than a lease, which few of the general faults do.
+    private func outlastLease() {
+        guard isFaulty else { return }
+        let duration = random.between(UInt64(1_500_000_000)...5_000_000_000)
+        schedule(after: duration + random.heavyTailed(4_000_000_000)) { self.outlastLease() }
+        guard let node = cluster.awakeNodes.randomElement(using: &random) else { return }
+        log("node \(node.id) cannot renew its cache lease for \(duration / 1_000_000) ms")
+        guard random.happens(permille: 600) else {
+            node.pausedUntil = now + duration
+            return
+        }
+        let others = cluster.nodes.filter { $0 !== node }
+        let stillSends = random.happens(permille: 500)
+        for (source, target) in others.map({ ($0, node) })
+            + (stillSends ? [] : others.map { (node, $0) })
+        {
+            host.network.cut(from: source, to: target)
+            schedule(after: duration) {
+                if self.isFaulty { self.host.network.restore(from: source, to: target) }
+            }
+        }
+    }
+
+    private func pollBuffers() {
+        schedule(after: 50_000_000) { self.pollBuffers() }
+        for case let instance? in instances { accountForLosses(of: instance, hasEnded: false) }
+        clients.flushedAt = instances.compactMap { $0?.flushedAt }.min() ?? now
+    }
+
+    /// Only a fault may lose writes, and only those that the node reports as unflushed or lost.
+    private func accountForLosses(of instance: Instance, hasEnded: Bool) {
+        let (isFlushed, lostCount) = (
+            instance.cache.unflushedCount == 0, instance.cache.lostWriteCount
+        )
+        if exchange(&instance.lostWriteCount, with: lostCount) < lostCount || hasEnded && !isFlushed
+        {
+            log("a node loses its unflushed writes since \(instance.flushedAt)")
+            mark(.unflushedWritesLost)
+            clients.allowLoss(of: instance.ownedKeys, since: instance.flushedAt)
+            if options.faults.isEmpty {
+                context.verify {
+                    throw Violation(.cacheDurability, "writes are lost without a fault")
+                }
+            }
+        }
+        guard isFlushed else { return }
+        instance.flushedAt = now
+        instance.ownedKeys = instance.ownedKeys.filter { key in
+            samples[key].owner.flatMap { instances[$0.node.index] } === instance
+        }
+    }
+
+    private func checkFormerOwner(
+        of index: Int,
+        replacedBy node: SimulatedNode,
+        since: UInt64
+    ) throws(Violation) {
+        guard case (let partition, let former?) = samples[index], former.node !== node else {
+            return
+        }
+        let change = "node \(node.id) serves cache partition \(partition) of epoch \(since)"
+        log(change)
+        guard since > former.since else {
+            throw Violation(
+                .cacheExclusivity,
+                "\(change) after node \(former.node.id) did in epoch \(former.since)"
+            )
+        }
+        let permission = instances[former.node.index].map {
+            $0.cache.leases.flushPermission(
+                for: partition,
+                since: former.since,
+                at: former.node.clock.reading(at: now)
+            )
+        }
+        switch permission {
+        case .granted:
+            throw Violation(
+                .cacheExclusivity,
+                "\(change) while node \(former.node.id) may still serve or flush it"
+            )
+        case .postponed: mark(.cacheTakenFromUnawareOwner)
+        case .denied: mark(.cacheHandedOver)
+        case nil: mark(.cacheTakenFromDeadOwner)
+        }
+    }
+}
