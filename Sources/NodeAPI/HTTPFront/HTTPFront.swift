@@ -114,7 +114,7 @@ public final class HTTPFront: Sendable {
         return HTTP1Channel(
             responder: {
                 [responder, logger, memory] (request, writer: consuming ResponseWriter, channel) in
-                let exchange = HTTPExchange(on: channel, in: pool, memory: memory)
+                let exchange = HTTPExchange(on: (channel, pool), memory: memory)
                 defer { exchange.release() }
                 let context = HTTPContext(
                     source: .init(logger: logger, connection: client, exchange: exchange)

@@ -1,3 +1,4 @@
+internal import MartletBytes
 package import MartletClient
 package import MartletJSON
 package import MartletSchemas

@@ -113,6 +113,18 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// A cache read returns the key's latest value or nothing.
     case cacheFreshness = "H2"
 
+    /// A backed key has its latest value, except for the unflushed writes of a node that failed.
+    case cacheDurability = "H3"
+
+    /// Volatile or write-through keys that one command wrote are never read partly old and partly new.
+    case cacheAtomicity = "H4"
+
+    /// A schema ID names one schema, which stays readable until it is permanently deleted.
+    case schemaIdentity = "Y1"
+
+    /// A subject's registrations, deletions, settings and reads are linearizable, and obey its settings.
+    case registryLinearizability = "Y2"
+
     /// Each record of a producer is in its partition once, in the order of sending, without a gap.
     case recordOrder = "P1"
 

@@ -63,7 +63,7 @@ public final class ClusterSimulation {
             registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
             QueueWorkload(clientNetwork, monitor: monitors.streams),
             LockServiceWorkload(clientNetwork, monitors: monitors),
-            TenantsWorkload(clientNetwork), CacheWorkload(cluster, network: network),
+            TenantsWorkload(clientNetwork),
             DamageSweep(host),
         ]
         workloads = standard + host.features

@@ -1,13 +1,14 @@
 import MartletSimulation
 import Testing
 
-/// The tenants, encryption and cache modes, cut short; each must reach what it exists for.
+/// The tenants, encryption, cache and registry modes, cut short; each must reach what it exists for.
 @Suite struct IsolationTests {
     @Test func eachModePassesAndReachesItsProbes() {
         let runs: [(SimulationOptions, [CoverageProbe])] = [
             (SimulationOptions(tenantsSeed: 6), [.tenantKeyWritten, .tenantRecordWritten]),
             (SimulationOptions(encryptionSeed: 1), [.journalEncrypted]),
-            (SimulationOptions(cacheSeed: 1), [.cacheHit]),
+            (SimulationOptions(cacheSeed: 4), [.cacheHit, .backedKeyRead]),
+            (SimulationOptions(registrySeed: 1), [.schemaRegistered]),
         ]
         for (var options, probes) in runs {
             options.faultSeconds = 5

@@ -11,7 +11,7 @@ public struct CacheListener: Sendable {
     let isEncrypted: Bool
     let requiresPassword: Bool
 
-    /// How the audit log names the port; the admin API has sessions too.
+    /// How the audit log names the port; the admin API runs commands too.
     var api = AuditEvent.API.resp
 
     public init(isEncrypted: Bool, requiresPassword: Bool) {
@@ -21,7 +21,7 @@ public struct CacheListener: Sendable {
 }
 
 /// One client's connection: it parses requests, has them executed in order, and applies backpressure.
-public final class CacheSession: ProtocolSession {
+public final class CacheSession: ProtocolSession, CommandSource {
     private enum Phase {
         case running
 
@@ -37,7 +37,6 @@ public final class CacheSession: ProtocolSession {
 
     private let front: CacheFront
     private let listener: CacheListener
-    private let presetIdentity: Identity?
     private var channel: (any SessionChannel)?
     private var interpreter: Interpreter?
     private var parser = RequestParser(requestBytesMax: Limits.anonymousRequestBytes)
@@ -52,14 +51,9 @@ public final class CacheSession: ProtocolSession {
     private var accountedBytes = 0
     private var holder = BudgetHolder.soleTenant
 
-    public convenience init(_ front: CacheFront, listener: CacheListener) {
-        self.init(front, listener: listener, as: nil)
-    }
-
-    init(_ front: CacheFront, listener: CacheListener, as identity: Identity?) {
+    public init(_ front: CacheFront, listener: CacheListener) {
         self.front = front
         self.listener = listener
-        presetIdentity = identity
     }
 
     var access: SessionAccess? { interpreter?.access }
@@ -78,7 +72,6 @@ public final class CacheSession: ProtocolSession {
         number = front.register(self)
         let access = SessionAccess(front, listener: listener, host: channel.peer?.host ?? "")
         access.tracked = channel.peer?.tracked
-        if let presetIdentity { access.begin(presetIdentity) }
         let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
         interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
         if front.isShuttingDown { close() }
@@ -171,11 +164,7 @@ public final class CacheSession: ProtocolSession {
         guard interpreter.beginBurst(certificateName: channel.certificateName) else {
             return .quits
         }
-        defer {
-            if case .tenant(let tenant) = interpreter.access.holder {
-                front.node.chargeTime(since: interpreter.now.instant, to: tenant)
-            }
-        }
+        defer { interpreter.endBurst() }
         let deadline = interpreter.now.instant + Limits.burstNanoseconds
         for count in 1...Limits.commandsPerBurst {
             // Short bursts of plain commands, which are the most common, never read the clock.
@@ -212,9 +201,7 @@ public final class CacheSession: ProtocolSession {
         let count = interpreter.output.count
         guard count > 0, let channel else { return }
         channel.write(interpreter.output.slice)
-        interpreter.output.removeAll(keepingUpTo: Limits.outputBytes)
-        front.context.pipeline.charge(interpreter.access.identity, readBytes: count)
-        interpreter.client.meter?.publish(outputBytes: count)
+        interpreter.releaseOutput()
         needsFlush = true
         // TLS holds back what is not flushed, and the channel would stay writable.
         guard count >= Limits.outputBytes || !channel.isWritable else { return }

@@ -99,6 +99,21 @@ final class Interpreter {
         return access.refresh(at: now) || !isReady
     }
 
+    /// Charges the time since `beginBurst` to the tenant.
+    func endBurst() {
+        if case .tenant(let tenant) = access.holder {
+            node.chargeTime(since: now.instant, to: tenant)
+        }
+    }
+
+    /// Charges and forgets the replies, which the caller has taken.
+    func releaseOutput() {
+        let count = output.count
+        output.removeAll(keepingUpTo: Limits.outputBytes)
+        front.context.pipeline.charge(access.identity, readBytes: count)
+        client.meter?.publish(outputBytes: count)
+    }
+
     /// Closes the round to further commands, and returns false if none was being collected.
     func sealRound() -> Bool {
         guard let round, case .collecting = round.phase else { return false }

@@ -84,11 +84,15 @@ struct LoginAttempt: Sendable {
     }
 
     private func reject(_ claimed: Identity?, _ attempt: String, on front: CacheFront) {
-        front.sessions[session]?.access?.audit("Authenticate", attempt, of: claimed ?? .anonymous)
+        (front.sessions[session] as? CacheSession)?.access?.audit(
+            "Authenticate",
+            attempt,
+            of: claimed ?? .anonymous
+        )
         finish(.failure(Self.wrong), on: front)
     }
 
     private func finish(_ outcome: Outcome, on front: CacheFront) {
-        front.sessions[session]?.finishLogin(outcome)
+        (front.sessions[session] as? CacheSession)?.finishLogin(outcome)
     }
 }

@@ -3,7 +3,7 @@ internal import MartletSessions
 
 /// Opens the connections between clients and nodes, and closes them when a node goes away.
 final class ClientNetwork: SimulationComponent, NodeObserver, Workload {
-    enum Port { case etcd, kafka }
+    enum Port { case etcd, kafka, resp }
 
     let context: SimulationContext
     let cluster: Cluster

@@ -96,6 +96,10 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
 
     // The cache.
     case cacheHit, cacheHandedOver, cacheTakenFromDeadOwner, cacheTakenFromUnawareOwner
+    case backedKeyRead, unflushedWritesLost
+
+    // The schema registry.
+    case schemaRegistered, schemaIncompatible, schemaPurged, registryCompacted
 
     public var isFault: Bool { rawValue < CoverageProbe.transferAsked.rawValue }
 }

@@ -1,4 +1,5 @@
 internal import MartletAdministration
+internal import MartletCacheFront
 internal import MartletCoordinators
 internal import MartletEtcdFront
 internal import MartletHTTP2Wire
@@ -18,7 +19,6 @@ enum SimulatedFronts {
     static func factories(_ options: SimulationOptions, store: StoreRequests) -> [FrontFactory] {
         var factories = [etcd(options)]
         if options.servesKafka { factories.append(kafka(options, store)) }
-        if options.hasCache { factories.append { SimulatedCacheFront($0) } }
         if !options.features.isEmpty { factories.append { AdministrationFront($0) } }
         return factories
     }
@@ -30,6 +30,9 @@ enum SimulatedFronts {
     ) -> any ProtocolSession {
         switch port {
         case .etcd: return EtcdSession(runtime.front(EtcdFront.self))
+        case .resp:
+            let listener = CacheListener(isEncrypted: true, requiresPassword: false)
+            return CacheSession(runtime.front(CacheFront.self), listener: listener)
         case .kafka:
             return KafkaSession(runtime.front(KafkaFront.self), listener: listener(options))
         }
@@ -47,6 +50,7 @@ enum SimulatedFronts {
     static func discardSessions(of runtime: ShardRuntime, options: SimulationOptions) {
         if options.servesKafka { runtime.front(KafkaFront.self).abortSessions() }
         if !options.features.isEmpty { runtime.front(EtcdFront.self).close() }
+        if options.hasCache { runtime.front(CacheFront.self).finishShutdown() }
     }
 
     private static func etcd(_ options: SimulationOptions) -> FrontFactory {

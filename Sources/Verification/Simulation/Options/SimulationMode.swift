@@ -11,6 +11,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case tenants
     case encryption
     case cache
+    case registry
     case locks
     case leases
     case replacements
@@ -30,6 +31,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .tenants: SimulationOptions(tenantsSeed: seed)
         case .encryption: SimulationOptions(encryptionSeed: seed)
         case .cache: SimulationOptions(cacheSeed: seed)
+        case .registry: SimulationOptions(registrySeed: seed)
         case .locks: SimulationOptions(locksSeed: seed)
         case .leases: SimulationOptions(leaseSeed: seed)
         case .replacements: SimulationOptions(replacementSeed: seed)
@@ -50,7 +52,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .access: "With users of a keyspace, whose clients must log in."
         case .tenants: "With tenants whose access changes while they use both ports."
         case .encryption: "With topics, on encrypted disks whose keys are rotated."
-        case .cache: "With the cache's partitions moving between nodes."
+        case .cache: "With Redis clients on volatile and backed keys, while partitions move."
+        case .registry: "With the schema registry's clients on all nodes."
         case .locks: "With Lock and Campaign calls that are abandoned and retried on other nodes."
         case .leases: "Without faults and under load: leases must expire on time."
         case .replacements:

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletGroups
+internal import MartletRaftCore
 
 extension SimulationOptions {
     /// A secured cluster whose tenants use both ports while their access changes.
@@ -12,10 +13,23 @@ extension SimulationOptions {
     ///
     /// Leases assume that clock rates differ by less than 10%, so clocks neither stop nor jump.
     public init(cacheSeed seed: UInt64) {
-        self.init(shortCoreSeed: seed, nodes: [3, 3, 5], seconds: 20...40)
-        hasCache = true
+        self.init(shortCoreSeed: seed, nodes: [3, 3, 5], seconds: 12...20)
+        features = [CacheWorkload.self]
+        clientPause = 50_000_000
         faults.removeAll { $0 == .clockLeaps || $0 == .clockStops }
         clockDrift = min(clockDrift, 40_000)
+        faultPause *= 2
+        guard seed.isMultiple(of: 4) else { return }
+        // Orderly restarts and changes of prefixes alone must lose no write.
+        (faults, network, leavesSomeBroken) = ([], .calm, false)
+        shard.raft.electionTicks = min(shard.raft.electionTicks, 10)
+    }
+
+    /// A cluster whose nodes all serve the schema registry.
+    public init(registrySeed seed: UInt64) {
+        self.init(shortCoreSeed: seed, nodes: [3, 3, 5], seconds: 8...14)
+        features = [RegistryWorkload.self]
+        clientPause = 25_000_000
     }
 
     /// A streams run on encrypted disks, which always has power losses within writes.
@@ -51,6 +65,8 @@ extension SimulationOptions {
         shard.tickNanoseconds = 50_000_000
         shard.quotaBytes = ShardSettings().quotaBytes
     }
+
+    var hasCache: Bool { features.contains { $0 == CacheWorkload.self } }
 
     var servesKafka: Bool { streams.isOn || hasTenants || !features.isEmpty }
 }

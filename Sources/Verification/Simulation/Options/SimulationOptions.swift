@@ -54,8 +54,6 @@ public struct SimulationOptions: Sendable {
     var lockClients = 0
     /// Whether `TenantsWorkload` runs.
     var hasTenants = false
-    /// Whether `CacheWorkload` runs.
-    var hasCache = false
     /// The features whose async code runs on the nodes.
     var features: [any SimulatedFeature.Type] = []
     /// Whether the nodes encrypt their disks.

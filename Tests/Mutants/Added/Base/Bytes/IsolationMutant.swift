@@ -1,4 +1,4 @@
-/// A deliberate bug in tenancy, encryption or cache ownership, which the simulator must find.
+/// A deliberate bug in tenancy, encryption, the cache or the registry, which the simulator must find.
 ///
 /// These bugs are in values that carry no settings, so the run's mutant is a task-local value in a
 /// module that they all import.
@@ -56,6 +56,24 @@ public enum IsolationMutant: CaseIterable, Comparable, Sendable {
 
     /// A partition that returns to a node still has its old keys.
     case lostPartitionsKeepKeys
+
+    /// A node releases its partitions without flushing their write-back keys.
+    case handoverDoesNotFlush
+
+    /// A command on a write-back key sees the keyspace's value instead of the unflushed one.
+    case roundsIgnoreUnflushedWrites
+
+    /// An etcd client's write leaves the cached value in place.
+    case watchDoesNotInvalidate
+
+    /// A registry change commits although another node's came first.
+    case registryChangesAreNotCompared
+
+    /// The ID of a permanently deleted schema is given to the next one.
+    case deletedSchemaIDsAreReused
+
+    /// A service's read trusts the local replica without asking the leader.
+    case viewReadsAreSerializable
 
     @TaskLocal public static var planted: IsolationMutant?
 }

@@ -91,7 +91,10 @@ extension Mutant {
         if let isolation {
             if isolation < .segmentsAreNotEncrypted { return SimulationOptions(tenantsSeed: seed) }
             if isolation < .takeoverDoesNotWait { return SimulationOptions(encryptionSeed: seed) }
-            return SimulationOptions(cacheSeed: seed)
+            if isolation < .registryChangesAreNotCompared {
+                return SimulationOptions(cacheSeed: seed)
+            }
+            return SimulationOptions(registrySeed: seed)
         }
         if journal?.isOfReferences == true { return controlOfReferences(seed: seed) }
         var options =

@@ -1,5 +1,5 @@
 /// A dictionary that evicts its least recently used values to stay within a count and a total cost.
-package struct LRUTable<Name: Hashable, Value> {
+public struct LRUTable<Name: Hashable, Value> {
     private struct Node {
         var value: Value
         var cost: Int
@@ -12,24 +12,24 @@ package struct LRUTable<Name: Hashable, Value> {
     private var nodes: [Name: Node] = [:]
     private var oldest: Name?
     private var newest: Name?
-    package private(set) var totalCost = 0
+    public private(set) var totalCost = 0
 
-    package init(countMax: Int, costMax: Int) {
+    public init(countMax: Int, costMax: Int) {
         self.countMax = countMax
         self.costMax = costMax
     }
 
-    var count: Int { nodes.count }
+    public var count: Int { nodes.count }
 
     /// Returns a value, and makes it the most recently used.
-    package mutating func use(_ name: Name) -> Value? {
+    public mutating func use(_ name: Name) -> Value? {
         guard let node = nodes[name] else { return nil }
         if name != newest { insert(node.value, for: name, cost: node.cost) }
         return node.value
     }
 
     /// Replaces a value; one that exceeds the total cost by itself is not kept.
-    package mutating func insert(_ value: Value, for name: Name, cost: Int) {
+    public mutating func insert(_ value: Value, for name: Name, cost: Int) {
         remove(name)
         guard cost <= costMax else { return }
         nodes[name] = Node(value: value, cost: cost, older: newest)
@@ -39,14 +39,14 @@ package struct LRUTable<Name: Hashable, Value> {
         while nodes.count > countMax || totalCost > costMax, let oldest { remove(oldest) }
     }
 
-    mutating func remove(_ name: Name) {
+    public mutating func remove(_ name: Name) {
         guard let node = nodes.removeValue(forKey: name) else { return }
         if let older = node.older { nodes[older]?.newer = node.newer } else { oldest = node.newer }
         if let newer = node.newer { nodes[newer]?.older = node.older } else { newest = node.older }
         totalCost -= node.cost
     }
 
-    package mutating func removeOldest() { if let oldest { remove(oldest) } }
+    public mutating func removeOldest() { if let oldest { remove(oldest) } }
 
-    package mutating func removeAll() { self = LRUTable(countMax: countMax, costMax: costMax) }
+    public mutating func removeAll() { self = LRUTable(countMax: countMax, costMax: costMax) }
 }
