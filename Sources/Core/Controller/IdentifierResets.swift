@@ -7,7 +7,7 @@ internal import MartletModel
 struct IdentifierResets {
     static let settingPrefix = "identifier.resets."
 
-    private var counts: [UInt64: UInt32] = [:]
+    var counts: [UInt64: UInt32] = [:]
 
     /// A tenant that is listed twice gets the higher count, so concurrent changes merge.
     init(_ texts: String?...) {
@@ -42,11 +42,7 @@ extension MetadataImage {
     /// It is below 2^53, which JSON tools keep exact, and above the ranges of clusters without an identity.
     public var producerIDOrigin: Int64 {
         guard level ?? .first >= .integrity, let identity else { return 0 }
-        // FNV-1a; the identity is random already.
-        let hash = identity.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
-            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
-        }
-        return 1 << 52 + Int64(hash % (1 << 51))
+        return 1 << 52 + Int64(identity.stableHash % (1 << 51))
     }
 
     /// How often a tenant's system keyspace was dropped or restored in this cluster.
@@ -81,5 +77,12 @@ extension MetadataImage {
             for tenant in owners { raised[tenant] = min(current[tenant], .max - 1) + 1 }
             return TopicSetting(name: name.resetsSetting, value: raised.text)
         }
+    }
+}
+
+extension String {
+    /// FNV-1a, which is the same in every process.
+    var stableHash: UInt64 {
+        utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
     }
 }

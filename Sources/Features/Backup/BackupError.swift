@@ -18,6 +18,12 @@ public struct BackupError: Error, Codable, Sendable, Equatable, CustomStringConv
         fix: "start it again if it is still needed"
     )
 
+    public static let superseded = BackupError(
+        failure: "this attempt at the restore was stopped",
+        cause: "the job was abandoned, or resumed on another node",
+        fix: "see its state: martlet backup jobs"
+    )
+
     /// The result of a backup that was written without some topics or keyspaces.
     public static func incomplete(_ id: String, _ cause: String) -> BackupError {
         BackupError(

@@ -1,10 +1,11 @@
-internal import FoundationEssentials
 public import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 public import MartletNodeClient
 public import MartletNodeRuntime
+internal import MartletResilience
 public import MartletResources
 internal import MartletSessions
 public import MartletTelemetry
@@ -77,7 +78,7 @@ public actor BackupJobs {
     /// Takes a backup every `interval` while this node leads the cluster, and keeps `count` of them.
     public func schedule(every interval: Duration, keeping count: Int) {
         backgroundTasks.append(
-            Task { @concurrent in
+            Runtime.task { @concurrent in
                 var scheduler = BackupScheduler(self, interval: interval, keptCount: count)
                 await scheduler.run()
             }
@@ -86,10 +87,14 @@ public actor BackupJobs {
 
     /// Undoes what killed jobs left behind; their uploads to a shared store wait for the next backup.
     public func cleanUpAfterRestart() {
-        backgroundTasks.append(Task { @concurrent in await QuotaReverter(jobs: self).run() })
+        backgroundTasks.append(
+            Runtime.task { @concurrent in await QuotaReverter(jobs: self).run() }
+        )
         guard !options.isShared else { return }
         backgroundTasks.append(
-            Task { @concurrent in try? await self.runner.cleanUpLostJobs(in: self.jobStore()) }
+            Runtime.task { @concurrent in
+                try? await self.runner.cleanUpLostJobs(in: self.jobStore())
+            }
         )
     }
 
@@ -122,10 +127,9 @@ public actor BackupJobs {
         let store = try await jobStore()
         let ids = try await store.ids(in: .running) + store.ids(in: .ended)
         let local = await runner.localJobs.map(\.withoutLists)
-        let stored = try await Array(
-            Set(ids).subtracting(local.filter { $0.state != .failed }.map(\.id))
-        )
-        .concurrentMap(limit: BackupLimits.parallelTransfers) { [runner] (id) -> [BackupJob] in
+        let unread = Set(ids).subtracting(local.filter { $0.state != .failed }.map(\.id)).sorted()
+        let stored = try await unread.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            [runner] (id) -> [BackupJob] in
             let job = try await runner.storedJob(id, in: store, opens: false)
             return job.map { [$0.withoutLists] } ?? []
         }
@@ -133,7 +137,7 @@ public actor BackupJobs {
             $1.started ?? 0 > $0.started ?? 0 ? $1 : $0
         }
         return await restores.reconcile(Array(latest.values)).sorted {
-            $0.started ?? 0 < $1.started ?? 0
+            ($0.started ?? 0, $0.id) < ($1.started ?? 0, $1.id)
         }
     }
 
@@ -217,7 +221,7 @@ public actor BackupJobs {
         let summary = BackupSummary(
             cluster: owner.cluster,
             identity: owner.identity,
-            created: Date().milliseconds,
+            created: Runtime.wallMilliseconds,
             isScheduled: isScheduled
         )
         let job = JobProgress(.backup, of: summary.id, on: options.nodeName)
@@ -284,23 +288,25 @@ public actor BackupJobs {
 
     /// This cluster, once it has the identity that its feature level promises.
     nonisolated func owner() async throws(BackupError) -> BackupOwner {
-        let deadline = ContinuousClock.now + Self.identityTimeout
-        while !Task.isCancelled, ContinuousClock.now < deadline {
-            if let image = await cluster.node.metadata(), let level = image.level,
+        try await Retry.run(
+            for: Self.identityTimeout,
+            backoff: .constant(Self.identityPoll),
+            while: { (_: BackupError) in true }
+        ) { () async throws(BackupError) in
+            guard let image = await cluster.node.metadata(), let level = image.level,
                 image.identity != nil || level < .recovery
-            {
-                return BackupOwner(
-                    cluster: cluster.runtime.settings.cluster.hex,
-                    identity: image.identity
+            else {
+                throw BackupError(
+                    failure: "this node does not know the cluster's identity yet",
+                    cause: "the cluster is starting, or has no quorum",
+                    fix: "check the cluster, and try again: martlet cluster health"
                 )
             }
-            try? await Task.sleep(for: Self.identityPoll)
+            return BackupOwner(
+                cluster: cluster.runtime.settings.cluster.hex,
+                identity: image.identity
+            )
         }
-        throw BackupError(
-            failure: "this node does not know the cluster's identity yet",
-            cause: "the cluster is starting, or has no quorum",
-            fix: "check the cluster, and try again: martlet cluster health"
-        )
     }
 
     nonisolated func jobStore() async throws(BackupError) -> JobStore {
@@ -347,7 +353,7 @@ public actor BackupJobs {
             }
             cluster.runtime.audit.record(
                 AuditEvent(
-                    time: Date().milliseconds,
+                    time: Runtime.wallMilliseconds,
                     identity: .backup(in: .default),
                     host: host,
                     api: .http,

@@ -1,5 +1,6 @@
 internal import MartletBackup
 public import MartletDiagnosticReports
+internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
 public import MartletSessions
@@ -13,10 +14,10 @@ public final class BackupMetrics: Sendable {
         var completed: UInt64 = 0
         var failed: UInt64 = 0
         var uploadedBytes: UInt64 = 0
-        var failure: (error: BackupError, at: ContinuousClock.Instant, isOfPoll: Bool)?
+        var failure: (error: BackupError, at: Runtime.Instant, isOfPoll: Bool)?
 
         /// Since when a scheduled backup may be due, and how long it may take.
-        var due: (since: ContinuousClock.Instant, limit: Duration)?
+        var due: (since: Runtime.Instant, limit: Duration)?
     }
 
     /// How long a failure is reported, because the next backup may succeed on another node.

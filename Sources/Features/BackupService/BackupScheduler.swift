@@ -1,7 +1,7 @@
-internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletTelemetry
@@ -35,7 +35,7 @@ struct BackupScheduler {
     mutating func run() async {
         var leads = false
         var pause = min(interval / 4, Self.pollMax)
-        while (try? await Task.sleep(for: pause)) != nil {
+        while (try? await Runtime.sleep(for: pause)) != nil {
             pause = min(interval / 4, Self.pollMax)
             let hasLed = leads
             leads = await leadsCluster()
@@ -74,14 +74,19 @@ struct BackupScheduler {
 
     private func isDue(after summaries: [BackupSummary]) -> Bool {
         // A backup from a clock that was far ahead must not stop the schedule.
-        let now = Date().milliseconds
+        let now = Runtime.wallMilliseconds
         return !summaries.contains {
             $0.isScheduled && Duration.milliseconds(abs(now - max(0, $0.created))) < interval
         }
     }
 
     private mutating func expireBackups(of owner: BackupOwner) async throws {
-        let expired = try await summaries(of: owner).expired(of: owner, keeping: keptCount)
+        let own = try await summaries(of: owner)
+        // A manifest whose write timed out can appear after its data has been collected.
+        let scheduled = own.filter(\.isScheduled).map(\.id)
+        let intact = try await jobs.options.repository.completeIDs(among: scheduled)
+        let damaged = Set(scheduled).subtracting(intact)
+        let expired = own.expired(of: owner, keeping: keptCount, damaged: damaged)
         let image = try await jobs.cluster.metadata()
         guard image.deletionPause == nil, image.identity == owner.identity else { return }
         let needed = image.backupsBeingRestored
@@ -102,7 +107,7 @@ struct BackupScheduler {
         known = current
         let own = current.values.compactMap(\.self)
         for summary in own { jobs.metrics.noteExisting(summary) }
-        return own.sorted { $0.created < $1.created }
+        return own.sorted { ($0.created, $0.id) < ($1.created, $1.id) }
     }
 
     /// Returns nil unless there is evidence that this cluster took the backup, and not a predecessor.

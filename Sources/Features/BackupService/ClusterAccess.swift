@@ -1,19 +1,24 @@
 internal import MartletBackup
+internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCoordinatorService
+internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
+internal import MartletResilience
 internal import MartletSessions
 
 /// The cluster as a node's backup and restore jobs reach it.
 struct ClusterAccess: Sendable {
     /// Long enough for an election, or for a read from tiered storage.
     static let timeoutSeconds: Int64 = 30
+    static let timeout = Duration.seconds(timeoutSeconds)
+    static let backoff = Backoff.constant(.milliseconds(200))
 
     let node: LocalNode
     let runtime: NodeRuntime
@@ -28,13 +33,41 @@ struct ClusterAccess: Sendable {
         node.client(as: .backup(in: tenant), from: SessionPeer(host: host, isLoopback: false))
     }
 
-    func withEtcd<Value>(
-        in tenant: TenantID = .default,
-        keyspace: String? = nil,
-        _ body: (EtcdClient) async throws -> Value
-    ) async throws -> Value {
-        try await client(in: tenant)
-            .withEtcd(keyspace: keyspace, timeoutSeconds: Self.timeoutSeconds, body)
+    /// The operations on one of a tenant's keyspaces, or without a name on the cluster.
+    func keyspace(
+        _ name: String? = nil,
+        in tenant: TenantID = .default
+    ) async throws -> any KeyspaceAPI {
+        try await client(in: tenant).keyspace(name, timeout: Self.timeout)
+    }
+
+    /// A keyspace's revision by a linearizable read; nil while an import keeps clients out.
+    ///
+    /// The list of keyspaces cannot decide that, because it may come from a lagging replica.
+    func revision(of name: String, in tenant: TenantID) async throws -> Int64? {
+        do {
+            let probe = RangeRequest(key: "\0", countOnly: true)
+            return try await keyspace(name, in: tenant).call(probe).header?.revision ?? 0
+        } catch  where error.failureReason == .importInProgress {
+            return nil
+        }
+    }
+
+    /// Streams a snapshot with every write that was acknowledged before the call.
+    ///
+    /// - Returns: False, without a snapshot, if an import into the keyspace is unfinished.
+    @discardableResult
+    func snapshot(
+        of name: String,
+        in tenant: TenantID,
+        _ receive: (ByteSlice) async throws -> Void
+    ) async throws -> Bool {
+        // This read also brings the local replica, which serves the snapshot, up to date.
+        guard try await revision(of: name, in: tenant) != nil else { return false }
+        try await keyspace(name, in: tenant).stream(SnapshotRequest()) {
+            try await receive($0.blob)
+        }
+        return true
     }
 
     func withStreams<Value>(
@@ -52,37 +85,48 @@ struct ClusterAccess: Sendable {
     /// Pauses automatic deletion in one topic, given by its stored name, or in the whole cluster.
     func pauseDeletion(of topic: String?) async throws {
         try await retrying {
-            try await withEtcd { _ = try await $0.setDeletion(isPaused: true, topic: topic) }
+            _ = try await keyspace().setDeletion(isPaused: true, topic: topic)
         }
     }
 
     /// Stores or removes one of the cluster's `InternalSetting`s, and waits until that is applied.
-    func setHidden(_ name: String, to value: String?) async throws {
+    ///
+    /// `check` can reject the metadata before each proposal.
+    func setHidden(
+        _ name: String,
+        to value: String?,
+        check: (MetadataImage) throws -> Void = { _ in }
+    ) async throws {
         let change =
             value.map { ClusterConfigChange(settings: [TopicSetting(name: name, value: $0)]) }
             ?? ClusterConfigChange(removed: [name])
         try await commit(name) {
-            $0.clusterSettings.byName[name] == value ? [] : [.clusterConfigured(change)]
+            try check($0)
+            return $0.clusterSetting(name) == value ? [] : [.clusterConfigured(change)]
         }
     }
 
     /// Proposes the idempotent records that the metadata still lacks, until there are none.
-    func commit(_ name: String, _ lacking: (MetadataImage) -> [ClusterRecord]) async throws {
-        for attempt in 0..<2 * Self.timeoutSeconds {
-            let records = lacking(try await metadata())
-            if records.isEmpty { return }
-            runtime.execute(on: .home) { for record in records { $0.shard.propose(record) } }
-            try await Task.sleep(for: .milliseconds(min(10 << min(attempt, 6), 500)))
-        }
-        throw BackupError(
+    func commit(_ name: String, _ lacking: (MetadataImage) throws -> [ClusterRecord]) async throws {
+        let pending = BackupError(
             failure: "the cluster did not record \(name)",
             cause: "it cannot change its metadata",
             fix: "check the cluster, and try again: martlet cluster health"
         )
-    }
-
-    func propose(_ change: ClusterConfigChange) {
-        runtime.execute(on: .home) { $0.shard.propose(.clusterConfigured(change)) }
+        try await Retry.run(
+            attempts: 60,
+            backoff: .exponential(
+                initial: .milliseconds(10),
+                maximum: .milliseconds(500),
+                jitter: 0
+            ),
+            while: { (error: any Error) in error as? BackupError == pending }
+        ) {
+            let records = try lacking(await metadata())
+            if records.isEmpty { return }
+            runtime.execute(on: .home) { for record in records { $0.shard.propose(record) } }
+            throw pending
+        }
     }
 
     /// Whether this node finds that `peer` is down or no longer a member.
@@ -123,22 +167,18 @@ struct ClusterAccess: Sendable {
 
     /// Repeats an idempotent operation while it fails for reasons that pass, such as an election.
     func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
-        let deadline = ContinuousClock.now + .seconds(2 * Self.timeoutSeconds)
-        while true {
-            do {
-                return try await body()
-            } catch {
-                guard Self.isTransient(error), ContinuousClock.now < deadline else { throw error }
-                try await Task.sleep(for: .milliseconds(200))
-            }
-        }
+        try await Retry.run(
+            for: Self.timeout * 2,
+            backoff: Self.backoff,
+            while: { Self.isTransient($0) },
+            body
+        )
     }
 
     private static func isTransient(_ error: any Error) -> Bool {
         switch error {
         // Under overload, a snapshot is among the first requests to be rejected.
-        case ClientError.refused(_, "etcdserver: too many requests"): true
-        case let error as ClientError: error.isTransient
+        case let error as ClientError: error.isTransient || error.reason == .throttled
         // Unlike for a command's user, an unknown topic is one that a node has not heard of yet.
         case KafkaClientError.refused(let code, _): code.isRetriable
         case KafkaClientError.loginRequired, KafkaClientError.invalidResponse: false

@@ -1,3 +1,5 @@
+internal import MartletEnvironment
+
 /// The concurrent requests of one streamed transfer, whose results are taken in order.
 struct InflightParts<Value: Sendable> {
     private var tasks: [Task<Result<Value, ObjectStoreError>, Never>] = []
@@ -6,7 +8,7 @@ struct InflightParts<Value: Sendable> {
 
     mutating func start(_ request: @escaping @Sendable () async throws(ObjectStoreError) -> Value) {
         tasks.append(
-            Task {
+            Runtime.task {
                 do throws(ObjectStoreError) {
                     return .success(try await request())
                 } catch {

@@ -1,5 +1,6 @@
 public import MartletBytes
 internal import MartletCryptography
+internal import MartletEnvironment
 
 /// What `ObjectStore.upload` wrote.
 public struct UploadedObject: Sendable, Equatable {
@@ -81,7 +82,7 @@ public final class ObjectWriter {
         await inflight.cancel()
         guard let upload else { return }
         // A new task, because this one may have been cancelled.
-        await Task { await upload.abort() }.value
+        await Runtime.task { await upload.abort() }.value
     }
 }
 

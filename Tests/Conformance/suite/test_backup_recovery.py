@@ -191,6 +191,23 @@ def test_a_replace_reuses_no_subject_version_and_no_revision_of_a_dropped_keyspa
     assert (second, new) == (first + 1, [1, 2])
 
 
+def test_a_dropped_keyspace_returns_above_every_revision_that_it_issued(site):
+    def put():
+        return json.loads(site.cli("kv", "put", "k", "v", "--keyspace=gone", "-o", "json").stdout)["revision"]
+
+    def put_after_restore(*flags):
+        site.cli("keyspace", "drop", "gone", "--yes")
+        backup(site, "restore", saved, "--keyspace", "gone", *flags)
+        return put()
+
+    site.cli("keyspace", "create", "gone")
+    put()
+    saved = backup(site, "create")["id"]
+    lost = put()
+    assert lost < put_after_restore() < put_after_restore()
+    assert put_after_restore("--bump-revision", "0") == lost
+
+
 @pytest.mark.long
 def test_no_identifier_from_during_a_replace_is_reused(site, tmp_path):
     issued = [register(site, "busy")["id"]]

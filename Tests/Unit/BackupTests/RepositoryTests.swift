@@ -266,7 +266,7 @@ import Testing
     @Test func slowCutsGetTheLongestPauseAndThenFailWithTheReason() throws {
         var attempts = CutAttempts(tenant: "acme")
         let slow = Duration.seconds(25)
-        for _ in 0..<2 { _ = try attempts.fail("commits", wasted: slow, cut: slow) }
+        for _ in 0..<2 { try attempts.fail("commits", wasted: slow, cut: slow) }
         let error = #expect(throws: BackupError.self) {
             try attempts.fail("commits", wasted: slow, cut: slow)
         }

@@ -11,6 +11,9 @@ struct BackupIndex: Equatable {
     /// The name of each backup's catalog, which is the one object that it never shares.
     var catalogs: [String: String] = [:]
 
+    /// `catalogs` in the order of the IDs.
+    var entries: [(key: String, value: String)] { catalogs.sorted { $0.key < $1.key } }
+
     init() {}
 
     /// Returns nil if the bytes are damaged, or have another format.
@@ -29,7 +32,7 @@ struct BackupIndex: Equatable {
 
     var encoded: ByteSlice {
         var text = Self.header + "\n"
-        for (id, catalog) in catalogs.sorted(by: { $0.key < $1.key }) {
+        for (id, catalog) in entries {
             text += "\(id) \(catalog)\n"
         }
         return ByteSlice(text).withChecksumLine

@@ -1,6 +1,7 @@
 public import MartletBytes
 internal import FoundationEssentials
 internal import MartletCryptography
+internal import MartletEnvironment
 internal import MartletJSON
 
 /// What can be known about a backup without its key.
@@ -46,7 +47,7 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     public init(cluster: String, identity: String? = nil, created: Int64, isScheduled: Bool) {
         let time = Date(timeIntervalSince1970: Double(created / 1_000)).formatted(.iso8601)
         let digits = time.filter(\.isNumber)
-        let suffix = String(UInt64.random(in: 1 << 32..<2 << 32), radix: 16).dropFirst()
+        let suffix = String(Runtime.random(in: UInt64(1) << 32..<2 << 32), radix: 16).dropFirst()
         id = "\(digits.prefix(8))-\(digits.dropFirst(8))-\(suffix)"
         self.cluster = cluster
         self.identity = identity

@@ -3,9 +3,9 @@ public struct CutAttempts: Sendable {
     /// Coordinators enforce the same limit.
     private static let pauseSecondsMax: Int64 = 10
 
-    /// Between these counts, attempts end once they have wasted `patience`.
+    /// Between these counts, attempts end once they have wasted `timeout`.
     private static let counts = 3...20
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
     private static let timeoutInOutage = Duration.seconds(10)
 
     private let tenant: String
@@ -15,7 +15,7 @@ public struct CutAttempts: Sendable {
 
     public init(tenant: String) { self.tenant = tenant }
 
-    /// Records a spoiled attempt, and returns the delay before the next.
+    /// Records a spoiled attempt, and throws if it was the last.
     ///
     /// `wasted` is the part of its time that the next attempt does not profit from, and `cut` the time
     /// of a cut that failed. In an outage, further attempts would only pause more commits.
@@ -24,16 +24,16 @@ public struct CutAttempts: Sendable {
         wasted: Duration,
         cut: Duration?,
         isInOutage: Bool = false
-    ) throws(BackupError) -> Duration {
+    ) throws(BackupError) {
         count += 1
         self.wasted += wasted
         let cutSeconds = cut?.components.seconds ?? 0
         pauseSeconds = UInt8(
             min(2 * max(Int64(pauseSeconds), cutSeconds + 1), Self.pauseSecondsMax)
         )
-        let patience = isInOutage ? Self.timeoutInOutage : Self.patience
-        let countMax = self.wasted < patience ? Self.counts.upperBound : Self.counts.lowerBound
-        guard count >= countMax else { return .milliseconds(100 * count) }
+        let timeout = isInOutage ? Self.timeoutInOutage : Self.timeout
+        let countMax = self.wasted < timeout ? Self.counts.upperBound : Self.counts.lowerBound
+        guard count >= countMax else { return }
         var error = BackupError(
             failure:
                 "no consistent copy of the topics of tenant \(tenant) could be taken in \(count) attempts",

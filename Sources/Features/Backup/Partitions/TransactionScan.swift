@@ -31,7 +31,7 @@ struct TransactionScan {
     /// The transactions that a read from `position` must drop, as a fetch response lists them.
     func excluded(from position: Int64) -> [FetchResponse.AbortedTransaction] {
         let ended = aborted.filter { $0.marker >= position }.map { ($0.producer, $0.first) }
-        return (ended + open.map { ($0.key, $0.value) }).map {
+        return (ended + open.sorted { $0.value < $1.value }.map { ($0.key, $0.value) }).map {
             FetchResponse.AbortedTransaction(producerID: $0.0.number, firstOffset: $0.1)
         }
     }

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEnvironment
 internal import MartletObjectStorage
 internal import Synchronization
 
@@ -10,7 +11,7 @@ public final class BackupLease: Sendable {
     private let store: any ObjectStore
 
     /// When the last successful write began; nil once the lease may have expired.
-    private let renewed = Mutex<ContinuousClock.Instant?>(.now)
+    private let renewed = Mutex<Runtime.Instant?>(.now)
 
     private let written = Mutex(false)
 
@@ -38,7 +39,7 @@ public final class BackupLease: Sendable {
     }
 
     fileprivate func renew() async throws {
-        let began = ContinuousClock.now
+        let began = Runtime.now
         try await store.put(key, ByteSlice("in use\n"))
         written.withLock { $0 = true }
         let isIntact = isIntact
@@ -56,22 +57,23 @@ extension BackupRepository {
     ///
     /// Unless the lease `isRequired`, a store that refuses writes is no error.
     public func withLease<Value>(
-        named name: String = String(UInt64.random(in: 0...UInt64.max), radix: 16),
+        named name: String? = nil,
         isRequired: Bool = true,
         _ body: (BackupLease) async throws -> Value
     ) async throws -> Value {
+        let name = name ?? String(Runtime.random(in: 0...UInt64.max), radix: 16)
         let lease = BackupLease(store, name: name)
         do {
             try await lease.renew()
         } catch {
             guard !isRequired else { throw error }
         }
-        let renewer = Task { [store] in
-            while (try? await Task.sleep(for: BackupLimits.leaseRenewal)) != nil {
+        let renewer = Runtime.task { [store] in
+            while (try? await Runtime.sleep(for: BackupLimits.leaseRenewal)) != nil {
                 try? await lease.renew()
             }
             // In a task of its own, which is not cancelled. A lease that stays behind expires.
-            await Task { try? await store.delete(lease.key) }.value
+            await Runtime.task { try? await store.delete(lease.key) }.value
         }
         let result: Result<Value, any Error>
         do {

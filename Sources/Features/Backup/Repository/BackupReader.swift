@@ -1,5 +1,6 @@
 internal import MartletClientCore
 public import MartletBytes
+internal import MartletEnvironment
 internal import MartletObjectStorage
 
 /// Reads one backup, and checks every object against the manifest.
@@ -85,9 +86,12 @@ public struct BackupReader: Sendable {
             try Task.checkCancellation()
             let depth = isStoreSlower || !sharesCluster() ? BackupLimits.readAhead : 1
             while downloads.count < depth, let chunk = upcoming.next() {
-                let began = ContinuousClock.now
+                let began = Runtime.now
                 downloads.append(
-                    (chunk, Task { (try await read(chunk.object), began.duration(to: .now)) })
+                    (
+                        chunk,
+                        Runtime.task { (try await read(chunk.object), began.duration(to: .now)) }
+                    )
                 )
             }
             guard !downloads.isEmpty else { return }
@@ -97,7 +101,7 @@ public struct BackupReader: Sendable {
             } onCancel: {
                 task.cancel()
             }
-            let start = ContinuousClock.now
+            let start = Runtime.now
             try await body(chunk, bytes)
             isStoreSlower = downloadTime > start.duration(to: .now)
         }

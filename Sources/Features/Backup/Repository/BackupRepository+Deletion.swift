@@ -94,11 +94,21 @@ extension [BackupSummary] {
     ///
     /// Another cluster's are never among them, so a new cluster cannot expire what it is to restore.
     /// Backups that leave something out do not displace complete ones, or the last copy of what they lack.
-    public func expired(of owner: BackupOwner, keeping count: Int) -> [String] {
+    /// Nor do the `damaged` ones.
+    public func expired(
+        of owner: BackupOwner,
+        keeping count: Int,
+        damaged: Set<String> = []
+    ) -> [String] {
         let own = filter { owner.mayOwn($0) && $0.isScheduled }
-        let complete = Set(own.filter { $0.omitted == nil }.suffix(count).map(\.id))
-        let needed = complete.union(own.lastCopies(lackedBy: own.suffix(count)))
-        return own.dropLast(count).map(\.id).filter { !needed.contains($0) }
+        // Damage only adds to what is kept, because a short listing looks the same.
+        let kept = own.kept(count).union(own.filter { !damaged.contains($0.id) }.kept(count))
+        return own.map(\.id).filter { !kept.contains($0) }
+    }
+
+    private func kept(_ count: Int) -> Set<String> {
+        let newest = suffix(count) + filter { $0.omitted == nil }.suffix(count)
+        return lastCopies(lackedBy: suffix(count)).union(newest.map(\.id))
     }
 
     /// For each resource that one of `later` could not read, the newest backup before it that did not miss it.

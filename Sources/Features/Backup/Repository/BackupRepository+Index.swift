@@ -19,7 +19,7 @@ extension BackupRepository {
         var expected = try await recordedIDs(in: index())
         var folders: Set<String> = []
         try await store.forEachObject(prefix: Self.data) { folders.insert(Self.uploader(of: $0)) }
-        for id in folders.subtracting(expected) where try await hasManifest(id) {
+        for id in folders.subtracting(expected).sorted() where try await hasManifest(id) {
             expected.insert(id)
         }
         guard expected.isEmpty, !folders.isEmpty else { return expected.sorted() }
@@ -32,7 +32,7 @@ extension BackupRepository {
 
     private func recordedIDs(in index: BackupIndex?) async throws -> Set<String> {
         var recorded = Set(try await ids(including: index))
-        for (id, catalog) in index?.catalogs ?? [:] where !recorded.contains(id) {
+        for (id, catalog) in index?.entries ?? [] where !recorded.contains(id) {
             if try await !isDeleted(id, catalog: catalog) {
                 recorded.insert(id)
             }
@@ -62,7 +62,7 @@ extension BackupRepository {
             guard let next = page.next ?? last, next > after ?? "" else { break }
             after = next
         }
-        for (id, _) in index?.catalogs ?? [:] where !ids.contains(id) {
+        for (id, _) in index?.entries ?? [] where !ids.contains(id) {
             if try await hasManifest(id) { ids.insert(id) }
         }
         return ids.sorted()

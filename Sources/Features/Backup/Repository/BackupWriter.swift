@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEnvironment
 internal import MartletObjectStorage
 
 /// Uploads the objects of one backup, and then its manifest.
@@ -105,7 +106,7 @@ public actor BackupWriter {
         else { throw Self.tooLarge }
         let name = "\(summary.id)/\(objectCount)"
         uploads.append(
-            Task { @concurrent [key, store = repository.store, progress] in
+            Runtime.task { @concurrent [key, store = repository.store, progress] in
                 let stored = try key?.seal(plaintext, as: name) ?? plaintext
                 try await store.put(BackupRepository.data + name, stored)
                 progress(stored.count)

@@ -83,7 +83,7 @@ struct ChunkCollector {
             guard found.catalogs.isEmpty, deleted.isEmpty, folders.count > 1 else { return true }
             throw try await indexFolders(count: folders.count)
         }
-        for (id, catalog) in index.catalogs.sorted(by: { $0.key < $1.key })
+        for (id, catalog) in index.entries
         where found.catalogs[id] == nil && !deleted.contains(id) {
             if try await repository.isDeleted(
                 id,

@@ -1,8 +1,10 @@
 public import MartletBytes
 public import MartletClientCore
+internal import MartletEnvironment
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 public import MartletKeyspaceWire
+internal import MartletResilience
 
 /// Fills a new or untouched keyspace from a snapshot of any size.
 ///
@@ -54,29 +56,39 @@ public final class KeyspaceImporter {
     private static let chunkItemsMax = 4_096
 
     /// How long one step is repeated while the cluster is unavailable or throttles the caller.
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
+    private static let backoff = Backoff.exponential(
+        initial: .milliseconds(20),
+        maximum: .seconds(1),
+        jitter: 0
+    )
+
+    /// How often a node is asked for a keyspace that it may not have heard of yet; about a second.
+    private static let notFoundAttempts = 7
 
     /// Accompanies the following steps, if the import replaces a mirror's copy.
     public var mirror: MirrorUpdate?
 
+    /// The revision in the snapshot's header, once that has been added.
+    public private(set) var snapshotRevision: Int64 = 0
+
+    /// The bump of the last step, at first that of the options.
+    public var revisionBump: Int64
+
     private let name: String
     private let options: Options
-    private let connect: () async throws -> EtcdClient
+    private let target: any ImportTarget
     private let id: UInt64
-    private var client: EtcdClient?
     private var decoder: KeyspaceFileDecoder?
     private var chunk = ImportChunk()
     private var chunkBytes = 0
 
-    private init(
-        _ name: String,
-        _ options: Options,
-        _ connect: @escaping () async throws -> EtcdClient
-    ) {
+    init(_ name: String, _ options: Options, _ target: any ImportTarget) {
         self.name = name
         self.options = options
-        self.connect = connect
-        id = options.id ?? .random(in: 1 ... .max)
+        self.target = target
+        revisionBump = options.revisionBump
+        id = options.id ?? Runtime.random(in: 1...UInt64.max)
     }
 
     /// Imports the snapshot that `body` writes, and creates the keyspace if it does not exist.
@@ -84,27 +96,29 @@ public final class KeyspaceImporter {
     /// - Parameters:
     ///   - name: The keyspace; a cluster admin names a tenant's as `TENANT/KEYSPACE`.
     ///   - options: The revision bump and the placement.
-    ///   - connect: Opens a connection without a keyspace, at first and after a failure.
+    ///   - api: The node's operations, without a selected keyspace.
     ///   - body: Passes the whole snapshot to `write(_:)` or `add(_:)`.
     /// - Returns: The state of the filled keyspace.
     /// - Throws: `ClientError`, `KeyspaceFileError` if the bytes are invalid, or the error of a closure.
+    @discardableResult
     public static func run(
         into name: String,
-        options: Options = Options(),
-        connect: @escaping () async throws -> EtcdClient,
+        options: Options,
+        on api: any KeyspaceAPI,
         _ body: (KeyspaceImporter) async throws -> Void
     ) async throws -> ImportKeyspaceResponse {
-        if let problem = options.problem { throw ClientError.refused(code: 3, problem) }
-        let importer = KeyspaceImporter(name, options, connect)
-        do {
-            try await body(importer)
-            let response = try await importer.finish()
-            await importer.disconnect()
-            return response
-        } catch {
-            await importer.disconnect()
-            throw error
-        }
+        try await KeyspaceImporter(name, options, LocalImportTarget(api: api)).run(body)
+    }
+
+    func run(_ body: (KeyspaceImporter) async throws -> Void) async throws -> ImportKeyspaceResponse
+    {
+        if let problem = options.problem { throw ClientError(.invalid, problem) }
+        try await body(self)
+        try decoder?.finish()
+        try await flush()
+        return try await send(
+            .finish(ImportFinish(chunkCount: chunk.sequence, revisionBump: revisionBump))
+        )
     }
 
     /// Adds the next bytes of a file that `Maintenance.Snapshot` has sent, its digest included.
@@ -136,21 +150,28 @@ public final class KeyspaceImporter {
     }
 
     private func begin(_ header: ImportBegin) async throws {
-        let request = ImportKeyspaceRequest(id: id, step: .begin(header), mirror: mirror)
-        let (name, policy) = (name, options.policy)
-        var isCreated = false
-        // A node may not know a keyspace yet that another has just created.
-        try await retrying(alsoOn: 5) { client in
-            do throws(ClientError) {
-                _ = try await client.importStep(request, into: name)
-            } catch {
-                guard case .refused(5, _) = error, !isCreated, request.mirror == nil else {
-                    throw error
-                }
-                try await client.createKeyspaceIfMissing(name, policy)
-                isCreated = true
-                _ = try await client.importStep(request, into: name)
+        snapshotRevision = header.revision
+        var mayCreate = mirror == nil
+        try await Retry.run(
+            attempts: Self.notFoundAttempts,
+            backoff: Self.backoff,
+            while: { (error: any Error) in error.failureReason == .notFound }
+        ) {
+            do {
+                _ = try await send(.begin(header))
+            } catch  where error.failureReason == .notFound && mayCreate {
+                try await createIfMissing()
+                mayCreate = false
+                _ = try await send(.begin(header))
             }
+        }
+    }
+
+    private func createIfMissing() async throws {
+        do {
+            _ = try await perform { try await $0.createKeyspace(name, policy: options.policy) }
+        } catch {
+            guard error.failureReason == .alreadyExists else { throw error }
         }
     }
 
@@ -160,119 +181,57 @@ public final class KeyspaceImporter {
         (chunk, chunkBytes) = (ImportChunk(sequence: chunk.sequence + 1), 0)
     }
 
-    private func finish() async throws -> ImportKeyspaceResponse {
-        try decoder?.finish()
-        try await flush()
-        let finish = ImportFinish(chunkCount: chunk.sequence, revisionBump: options.revisionBump)
-        return try await send(.finish(finish))
-    }
-
     private func send(_ step: ImportKeyspaceRequest.Step) async throws -> ImportKeyspaceResponse {
-        let (request, name) = (ImportKeyspaceRequest(id: id, step: step, mirror: mirror), name)
-        return try await retrying { try await $0.importStep(request, into: name) }
+        let request = ImportKeyspaceRequest(id: id, step: step, mirror: mirror)
+        return try await perform { try await $0.call(request, keyspace: name) }
     }
 
-    /// Repeats an idempotent call after transient errors, and a few times after the status `code`.
-    private func retrying<Value>(
-        alsoOn code: Int? = nil,
-        _ call: (EtcdClient) async throws -> Value
+    /// Repeats an idempotent call after transient errors.
+    private func perform<Value>(
+        _ call: (any KeyspaceAPI) async throws -> Value
     ) async throws -> Value {
-        let deadline = ContinuousClock.now + Self.patience
-        var pause = Duration.milliseconds(20)
-        while true {
-            do {
-                if let client { return try await call(client) }
-                client = try await connect()
-                continue
-            } catch {
-                guard let failure = error as? ClientError, ContinuousClock.now < deadline else {
-                    throw error
-                }
-                let isLagging = code != nil && failure.code == code && pause < .seconds(1)
-                if failure.isTransient {
-                    await disconnect()
-                } else if !failure.isThrottled, !isLagging {
-                    throw error
-                }
-            }
-            try await Task.sleep(for: pause)
-            pause = min(pause * 2, .seconds(1))
+        try await Retry.run(
+            for: Self.timeout,
+            backoff: Self.backoff,
+            while: { (error: any Error) in (error as? ClientError)?.isRetriable == true }
+        ) {
+            try await target.perform(call)
         }
-    }
-
-    private func disconnect() async {
-        await client?.close()
-        client = nil
     }
 }
 
-extension EtcdClient {
-    /// Discards a keyspace's unfinished import, which leaves it as it was before.
-    ///
-    /// - Parameters:
-    ///   - name: The keyspace; a cluster admin names a tenant's as `TENANT/KEYSPACE`.
-    ///   - id: The only import to discard, or 0 for any.
-    /// - Throws: `ClientError.refused` if there is no such keyspace or it has been written to.
-    public func abortImport(_ name: String, id: UInt64 = 0) async throws(ClientError) {
-        _ = try await importStep(
-            ImportKeyspaceRequest(id: id, step: .abort(ImportAbort())),
-            into: name
-        )
-    }
+/// The cluster that an import writes to.
+protocol ImportTarget {
+    /// Makes one attempt at a call.
+    func perform<Value>(_ call: (any KeyspaceAPI) async throws -> Value) async throws -> Value
+}
 
-    /// Whether a keyspace's contents come from the import with this ID.
-    public func hasFinishedImport(_ name: String, id: UInt64) async throws(ClientError) -> Bool {
+private struct LocalImportTarget: ImportTarget {
+    let api: any KeyspaceAPI
+
+    func perform<Value>(_ call: (any KeyspaceAPI) async throws -> Value) async throws -> Value {
+        try await call(api)
+    }
+}
+
+extension KeyspaceAPI {
+    /// Whether the keyspace's contents come from the import with this ID.
+    public func hasFinishedImport(_ id: UInt64) async throws(ClientError) -> Bool {
         // A finished import acknowledges any step, and no other accepts this one.
-        let step = ImportKeyspaceRequest(id: id, step: .finish(ImportFinish(chunkCount: .max)))
         do throws(ClientError) {
-            _ = try await importStep(step, into: name)
+            try await call(
+                ImportKeyspaceRequest(id: id, step: .finish(ImportFinish(chunkCount: .max)))
+            )
             return true
         } catch {
-            guard !error.isTransient, !error.isThrottled else { throw error }
+            // Only the keyspace's own verdict counts: after a wrong "no", a resumed job replaces it again.
+            guard [.alreadyExists, .aborted, .failedPrecondition, .invalid].contains(error.reason)
+            else { throw error }
             return false
-        }
-    }
-
-    fileprivate func importStep(
-        _ request: ImportKeyspaceRequest,
-        into name: String
-    ) async throws(ClientError) -> ImportKeyspaceResponse {
-        do throws(ClientError) {
-            return try await call(.importKeyspace, request, keyspace: name)
-        } catch {
-            // The token has expired, or belongs to a user of the connection's keyspace.
-            guard error.code == 16 else { throw error }
-            let rejection = error
-            do throws(ClientError) {
-                guard try await logInAsClusterUser() else { throw rejection }
-            } catch {
-                throw error.isTransient ? error : rejection
-            }
-        }
-        return try await call(.importKeyspace, request, keyspace: name)
-    }
-
-    fileprivate func createKeyspaceIfMissing(
-        _ name: String,
-        _ policy: KeyspacePolicy?
-    ) async throws(ClientError) {
-        do throws(ClientError) {
-            _ = try await createKeyspace(name, policy: policy)
-        } catch {
-            guard error.code == 6 else { throw error }
         }
     }
 }
 
 extension ClientError {
-    /// Whether an import was rejected because its keyspace has been written to.
-    public var isKeyspaceNotEmpty: Bool { code == 6 }
-
-    fileprivate var code: Int? {
-        if case .refused(let code, _) = self { code } else { nil }
-    }
-
-    fileprivate var isThrottled: Bool {
-        if case .refused(_, "etcdserver: too many requests") = self { true } else { false }
-    }
+    fileprivate var isRetriable: Bool { isTransient || reason == .throttled }
 }

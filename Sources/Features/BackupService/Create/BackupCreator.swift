@@ -1,9 +1,9 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCryptography
-internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
@@ -12,6 +12,14 @@ internal import MartletNodeClient
 ///
 /// Transactions and consumer groups never span tenants, so each tenant has a cut of its own.
 struct BackupCreator: Sendable {
+    private enum KeyspaceCopy {
+        case copied(BackupCatalog.Keyspace)
+        case dropped
+
+        /// It is being imported, or cannot be read.
+        case omitted
+    }
+
     private let cluster: ClusterAccess
     private let writer: BackupWriter
     private let job: JobProgress
@@ -60,7 +68,7 @@ struct BackupCreator: Sendable {
     ) async throws -> BackupCatalog.Tenant {
         var tenant = BackupCatalog.Tenant(record, in: image)
         tenant.acls = try await cluster.retrying {
-            try await cluster.withEtcd { try await $0.acls(tenant: record.name).acls }
+            try await cluster.client().perform(ListACLsRequest(tenant: record.name)).acls
         }.map(BackupCatalog.ACL.init)
         // Keyspaces come first, so that offsets which an application keeps there are within the cut.
         let isRegistry = { (keyspace: KeyspaceRecord) in
@@ -113,28 +121,22 @@ struct BackupCreator: Sendable {
         of record: TenantRecord,
         into tenant: inout BackupCatalog.Tenant
     ) async throws {
-        guard !keyspaces.isEmpty else { return }
-        let importing = try await cluster.retrying {
-            try await cluster.withEtcd(in: record.id) {
-                try await $0.keyspaces().filter(\.isImporting).map(\.group)
-            }
+        let copies = try await keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            [self] in try await copy($0, of: record)
         }
-        tenant.keyspaces += try await keyspaces.filter { !importing.contains($0.group.number) }
-            .concurrentMap(limit: BackupLimits.parallelTransfers) { [self] in
-                try await copy($0, of: record)
+        for (keyspace, copy) in zip(keyspaces, copies) {
+            switch copy {
+            case .copied(let contents): tenant.keyspaces.append(contents)
+            case .dropped: continue
+            case .omitted: omit("keyspace \(keyspace.name)", keyspace.group, from: &tenant)
             }
-            .flatMap(\.self)
-        for keyspace in keyspaces
-        where importing.contains(keyspace.group.number) || omissions[keyspace.group] != nil {
-            omit("keyspace \(keyspace.name)", keyspace.group, from: &tenant)
         }
     }
 
-    /// Returns nothing if the keyspace is dropped meanwhile, or cannot be read.
     private func copy(
         _ record: KeyspaceRecord,
         of tenant: TenantRecord
-    ) async throws -> [BackupCatalog.Keyspace] {
+    ) async throws -> KeyspaceCopy {
         var keyspace = BackupCatalog.Keyspace(name: TenantName.localName(of: record.name))
         keyspace.replicas = record.policy.replicas
         keyspace.regions = record.policy.regions
@@ -146,36 +148,22 @@ struct BackupCreator: Sendable {
                 if record.group != .defaultKeyspace, let image,
                     image.keyspace(named: record.name)?.group != record.group
                 {
-                    return []
+                    return .dropped
                 }
-                keyspace.chunks = try await cluster.withEtcd(
-                    in: tenant.id,
-                    keyspace: keyspace.name,
-                    snapshot
-                )
-                return [keyspace]
+                var builder = ChunkBuilder(writer, comparesContent: true)
+                var position: Int64 = 0
+                let isRead = try await cluster.snapshot(of: keyspace.name, in: tenant.id) { bytes in
+                    position += Int64(bytes.count)
+                    try await builder.append(bytes, upTo: position)
+                }
+                guard isRead else { return .omitted }
+                try await builder.flush(at: position)
+                keyspace.chunks = builder.chunks
+                return .copied(keyspace)
             }
         } catch is Omissions.Omitted {
-            return []
+            return .omitted
         }
-    }
-
-    private func snapshot(_ client: EtcdClient) async throws -> [BackupCatalog.Chunk] {
-        // A snapshot is served from the local replica, which this read brings up to date.
-        let _: RangeResponse = try await client.call(
-            .range,
-            RangeRequest(key: "\0", countOnly: true)
-        )
-        var builder = ChunkBuilder(writer, comparesContent: true)
-        var position: Int64 = 0
-        try await client.stream(.snapshot, SnapshotRequest()) { (response: SnapshotResponse) in
-            position += Int64(response.blob.count)
-            try await builder.append(response.blob, upTo: position)
-        }
-        // A stream that is cancelled just ends.
-        try Task.checkCancellation()
-        try await builder.flush(at: position)
-        return builder.chunks
     }
 }
 

@@ -1,8 +1,11 @@
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
+internal import MartletEtcdWire
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletResilience
 internal import Synchronization
 
 /// The topics and keyspaces that a backup has given up on, so that it can save the others.
@@ -12,12 +15,10 @@ final class Omissions: Sendable {
     /// Thrown instead of the error with which a resource was given up.
     struct Omitted: Error {}
 
-    static let retryPause = Duration.milliseconds(200)
-
     private let reasons = Mutex<[GroupID: String]>([:])
 
     /// How long a resource may keep failing: at first enough for elections, but not again for each of many.
-    var patience: Duration { isEmpty ? .seconds(10) : .seconds(2) }
+    var timeout: Duration { isEmpty ? .seconds(10) : .seconds(2) }
 
     var isEmpty: Bool { reasons.withLock { $0.isEmpty } }
 
@@ -34,32 +35,29 @@ final class Omissions: Sendable {
 
     /// Repeats a read from the cluster until it succeeds, or throws `Omitted`; the store's errors pass.
     func read<Value>(_ group: GroupID, _ body: () async throws -> Value) async throws -> Value {
-        var firstFailure: ContinuousClock.Instant?
-        while self[group] == nil {
+        var firstFailure: Runtime.Instant?
+        func shouldRetry(_ error: any Error) -> Bool {
+            guard error is ClientError || error is KafkaClientError else { return false }
+            let since = firstFailure ?? .now
+            firstFailure = since
+            if since + timeout(after: error) < .now { add(group, BackupError(error).cause) }
+            return true
+        }
+        return try await Retry.run(backoff: ClusterAccess.backoff, while: { shouldRetry($0) }) {
+            guard self[group] == nil else { throw Omitted() }
             do {
                 return try await body()
             } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
                 // It was deleted, or is so new that a node has not heard of it.
                 throw Interference(message)
-            } catch  where error is ClientError || error is KafkaClientError {
-                try await Task.sleep(for: Self.retryPause)
-                let since = firstFailure ?? .now
-                firstFailure = since
-                if since.duration(to: .now) > patience(with: error) {
-                    add(group, BackupError(error).cause)
-                }
             }
         }
-        throw Omitted()
     }
 
     /// Overload and slow reads from tiered storage are not faults of the resource.
-    private func patience(with error: any Error) -> Duration {
-        switch error {
-        case ClientError.refused(_, "etcdserver: too many requests"), KafkaClientError.timedOut:
-            patience * 6
-        default: patience
-        }
+    private func timeout(after error: any Error) -> Duration {
+        if case KafkaClientError.timedOut = error { return timeout * 6 }
+        return error.failureReason == .throttled ? timeout * 6 : timeout
     }
 }
 

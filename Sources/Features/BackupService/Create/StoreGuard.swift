@@ -1,5 +1,6 @@
 internal import MartletBackup
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletTelemetry
 
@@ -7,42 +8,37 @@ internal import MartletTelemetry
 ///
 /// The first backup to a location writes a random ID to the store and to a hidden cluster setting.
 struct StoreGuard {
-    private static let attemptsMax = 60
-    private static let retryPause = Duration.milliseconds(500)
-
     let cluster: ClusterAccess
     let repository: BackupRepository
     let log: Log
 
     /// Throws if the store is not the one that was at its location before; returns notes on a new location.
     func verify() async throws -> [String] {
-        let proposed = String(UInt64.random(in: (1 << 63)...UInt64.max), radix: 16)
-        var notes = ["\(repository.location) is now known as this cluster's backup store"]
-        for attempt in 0..<Self.attemptsMax {
-            let image = try await cluster.metadata()
-            // Older nodes would neither hide the setting nor keep it.
-            guard image.identity != nil else { return try checkMount() }
-            let known = KnownStores(image.clusterSettings.byName)
-            if let id = known.identity(of: repository) {
-                guard try await repository.hasIdentity(id) else { throw wrongStore(id) }
-                return id == proposed ? notes : []
+        let image = try await cluster.metadata()
+        // Older nodes would neither hide the setting nor keep it.
+        guard image.identity != nil else { return try checkMount() }
+        var id = KnownStores(image.clusterSettings.byName).identity(of: repository)
+        var notes: [String] = []
+        if id == nil {
+            let warnings = try checkMount()
+            let proposed = String(Runtime.random(in: (1 << 63)...UInt64.max), radix: 16)
+            try await repository.addIdentity(proposed)
+            try await cluster.commit("the backup store's identity") { image in
+                let known = KnownStores(image.clusterSettings.byName)
+                id = known.identity(of: repository)
+                let value = known.adding(proposed, for: repository)
+                let setting = TopicSetting(name: KnownStores.setting, value: value)
+                return id == nil
+                    ? [.clusterConfigured(ClusterConfigChange(settings: [setting]))] : []
             }
-            if attempt == 0 {
-                notes += try checkMount()
-                try await repository.addIdentity(proposed)
+            if id == proposed {
+                notes =
+                    ["\(repository.location) is now known as this cluster's backup store"]
+                    + warnings
             }
-            let setting = TopicSetting(
-                name: KnownStores.setting,
-                value: known.adding(proposed, for: repository)
-            )
-            cluster.propose(ClusterConfigChange(settings: [setting]))
-            try await Task.sleep(for: attempt == 0 ? Self.retryPause / 10 : Self.retryPause)
         }
-        throw BackupError(
-            failure: "the cluster did not record the backup store's identity",
-            cause: "it cannot change its metadata",
-            fix: "check the cluster, and try again: martlet cluster health"
-        )
+        if let id, try await !repository.hasIdentity(id) { throw wrongStore(id) }
+        return notes
     }
 
     /// Judges a location that has no identity yet, and returns the warnings.

@@ -4,8 +4,10 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCoordinatorService
+internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletResilience
 
 /// A tenant's topics, end offsets and group offsets, read while none of its commits took effect.
 ///
@@ -32,7 +34,7 @@ struct TenantCut: Sendable {
         let coordinators: [GroupID]
         let pauseSeconds: UInt8
         let omissions: Omissions
-        private let token = UInt64.random(in: 0...UInt64.max)
+        private let token = Runtime.random(in: 0...UInt64.max)
 
         init(
             _ cluster: ClusterAccess,
@@ -83,38 +85,40 @@ struct TenantCut: Sendable {
 
         /// A commit that was under way when the hold began changes a stamp, and the read is repeated.
         private func readWhileHeld() async throws -> (cut: TenantCut, stamps: Stamps) {
-            let deadline = ContinuousClock.now + .seconds(Int(pauseSeconds))
+            let deadline = Runtime.now + .seconds(Int(pauseSeconds))
             var stamps = try await hold(until: deadline)
             repeat {
                 let cut = try await read(at: Set(stamps.values.map(\.leader)))
                 let after = try await hold(until: deadline)
                 if after.mapValues(\.stamp) == stamps.mapValues(\.stamp) { return (cut, stamps) }
                 stamps = after
-            } while ContinuousClock.now < deadline
+            } while Runtime.now < deadline
             throw Interference("transactions committed while the offsets were read")
         }
 
         /// Gets every coordinator's stamp; one that answers late does not void those of the others.
-        private func hold(until deadline: ContinuousClock.Instant) async throws -> Stamps {
+        private func hold(until deadline: Runtime.Instant) async throws -> Stamps {
             var (stamps, tries) = (Stamps(), 0)
-            repeat {
+            return try await Retry.run(
+                backoff: .exponential(initial: .milliseconds(5), maximum: .milliseconds(100)),
+                while: { (_: any Error) in tries < Self.holdTriesMin || Runtime.now < deadline }
+            ) {
+                tries += 1
                 let missing = coordinators.filter { stamps[$0] == nil }
                 let step = CommitBarrier.Step.hold(tenant.id, seconds: pauseSeconds)
                 stamps.merge(await cluster.perform(step, token: token, at: missing)) { $1 }
                 if stamps.count == coordinators.count { return stamps }
-                tries += 1
-                try await Task.sleep(for: .milliseconds(5 * min(tries, 20)))
-            } while tries < Self.holdTriesMin || ContinuousClock.now < deadline
-            throw Interference(
-                "a coordinator is unavailable, or its commits did not complete in time"
-            )
+                throw Interference(
+                    "a coordinator is unavailable, or its commits did not complete in time"
+                )
+            }
         }
 
         /// Group offsets come first, so that those committed outside transactions are within the ends too.
         private func read(at leaders: Set<NodeID>) async throws -> TenantCut {
             let image = try await cluster.metadata()
             _ = try await kafka.metadata(of: [])
-            let brokers: [Int32] = leaders.map { image.node($0)?.broker.number ?? -1 }
+            let brokers: [Int32] = leaders.sorted().map { image.node($0)?.broker.number ?? -1 }
             let found = try await brokers.concurrentMap(limit: Self.parallelGroups) { broker in
                 async let shared = shareGroups(at: broker, in: image)
                 return (try await self.groups(at: broker), try await shared)

@@ -2,8 +2,10 @@ internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletResilience
 
 /// Copies one tenant's topics and group offsets: the bulk, then a cut, then the records up to the cut.
 ///
@@ -18,12 +20,25 @@ struct TopicsCopier {
     /// The bulk is brought up to date until a round is this short, so that little is left after the cut.
     private static let shortRound = Duration.seconds(5)
     private static let roundsMax = 3
+    private static let backoff = Backoff.exponential(
+        initial: .milliseconds(100),
+        maximum: .seconds(2),
+        multiplier: 1.25,
+        jitter: 0
+    )
+
+    /// Thrown when `CutAttempts` allows no more.
+    private struct Exhausted: Error {
+        let error: BackupError
+
+        var reason: String { "\(error); \(error.fix)" }
+    }
 
     /// How far the current attempt has come; the instants are the start of its cut.
     private enum Stage {
         case bulk
-        case cut(ContinuousClock.Instant)
-        case rest(ContinuousClock.Instant)
+        case cut(Runtime.Instant)
+        case rest(Runtime.Instant)
     }
 
     /// A partition's group ID is never reused, unlike its topic's name.
@@ -87,18 +102,35 @@ struct TopicsCopier {
     }
 
     mutating func run() async throws -> Contents {
+        do {
+            return try await repeatAttempts()
+        } catch let failure as Exhausted {
+            inconsistency = failure.reason
+            omissions.add(.control, failure.error.cause)
+        }
+        do {
+            return try await repeatAttempts()
+        } catch let failure as Exhausted {
+            let topics = try await cluster.metadata().topics(of: tenant)
+            for topic in topics { omissions.add(topic.firstGroup, failure.reason) }
+            return ([], [], nil, topics)
+        }
+    }
+
+    private mutating func repeatAttempts() async throws -> Contents {
         let (cluster, tenant) = (self.cluster, self.tenant)
         var attempts = CutAttempts(tenant: tenant.name)
-        while true {
-            let (began, bytes) = (ContinuousClock.now, job.job.bytes)
+        return try await Retry.run(
+            backoff: Self.backoff,
+            while: { (error: any Error) in error is Interference || error is Omissions.Omitted }
+        ) {
+            let (began, bytes) = (Runtime.now, job.job.bytes)
             let cause: String
             stage = .bulk
             do {
                 return try await cluster.withStreams(in: tenant.id) { kafka in
                     try await self.attempt(kafka, pauseSeconds: attempts.pauseSeconds)
                 }
-            } catch is Omissions.Omitted {
-                continue
             } catch let interference as Interference {
                 cause = interference.cause
             } catch let error as KafkaClientError {
@@ -111,24 +143,12 @@ struct TopicsCopier {
                 case .cut(let start): (start.duration(to: .now), start.duration(to: .now))
                 case .rest(let start): (start.duration(to: .now), nil)
                 }
-            do {
-                try await Task.sleep(
-                    for: attempts.fail(
-                        cause,
-                        wasted: wasted,
-                        cut: cut,
-                        isInOutage: !omissions.isEmpty
-                    )
-                )
-            } catch let error as BackupError where inconsistency == nil {
-                inconsistency = "\(error); \(error.fix)"
-                omissions.add(.control, error.cause)
-                attempts = CutAttempts(tenant: tenant.name)
-            } catch let error as BackupError {
-                let topics = try await cluster.metadata().topics(of: tenant)
-                for topic in topics { omissions.add(topic.firstGroup, "\(error); \(error.fix)") }
-                return ([], [], nil, topics)
+            do throws(BackupError) {
+                try attempts.fail(cause, wasted: wasted, cut: cut, isInOutage: !omissions.isEmpty)
+            } catch {
+                throw Exhausted(error: error)
             }
+            throw Interference(cause)
         }
     }
 
@@ -138,13 +158,13 @@ struct TopicsCopier {
     ) async throws -> Contents {
         var image = try await cluster.metadata()
         for _ in 0..<Self.roundsMax {
-            let began = ContinuousClock.now
+            let began = Runtime.now
             try await catchUp(kafka)
             image = try await cluster.metadata()
             if began.duration(to: .now) < Self.shortRound { break }
         }
         let coordinators = image.coordinators.map(\.group)
-        let cutStart = ContinuousClock.now
+        let cutStart = Runtime.now
         stage = .cut(cutStart)
         let reader = TenantCut.Reader(
             cluster,
@@ -198,20 +218,23 @@ struct TopicsCopier {
     ) async throws -> (
         MetadataImage, starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]
     ) {
-        var firstFailures: [GroupID: ContinuousClock.Instant] = [:]
-        while true {
+        var firstFailures: [GroupID: Runtime.Instant] = [:]
+        return try await Retry.run(
+            backoff: ClusterAccess.backoff,
+            while: { (error: any Error) in error is Interference }
+        ) {
             let image = try await cluster.metadata()
             let topics = omissions.remainingTopics(of: tenant, in: image)
             let starts = try await kafka.partitions.offsets(of: .start, in: topics)
             let ends = try await kafka.partitions.offsets(of: .committedEnd, in: topics)
             let offline = starts.offline.merging(ends.offline) { $1 }
-            if offline.isEmpty { return (image, starts.found, ends.found) }
-            for (group, reason) in offline {
+            guard let cause = offline.values.min() else { return (image, starts.found, ends.found) }
+            for (group, reason) in offline.sorted(by: { $0.key < $1.key }) {
                 let since = firstFailures[group] ?? .now
                 firstFailures[group] = since
-                if since.duration(to: .now) > omissions.patience { omissions.add(group, reason) }
+                if since.duration(to: .now) > omissions.timeout { omissions.add(group, reason) }
             }
-            try await Task.sleep(for: Omissions.retryPause)
+            throw Interference(cause)
         }
     }
 
@@ -239,6 +262,7 @@ struct TopicsCopier {
                 } catch is Omissions.Omitted {
                     return (item, nil)
                 } catch let error as KafkaClientError {
+                    try Task.checkCancellation()
                     // The fetch succeeded, so the records are damaged.
                     omissions.add(item.source.topic, BackupError(error).cause)
                     return (item, nil)

@@ -1,6 +1,7 @@
-internal import FoundationEssentials
 public import MartletBackup
 internal import MartletClientCore
+internal import MartletEnvironment
+internal import MartletEtcdWire
 internal import MartletModel
 internal import MartletObjectStorage
 internal import Synchronization
@@ -12,9 +13,9 @@ final class JobProgress: Sendable {
     private let pendingParts = Mutex<Set<GroupID>>([])
 
     init(_ kind: BackupJob.Kind?, of backup: String, on node: String, resuming id: String? = nil) {
-        let id = id ?? String(UInt64.random(in: 0...UInt64.max), radix: 16)
+        let id = id ?? String(Runtime.random(in: 0...UInt64.max), radix: 16)
         var job = BackupJob(id: id, phase: kind == .backup ? "copying" : "checking", backup: backup)
-        (job.kind, job.node, job.started) = (kind, node, Date().milliseconds)
+        (job.kind, job.node, job.started) = (kind, node, Runtime.wallMilliseconds)
         state = Mutex(job)
     }
 
@@ -78,7 +79,9 @@ extension BackupError {
         case let error as ObjectStoreError:
             let fix = error.fix ?? "check the store: martlet object-store check"
             self.init(failure: "the object store failed", cause: error.message, fix: fix)
-        case KafkaClientError.refused(_, let message), ClientError.refused(_, let message):
+        case let error as ClientError where error.status != nil:
+            self.init(failure: "the cluster rejected a request", cause: "\(error)", fix: retry)
+        case KafkaClientError.refused(_, let message):
             self.init(failure: "the cluster rejected a request", cause: message, fix: retry)
         case is CancellationError:
             self.init(failure: "the job was interrupted", cause: "its node is stopping", fix: retry)

@@ -1,6 +1,6 @@
-internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletClientCore
+internal import MartletEnvironment
 
 /// Runs a node's jobs, and shares their state with the other nodes through a `JobStore`.
 ///
@@ -29,7 +29,7 @@ actor JobRunner {
     nonisolated let cleanups = Cleanups()
 
     /// When this process started, in milliseconds since 1970.
-    nonisolated let startTime = Date().milliseconds
+    nonisolated let startTime = Runtime.wallMilliseconds
     private let options: BackupJobs.Options
 
     /// Oldest first.
@@ -57,12 +57,12 @@ actor JobRunner {
                     "use another node, or wait for it: martlet backup resume \(running.id)"
             )
         }
-        let announcement = Task { [cleanups] in
+        let announcement = Runtime.task { [cleanups] in
             await cleanups.run(for: Self.delayMax) {
-                try? await store.report(running: progress.job, at: Date().milliseconds)
+                try? await store.report(running: progress.job, at: Runtime.wallMilliseconds)
             }
         }
-        let task = Task { @concurrent in
+        let task = Runtime.task { @concurrent in
             await announcement.value
             await self.run(progress, in: store, body)
         }
@@ -79,8 +79,8 @@ actor JobRunner {
     /// Interrupts the jobs, and gives them a moment to clean up.
     func stop() async {
         isStopping = true
-        let timer = Task { [cleanups] in
-            try? await Task.sleep(for: Self.delayMax)
+        let timer = Runtime.task { [cleanups] in
+            try? await Runtime.sleep(for: Self.delayMax)
             cleanups.abort()
         }
         for entry in entries { entry.task.cancel() }
@@ -122,7 +122,7 @@ actor JobRunner {
                 else { continue }
             }
             let ended = try await outcome(ofLost: record.job)
-            try await store.report(ended: ended, at: Date().milliseconds, wrapper: nil)
+            try await store.report(ended: ended, at: Runtime.wallMilliseconds, wrapper: nil)
         }
     }
 
@@ -131,7 +131,7 @@ actor JobRunner {
     }
 
     private func isLost(_ record: JobStore.Record) -> Bool {
-        let isSilent = record.updated < Date().milliseconds - Self.silenceMillisecondsMax
+        let isSilent = record.updated < Runtime.wallMilliseconds - Self.silenceMillisecondsMax
         return record.job.state == .running && (isSilent || isOfEarlierProcess(record))
     }
 
@@ -153,7 +153,7 @@ actor JobRunner {
         _ body: @Sendable () async throws -> Void
     ) async {
         // Not a child task, because a cancelled job is alive until it has cleaned up.
-        let reporter = Task { await self.report(progress, to: store) }
+        let reporter = Runtime.task { await self.report(progress, to: store) }
         var failure: BackupError?
         do {
             try await body()
@@ -165,7 +165,7 @@ actor JobRunner {
         await finishWork(of: progress)
         let ended = progress.job.ended(failure)
         await cleanups.run(for: Self.reportTimeout) { [options] in
-            let now = Date().milliseconds
+            let now = Runtime.wallMilliseconds
             do {
                 try await store.report(ended: ended, at: now, wrapper: options.wrapper())
             } catch {
@@ -184,12 +184,12 @@ actor JobRunner {
 
     private func report(_ progress: JobProgress, to store: JobStore) async {
         var polls = 0
-        while (try? await Task.sleep(for: Self.pollInterval)) != nil {
+        while (try? await Runtime.sleep(for: Self.pollInterval)) != nil {
             polls += 1
             let job = progress.job
             if (try? await store.isCancellationRequested(of: job.id)) == true { cancel(job.id) }
             guard polls.isMultiple(of: Self.pollsPerReport) else { continue }
-            try? await store.report(running: job, at: Date().milliseconds)
+            try? await store.report(running: job, at: Runtime.wallMilliseconds)
         }
     }
 }

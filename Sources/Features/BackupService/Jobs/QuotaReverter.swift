@@ -1,5 +1,6 @@
 internal import MartletBackup
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 internal import MartletNodeClient
 
@@ -11,7 +12,7 @@ struct QuotaReverter {
 
     /// Returns when its task is cancelled.
     func run() async {
-        while (try? await Task.sleep(for: Self.interval)) != nil { try? await revert() }
+        while (try? await Runtime.sleep(for: Self.interval)) != nil { try? await revert() }
     }
 
     /// A restore whose node only seemed down then fails on the quota, and names the items.

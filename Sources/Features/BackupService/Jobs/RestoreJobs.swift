@@ -166,7 +166,13 @@ public struct RestoreJobs: Sendable {
             }
             try await forget { $0.job == oldest.job }
         }
-        try await cluster.setHidden(record.settingName, to: value)
+        try await cluster.setHidden(record.settingName, to: value) {
+            // Of two nodes that resume a job at once, the later one keeps it.
+            guard let other = $0.restore(record.job) else { return }
+            if (other.started, other.node) > (record.started, record.node) {
+                throw BackupError.superseded
+            }
+        }
     }
 
     private func forget(where isOver: (RestoreRecord) -> Bool) async throws {

@@ -15,9 +15,6 @@ struct AccessRestorer {
     /// Few enough that the largest ACLs fit in a request.
     private static let aclsPerRequest = 250
 
-    /// The gRPC status code `INVALID_ARGUMENT`.
-    private static let invalidArgument = 3
-
     private let restorer: Restorer
     private let tenant: BackupCatalog.Tenant
     private var cluster: ClusterAccess { restorer.cluster }
@@ -188,8 +185,8 @@ struct AccessRestorer {
                 )
             }
             report.changeACLs(acls.map { "tenant \(tenant.name): \($0.rule)" })
-        } catch ClientError.refused(Self.invalidArgument, let reason) {
-            guard acls.count > 1 else { return noteSkipped(acls[0], reason) }
+        } catch  where error.failureReason == .invalid {
+            guard acls.count > 1 else { return noteSkipped(acls[0], "\(error)") }
             for acl in acls { try await add([acl]) }
         }
     }

@@ -16,9 +16,6 @@ struct KeyspaceRestorer: Sendable {
     /// The key that marks a mirror's copy until it is promoted.
     private static let mirrorCheckpoint: ByteSlice = "__martlet_mirror/checkpoint"
 
-    /// The replaced keyspace may be a new one, which knows nothing of the revisions since the backup.
-    private static let replacementBump: Int64 = 1_000_000_000
-
     private let restorer: Restorer
     private let keyspace: BackupCatalog.Keyspace
     private let tenant: BackupCatalog.Tenant
@@ -58,7 +55,7 @@ struct KeyspaceRestorer: Sendable {
             }
             do {
                 if !restorer.isDryRun { try await fill(exists: exists) }
-            } catch let error as ClientError where error.isKeyspaceNotEmpty {
+            } catch  where error.failureReason == .alreadyExists {
                 // A client has begun to use the keyspace since the check.
                 guard restorer.request.skipExisting == true else { throw error }
                 return restorer.job.note("\(item) exists, and was kept")
@@ -82,12 +79,7 @@ struct KeyspaceRestorer: Sendable {
         )
         let isPlaced =
             policy.replicas != 0 || !policy.regions.isEmpty || !policy.leaderRegion.isEmpty
-        let bump = restorer.request.bumpRevision ?? (isReplacement ? Self.replacementBump : 0)
-        var options = KeyspaceImporter.Options(
-            revisionBump: bump,
-            marksCompacted: bump > 0,
-            policy: isPlaced ? policy : nil
-        )
+        var options = KeyspaceImporter.Options(policy: isPlaced ? policy : nil)
         options.id = importID
         // The addresses of old instances may belong to other processes by now (ADR 54).
         if keyspace.name == SystemKeyspaceName.services.rawValue {
@@ -105,30 +97,44 @@ struct KeyspaceRestorer: Sendable {
                 )
             )
         }
-        try await client.withEtcdConnector(timeoutSeconds: ClusterAccess.timeoutSeconds) {
-            connect in
-            _ = try await KeyspaceImporter.run(into: name, options: options, connect: connect) {
-                importer in
-                try await restorer.reader.forEach(keyspace.chunks) { _, bytes in
-                    try await importer.write(bytes)
-                    restorer.job.add(bytes: bytes.count)
-                }
+        let api = try await client.cluster(timeout: ClusterAccess.timeout)
+        try await KeyspaceImporter.run(into: name, options: options, on: api) { importer in
+            try await restorer.reader.forEach(keyspace.chunks) { _, bytes in
+                try await importer.write(bytes)
+                restorer.job.add(bytes: bytes.count)
             }
+            // This fences a stopped attempt: an import that begins after the check supersedes this one.
+            let image = try await cluster.metadata()
+            try restorer.checkOwnership(in: image)
+            importer.revisionBump = try await reserveBump(from: importer.snapshotRevision, image)
         }
+    }
+
+    /// Chooses how far the backup's revision is raised, and keeps later restores above the result.
+    private func reserveBump(from revision: Int64, _ image: MetadataImage) async throws -> Int64 {
+        // A keyspace that was never written to comes back like a new one, and can still be imported into.
+        let isRaised = isReplacement || revision > 1 && restorer.rewinds(keyspace, in: image)
+        let bump =
+            restorer.request.bumpRevision
+            ?? (isRaised ? RevisionRanges(of: tenant.name, in: image).bump(from: revision) : 0)
+        guard bump > 0 else { return 0 }
+        try await cluster.commit("the keyspace's new revision") {
+            RevisionRanges(of: tenant.name, in: $0).reserving(revision, plus: bump)
+        }
+        return bump
     }
 
     /// Drops only a keyspace that this restore has created, and that still rejects clients.
     private func discard(isNew: Bool) async throws {
-        try await client.withEtcd(keyspace: nil, timeoutSeconds: ClusterAccess.timeoutSeconds) {
-            etcd in
-            let isImporting = try await etcd.keyspaces().contains {
-                $0.name == name && $0.isImporting
-            }
-            if isNew, isImporting {
-                try await etcd.dropKeyspace(name)
-            } else if isImporting || isReplacement {
-                try await etcd.abortImport(name, id: importID)
-            }
+        let image = try await cluster.metadata()
+        guard image.keyspace(named: name) != nil else { return }
+        let id = try image.tenant(for: tenant).id
+        let isImporting = try await cluster.revision(of: keyspace.name, in: id) == nil
+        if isNew, isImporting {
+            try await client.perform(DropKeyspaceRequest(name: name))
+        } else if isImporting || isReplacement {
+            let abort = ImportKeyspaceRequest(id: importID, step: .abort(ImportAbort()))
+            try await client.keyspace(name, timeout: ClusterAccess.timeout).call(abort)
         }
     }
 
@@ -137,20 +143,14 @@ struct KeyspaceRestorer: Sendable {
         let mayKeepRevisions = image.level ?? .first >= .isolation
         guard isReplacement || mayKeepRevisions else { return }
         let isMirrored = try await cluster.retrying {
-            try await cluster.withEtcd(in: id, keyspace: keyspace.name) { etcd in
-                // A copy that keeps revisions has no checkpoint key, and can look unused.
-                if mayKeepRevisions {
-                    let query = ImportKeyspaceRequest(mirror: MirrorUpdate())
-                    let state: ImportKeyspaceResponse = try await etcd.call(.importKeyspace, query)
-                    if !state.mirrorCheckpoint.isEmpty, !state.isPromoted { return true }
-                }
-                guard isReplacement else { return false }
-                let found: RangeResponse = try await etcd.call(
-                    .range,
-                    RangeRequest(key: Self.mirrorCheckpoint)
-                )
-                return !found.kvs.isEmpty
+            let api = try await cluster.keyspace(keyspace.name, in: id)
+            // A copy that keeps revisions has no checkpoint key, and can look unused.
+            if mayKeepRevisions {
+                let state = try await api.call(ImportKeyspaceRequest(mirror: MirrorUpdate()))
+                if !state.mirrorCheckpoint.isEmpty, !state.isPromoted { return true }
             }
+            guard isReplacement else { return false }
+            return try await !api.call(RangeRequest(key: Self.mirrorCheckpoint)).kvs.isEmpty
         }
         guard isMirrored else { return }
         throw BackupError(
@@ -163,10 +163,8 @@ struct KeyspaceRestorer: Sendable {
     private func keepsAccess(in image: MetadataImage) async throws -> Bool {
         guard isReplacement else { return false }
         let id = try image.tenant(for: tenant).id
-        let status: AuthStatusResponse = try await cluster.retrying {
-            try await cluster.withEtcd(in: id, keyspace: keyspace.name) {
-                try await $0.call(.authStatus, AuthStatusRequest())
-            }
+        let status = try await cluster.retrying {
+            try await cluster.keyspace(keyspace.name, in: id).call(AuthStatusRequest())
         }
         guard status.authRevision > 1 else { return false }
         restorer.job.note(

@@ -106,7 +106,7 @@ struct OffsetRestorer: Sendable {
         _ part: ArraySlice<BackupCatalog.GroupOffset>,
         of id: ByteSlice
     ) async throws {
-        let offsets = Dictionary(grouping: part, by: \.topic)
+        let offsets = Dictionary(grouping: part, by: \.topic).sorted { $0.key < $1.key }
             .map { name, offsets in
                 OffsetCommitRequest.Topic(
                     name: ByteSlice(name),

@@ -50,22 +50,10 @@ struct ReplacedKeyspaceCopy: Sendable {
     private func fill() async throws {
         let policy = original.policy == PlacementPolicy() ? nil : KeyspacePolicy(original.policy)
         let local = TenantName.localName(of: original.name)
-        try await cluster.client().withEtcdConnector(timeoutSeconds: ClusterAccess.timeoutSeconds) {
-            _ = try await KeyspaceImporter.run(
-                into: name,
-                options: .init(policy: policy),
-                connect: $0
-            ) { importer in
-                try await cluster.withEtcd(in: tenant.id, keyspace: local) { source in
-                    // This read brings the local replica, which serves the snapshot, up to date.
-                    let probe = RangeRequest(key: "\0", countOnly: true)
-                    let _: RangeResponse = try await source.call(.range, probe)
-                    try await source.stream(.snapshot, SnapshotRequest()) {
-                        (response: SnapshotResponse) in
-                        try await importer.write(response.blob)
-                    }
-                }
-            }
+        let api = try await cluster.keyspace()
+        try await KeyspaceImporter.run(into: name, options: .init(policy: policy), on: api) {
+            importer in
+            try await cluster.snapshot(of: local, in: tenant.id) { try await importer.write($0) }
         }
     }
 

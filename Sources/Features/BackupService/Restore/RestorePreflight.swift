@@ -145,9 +145,7 @@ struct RestorePreflight {
                 let name = tenant.qualify(keyspace.name)
                 guard image.keyspace(named: name) != nil else { continue }
                 let isFinished = try await cluster.retrying {
-                    try await cluster.withEtcd {
-                        try await $0.hasFinishedImport(name, id: restorer.record.importID)
-                    }
+                    try await cluster.keyspace(name).hasFinishedImport(restorer.record.importID)
                 }
                 if isFinished { finished.append(tenant.item(keyspace)) }
             }
@@ -158,37 +156,29 @@ struct RestorePreflight {
 
     /// The keyspaces that have writes, and those of the plan that have leases or users.
     private func usedKeyspaces() async throws -> Set<String> {
-        let keyspaces = try await cluster.retrying {
-            try await cluster.withEtcd { try await $0.keyspaces() }
-        }
-        let complete = keyspaces.filter { !$0.isImporting }
-        var used = Set(complete.filter { $0.revision > 1 }.map(\.name))
-        let unwritten = Set(complete.map(\.name)).subtracting(used)
+        let listed = try await cluster.retrying { try await cluster.keyspace().keyspaces() }
+        // The list may lag, so it can only prove that a keyspace is used.
+        var used = Set(listed.filter { !$0.isImporting && $0.revision > 1 }.map(\.name))
+        let others = Set(listed.map(\.name)).subtracting(used)
         for tenant in plan.catalog.tenants {
             guard let id = image.tenancy[name: tenant.name]?.id else { continue }
-            for name in tenant.keyspaces.map(\.name) where unwritten.contains(tenant.qualify(name))
-            {
-                if try await hasLeasesOrUsers(name, in: id) { used.insert(tenant.qualify(name)) }
+            for name in tenant.keyspaces.map(\.name) where others.contains(tenant.qualify(name)) {
+                if try await isUsed(name, in: id) { used.insert(tenant.qualify(name)) }
             }
         }
         return used
     }
 
-    /// Neither leases nor etcd's users and roles change a keyspace's revision.
-    private func hasLeasesOrUsers(_ keyspace: String, in tenant: TenantID) async throws -> Bool {
+    private func isUsed(_ name: String, in tenant: TenantID) async throws -> Bool {
         try await cluster.retrying {
-            try await cluster.withEtcd(in: tenant, keyspace: keyspace) { client in
-                let status: AuthStatusResponse = try await client.call(
-                    .authStatus,
-                    AuthStatusRequest()
-                )
-                guard status.authRevision <= 1 else { return true }
-                let listed: LeaseLeasesResponse = try await client.call(
-                    .leaseLeases,
-                    LeaseLeasesRequest()
-                )
-                return !listed.leases.isEmpty
+            guard let revision = try await cluster.revision(of: name, in: tenant) else {
+                return false
             }
+            // Neither leases nor etcd's users and roles change the revision.
+            let keyspace = try await cluster.keyspace(name, in: tenant)
+            guard revision <= 1, try await keyspace.call(AuthStatusRequest()).authRevision <= 1
+            else { return true }
+            return try await !keyspace.call(LeaseLeasesRequest()).leases.isEmpty
         }
     }
 

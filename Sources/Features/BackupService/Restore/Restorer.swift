@@ -2,6 +2,7 @@ internal import MartletAdministration
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletModel
 
 /// Restores a backup into the running cluster; an item that fails is reported and does not stop the others.
@@ -36,10 +37,13 @@ struct Restorer: Sendable {
         for tenant in plan.catalog.tenants { job.plan(tenant.items) }
         if !isDryRun { job.begin("restoring", bytes: reader.size(of: plan.chunks)) }
         if isRecorded, plan.includesAccess || !job.job.resources.isEmpty {
-            try checkOwnership(in: await cluster.metadata())
             var begun = record
             begun.hasBegun = true
-            try await cluster.setHidden(begun.settingName, to: begun.settingValue())
+            try await cluster.setHidden(
+                begun.settingName,
+                to: begun.settingValue(),
+                check: checkOwnership
+            )
         }
         try await pauseDeletion(for: plan, at: preflight.image.level ?? .first)
         try await SettingsRestorer(self).restore(ofCluster: plan.catalog.settings)
@@ -57,12 +61,19 @@ struct Restorer: Sendable {
 
     /// Stops an attempt whose node only seemed lost, before it deletes what its successor has restored.
     func checkOwnership(in image: MetadataImage) throws(BackupError) {
-        guard isRecorded, image.restore(record.job)?.started != record.started else { return }
-        throw BackupError(
-            failure: "this attempt at the restore was stopped",
-            cause: "the job was abandoned, or resumed on another node",
-            fix: "see its state: martlet backup jobs"
-        )
+        guard isRecorded else { return }
+        let current = image.restore(record.job)
+        guard current?.started == record.started, current?.node == record.node else {
+            throw .superseded
+        }
+    }
+
+    /// Whether a keyspace returns under its own name to the cluster whose clients saw its later revisions.
+    ///
+    /// The services of system keyspaces fence their own identifiers.
+    func rewinds(_ keyspace: BackupCatalog.Keyspace, in image: MetadataImage) -> Bool {
+        image.identity != nil && image.identity == reader.manifest.summary.identity
+            && request.newName == nil && SystemKeyspaceName(rawValue: keyspace.name) == nil
     }
 
     /// Marks topics, by their stored names, as this job's before they are opened to producers.
@@ -105,9 +116,11 @@ struct Restorer: Sendable {
     /// Undoes part of the restore even if it was cancelled, and reports what remains otherwise.
     func cleanUp(_ item: String, _ undo: @escaping @Sendable () async throws -> Void) async {
         do {
-            try await Task {
-                try checkOwnership(in: await cluster.metadata())
-                try await cluster.retrying(undo)
+            try await Runtime.task {
+                try await cluster.retrying {
+                    try checkOwnership(in: await cluster.metadata())
+                    try await undo()
+                }
             }.value
         } catch {
             report.fail(item, "the cleanup failed: \(BackupError(error))")

@@ -10,9 +10,6 @@ internal import MartletNodeClient
 
 /// Adds a backup's cluster settings, group settings and quotas; what the cluster has set already stays.
 struct SettingsRestorer {
-    /// Kafka's resource type for a group's settings.
-    private static let groupResource: Int8 = 32
-
     private let restorer: Restorer
     private var cluster: ClusterAccess { restorer.cluster }
 
@@ -23,7 +20,7 @@ struct SettingsRestorer {
         let added = try await add(settings, to: current, "cluster setting") { part in
             try await cluster.withStreams {
                 try await $0.settings.setCluster(
-                    part.map { ($0.key, $0.value) },
+                    part.sortedByName,
                     isDryRun: restorer.isDryRun
                 )
             }
@@ -39,30 +36,34 @@ struct SettingsRestorer {
         let image = try await cluster.metadata()
         let record = image.tenancy[name: tenant.name]
         let groups = [tenant.groupSettings] + (tenant.lookalikeGroupSettings ?? [])
-        for (group, settings) in groups.joined() {
+        for (group, settings) in groups.flatMap(\.sortedByName) {
             let current = record.map {
                 image.settings(ofGroup: $0.id.qualify(id: ByteSlice(group))).byName
             }
             try await add(settings, to: current ?? [:], "group \(tenant.qualify(group)): setting") {
                 part in
-                guard !restorer.isDryRun else {
-                    return try await validate(part, ofGroup: group, in: record?.id ?? .default)
-                }
-                try await cluster.withStreams(in: image.tenant(for: tenant).id) {
-                    try await $0.settings.setGroup(group, part.map { ($0.key, $0.value) })
+                // In a dry run, the default tenant stands in for a new one.
+                let id =
+                    try restorer.isDryRun ? record?.id ?? .default : image.tenant(for: tenant).id
+                try await cluster.withStreams(in: id) {
+                    try await $0.settings.setGroup(
+                        group,
+                        part.sortedByName,
+                        isDryRun: restorer.isDryRun
+                    )
                 }
             }
         }
         let existing = record?.quotasByUser ?? [:]
-        for (user, quotas) in tenant.quotas.sorted(by: { $0.key < $1.key }) {
+        for (user, quotas) in tenant.quotas.sortedByName {
             let name = user.isEmpty ? user : tenant.qualify(user)
             let subject = (user.isEmpty ? "tenant \(tenant.name)" : "user \(name)") + ": quota"
             let current = existing.first { ExactName($0.key) == ExactName(user) }?.value ?? [:]
             let added = try await add(quotas, to: current, subject) { part in
                 guard !restorer.isDryRun else { return }
                 // Earlier releases accepted higher values through Kafka's API; neither is ever reached.
-                let limits = part.map {
-                    QuotaLimit(name: $0.key, value: min($0.value, UInt64(Int64.max)))
+                let limits = part.sortedByName.map {
+                    QuotaLimit(name: $0.name, value: min($0.value, UInt64(Int64.max)))
                 }
                 _ = try await cluster.client().perform(
                     SetQuotasRequest(tenant: tenant.name, user: name, limits: limits)
@@ -86,27 +87,6 @@ struct SettingsRestorer {
         }
     }
 
-    private func validate(
-        _ settings: [String: String],
-        ofGroup group: String,
-        in tenant: TenantID
-    ) async throws {
-        typealias Request = IncrementalAlterConfigsRequest
-        let resource = Request.Resource(
-            resourceType: Self.groupResource,
-            resourceName: group,
-            configs: settings.map {
-                Request.Config(name: $0.key, configOperation: 0, value: $0.value)
-            }
-        )
-        let response: IncrementalAlterConfigsResponse = try await cluster.withStreams(in: tenant) {
-            try await $0.call(Request(resources: [resource], validateOnly: true))
-        }
-        for result in response.resources {
-            try result.errorCode.check(result.errorMessage, about: "group '\(group)'")
-        }
-    }
-
     /// Writes and returns the entries that `current` lacks; those that it has with another value are noted.
     @discardableResult
     private func add<Value: Equatable>(
@@ -115,7 +95,7 @@ struct SettingsRestorer {
         _ subject: String,
         _ write: ([String: Value]) async throws -> Void
     ) async throws -> [String: Value] {
-        for (name, value) in wanted {
+        for (name, value) in wanted.sortedByName {
             guard let kept = current[name], kept != value else { continue }
             restorer.job.note("\(subject) \(name) stays \(kept); the backup has \(value)")
         }
@@ -125,7 +105,7 @@ struct SettingsRestorer {
             // Some values are valid only together.
             try await cluster.retrying { try await write(added) }
         } catch {
-            for (name, value) in added.sorted(by: { $0.key < $1.key }) {
+            for (name, value) in added.sortedByName {
                 let isSet = try await restorer.report.attempt("\(subject) \(name)") {
                     try await cluster.retrying { try await write([name: value]) }
                 }
@@ -133,5 +113,11 @@ struct SettingsRestorer {
             }
         }
         return added
+    }
+}
+
+extension Dictionary where Key == String {
+    var sortedByName: [(name: String, value: Value)] {
+        sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 }

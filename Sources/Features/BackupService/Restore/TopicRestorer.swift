@@ -2,6 +2,7 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
@@ -38,10 +39,8 @@ struct TopicRestorer: Sendable {
     func rejectedItems(of plan: RestorePlan, in image: MetadataImage) async throws -> Set<String> {
         let existing = image.tenancy[name: tenant.name]
         let owner = existing ?? image.tenancy.defaultTenant
-        let overQuota = TenancyError.quotaExceeded(
-            .partitions,
-            limit: owner.quotas[.partitions] ?? 0
-        )
+        let quota = QuotaHeadroom.isAvailable(in: image) ? owner.quotas[.partitions] : nil
+        let used = image.partitionCount(of: owner)
         let accepted = try await cluster.withStreams(in: owner.id) { kafka in
             let conflicts = try await conflictsOfReplacedTopics(kafka)
             return try await succeeding(tenant.topics) { original in
@@ -49,12 +48,14 @@ struct TopicRestorer: Sendable {
                 topic.settings = plan.checkableSettings(of: topic)
                 let isReplaced = replaced.contains(tenant.item(topic))
                 if isReplaced { try checkReplaceable(topic, conflicts, image) }
-                do {
-                    try await validate(topic, underOtherName: existing == nil || isReplaced, kafka)
-                } catch let error as BackupError where error.cause.contains(overQuota.description) {
-                    // `QuotaHeadroom` will make room.
-                    guard QuotaHeadroom.isAvailable(in: image) else { throw error }
-                }
+                // `QuotaHeadroom` will make room.
+                let isOverQuota = quota.map { $0 < used + topic.partitions.count } ?? false
+                try await validate(
+                    topic,
+                    underOtherName: existing == nil || isReplaced,
+                    tolerating: isOverQuota ? .policyViolation : nil,
+                    kafka
+                )
             }
         }
         return Set(tenant.topics.map { tenant.item($0) }).subtracting(
@@ -222,7 +223,7 @@ struct TopicRestorer: Sendable {
         try await validate(topic, underOtherName: true, kafka)
         report.replace(tenant.item(topic))
         // A cancellation between the two steps would leave the name to the next producer.
-        try await Task {
+        try await Runtime.task {
             for _ in 0..<Self.replacementAttemptsMax {
                 try await cluster.retrying {
                     let image = try await cluster.metadata()
@@ -250,7 +251,7 @@ struct TopicRestorer: Sendable {
         try await cluster.retrying {
             try await kafka.settings.setTopic(
                 topic.name,
-                overrides.keys.map { ($0, topic.settings[$0]) }
+                overrides.keys.sorted().map { ($0, topic.settings[$0]) }
             )
         }
     }
@@ -258,18 +259,20 @@ struct TopicRestorer: Sendable {
     private func validate(
         _ original: Topic,
         underOtherName: Bool,
+        tolerating tolerated: KafkaErrorCode? = nil,
         _ kafka: any KafkaCluster
     ) async throws {
         var topic = original
-        if underOtherName { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max))" }
-        _ = try await create(topic, kafka, isDryRun: true)
+        if underOtherName { topic.name = "dry-run-\(Runtime.random(in: 0...UInt64.max))" }
+        _ = try await create(topic, kafka, isDryRun: true, tolerating: tolerated)
     }
 
-    /// Returns false if the topic exists.
+    /// Returns false if the topic exists, or is rejected with the tolerated error.
     private func create(
         _ topic: Topic,
         _ kafka: any KafkaCluster,
-        isDryRun: Bool = false
+        isDryRun: Bool = false,
+        tolerating tolerated: KafkaErrorCode? = nil
     ) async throws -> Bool {
         var settings = topic.settings
         settings[PartitionImporter.sourceSetting] = source(of: topic)
@@ -279,13 +282,13 @@ struct TopicRestorer: Sendable {
                     topic.name,
                     partitions: Int32(clamping: topic.partitions.count),
                     replicas: Int16(clamping: topic.replicas ?? -1),
-                    settings: settings.map { ($0.key, $0.value) },
+                    settings: settings.sortedByName,
                     isDryRun: isDryRun
                 )
             }
             return true
         } catch KafkaClientError.refused(let code, let message) where !code.isRetriable {
-            guard code != .topicAlreadyExists else { return false }
+            guard code != .topicAlreadyExists, code != tolerated else { return false }
             throw BackupError(
                 failure: "it cannot be created",
                 cause: message,
