@@ -1,4 +1,4 @@
-internal import Glibc
+internal import MartletEnvironment
 internal import MartletFiles
 public import MartletModel
 internal import Synchronization
@@ -8,6 +8,9 @@ internal import Synchronization
 /// `node.json` says whose it is. It is written anew at each start with a higher count of starts,
 /// which makes whatever this life of the node numbers greater than all before.
 public final class DataDirectory: Sendable {
+    /// The file system that data directories are on.
+    @TaskLocal public static var fileSystem: any DirectoryFiles = SystemDirectoryFiles()
+
     public let path: String
 
     /// How many times the node was started on it, this time included.
@@ -24,9 +27,9 @@ public final class DataDirectory: Sendable {
 
     /// What the file says; locked while it is written.
     private let identity: Mutex<NodeIdentity>
-    private let lock: OpenFile
+    private let lock: any DirectoryFile
 
-    private init(_ identity: NodeIdentity, path: String, lock: OpenFile) {
+    private init(_ identity: NodeIdentity, path: String, lock: any DirectoryFile) {
         self.path = path
         boots = identity.boots
         incarnation = identity.incarnation
@@ -116,9 +119,9 @@ public final class DataDirectory: Sendable {
             "\(path)/\(JournalWatermarks.fileName)", "\(path)/shard-0/journal"
         )
         return try Self.checked(in: path) { () throws(FileError) -> Bool in
-            if try FileSystem.status(of: watermarks) != nil { return true }
-            guard try FileSystem.status(of: journal) != nil else { return false }
-            return try !FileSystem.list(journal).isEmpty
+            if try Self.fileSystem.status(of: watermarks) != nil { return true }
+            guard try Self.fileSystem.status(of: journal) != nil else { return false }
+            return try !Self.fileSystem.list(journal).isEmpty
         }
     }
 
@@ -184,7 +187,7 @@ public final class DataDirectory: Sendable {
 
     private func saveForcedReport(_ report: String) throws(DataDirectoryError) {
         try Self.write(report, to: forcedReportPath, in: path)
-        FileSystem.discard("\(forcedReportPath).next")
+        Self.fileSystem.discard("\(forcedReportPath).next")
     }
 
     /// Records that the journals are rewritten, and waits for the disk.
@@ -237,40 +240,27 @@ public final class DataDirectory: Sendable {
     ///
     /// The target of a dangling link is not created: it may be on a volume that is not mounted.
     static func make(_ path: String) throws(DataDirectoryError) {
-        ServiceFiles.protect(path)
+        fileSystem.protect(path, ownedLike: nil)
         // Arguments that are not UTF-8 arrive with replacement characters and name another directory.
         if path.unicodeScalars.contains("\u{FFFD}") {
             let found = try checked(in: path) { () throws(FileError) in
-                try FileSystem.status(of: path)
+                try fileSystem.status(of: path)
             }
             guard found != nil else { throw .inaccessible(path, .invalidEncoding) }
         }
         try checked(in: path) { () throws(FileError) in
-            var parent = PathProblem.base(of: path)
-            for directory in PathProblem.prefixes(of: path) {
-                if try FileSystem.createDirectory(directory, permissions: 0o700) {
-                    try sync(directory, in: parent)
-                }
-                parent = directory
-            }
-        }
-    }
-
-    private static func sync(_ directory: String, in parent: String) throws(FileError) {
-        do throws(FileError) {
-            try FileSystem.syncDirectory(parent)
-        } catch {
-            // A parent that is writable but not readable cannot be opened for `fsync`.
-            guard error.code == EACCES else { throw error }
-            try OpenFile(directory, .directory).syncFileSystem()
+            try fileSystem.createDirectories(path)
         }
     }
 
     /// The lock ends when the file is closed, or with the process, however that ends.
-    static func take(_ file: String, in path: String) throws(DataDirectoryError) -> OpenFile {
-        ServiceFiles.protect(path, ownedLike: file)
-        let lock = try checked(in: path) { () throws(FileError) -> OpenFile? in
-            let lock = try OpenFile(file, .openOrCreate(permissions: 0o600))
+    static func take(
+        _ file: String,
+        in path: String
+    ) throws(DataDirectoryError) -> any DirectoryFile {
+        fileSystem.protect(path, ownedLike: file)
+        let lock = try checked(in: path) { () throws(FileError) -> (any DirectoryFile)? in
+            let lock = try fileSystem.openOrCreate(file)
             return try lock.lock(waits: false) ? lock : nil
         }
         guard let lock else { throw .locked(path) }
@@ -281,8 +271,8 @@ public final class DataDirectory: Sendable {
     private static func checkSize(in path: String, shardCount: Int) throws(DataDirectoryError) {
         let total = try checked(in: path) { () throws(FileError) -> Int in
             // A directory that cannot be written is the better explanation.
-            try FileSystem.checkAccess(to: path, toWrite: true)
-            return try FileSystem.space(at: path).totalBytes
+            try fileSystem.checkWritable(path)
+            return try fileSystem.totalBytes(at: path)
         }
         // A disk that is merely full is accepted: the node waits for space.
         let needed = shardCount * Limits.newDirectoryBytesMin
@@ -298,11 +288,11 @@ public final class DataDirectory: Sendable {
     ///
     /// Recovery would take a file of another user, or a link to a missing volume, for disk damage.
     private static func checkAccess(to entry: String, in path: String) throws(DataDirectoryError) {
-        let status = try checked(in: path) { () throws(FileError) -> FileStatus? in
-            try FileSystem.checkAccess(to: entry, toWrite: true)
-            return try FileSystem.status(of: entry)
+        let kind = try checked(in: path) { () throws(FileError) -> FileStatus.Kind? in
+            try fileSystem.checkWritable(entry)
+            return try fileSystem.status(of: entry)?.kind
         }
-        guard status?.kind == .directory else { return }
+        guard kind == .directory else { return }
         for name in try names(in: entry) where name != lostAndFound {
             try checkAccess(to: "\(entry)/\(name)", in: path)
         }
@@ -366,7 +356,7 @@ public final class DataDirectory: Sendable {
         if identity.boots == 1 { identity.shards = ShardLayout(shardCount: request.shardCount) }
         identity.record(members: members)
         if identity.incarnation == .unknown {
-            identity.incarnation = Incarnation(max(1, SystemRandomSource().next()))
+            identity.incarnation = Incarnation(max(1, Runtime.Generator().next()))
         }
         try write(identity.text, to: file, in: path)
         return identity
@@ -406,12 +396,12 @@ public final class DataDirectory: Sendable {
         in path: String
     ) throws(DataDirectoryError) -> String? {
         try checked(in: path) { () throws(FileError) in
-            try FileSystem.textIfPresent(file, bytesMax: Limits.identityBytesReadMax)
+            try fileSystem.textIfPresent(file)
         }
     }
 
     static func names(in path: String) throws(DataDirectoryError) -> [String] {
-        try checked(in: path) { () throws(FileError) in try FileSystem.list(path) }
+        try checked(in: path) { () throws(FileError) in try fileSystem.list(path) }
     }
 
     /// Under another name first, so that a crash leaves the old file or the new one.
@@ -426,15 +416,15 @@ public final class DataDirectory: Sendable {
         let next = "\(file).next"
         try checked(in: path) { () throws(FileError) in
             let bytes = [UInt8](text.utf8)
-            let replacement = try OpenFile(next, .openOrCreate(permissions: 0o600))
+            let replacement = try fileSystem.openOrCreate(next)
             try replacement.write(bytes: bytes, at: 0)
             try replacement.truncate(to: bytes.count)
-            try replacement.sync()
-            try FileSystem.move(next, to: file)
-            try FileSystem.syncDirectory(path)
+            try replacement.sync(isDataOnly: false)
+            try fileSystem.move(next, to: file)
+            try fileSystem.syncDirectory(path)
         }
         // Space for the next start; if there is none now, there may be some by then.
-        let spare = try? OpenFile(next, .openOrCreate(permissions: 0o600))
+        let spare = try? fileSystem.openOrCreate(next)
         _ = try? spare?.allocate(0..<Limits.identityBytesMax)
     }
 }

@@ -25,11 +25,20 @@ public struct ForeignData: Sendable, Equatable {
         try DataDirectory.checked(in: path) { () throws(FileError) -> ForeignData? in
             for (system, markers) in markers {
                 for marker in markers
-                where try FileSystem.statusIfReachable(of: "\(path)/\(marker)") != nil {
+                where try isReachable("\(path)/\(marker)") {
                     return ForeignData(system: system, marker: marker)
                 }
             }
             return nil
+        }
+    }
+
+    private static func isReachable(_ path: String) throws(FileError) -> Bool {
+        do throws(FileError) {
+            return try DataDirectory.fileSystem.status(of: path) != nil
+        } catch {
+            guard error.isUnreachable else { throw error }
+            return false
         }
     }
 }

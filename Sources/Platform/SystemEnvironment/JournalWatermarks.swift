@@ -27,15 +27,15 @@ public final class JournalWatermarks: Sendable {
     public let wasReset: Bool
 
     private let incarnation: Incarnation
-    private let file: OpenFile
+    private let file: any DirectoryFile
     private let state: Mutex<State>
 
     /// Opens or creates the file in a locked data directory.
     public init(in directory: DataDirectory) throws(DataDirectoryError) {
         let path = "\(directory.path)/\(Self.fileName)"
         let (file, bytes) = try DataDirectory.checked(in: directory.path) {
-            () throws(FileError) -> (OpenFile, [UInt8]) in
-            let file = try OpenFile(path, .openOrCreate(permissions: 0o600))
+            () throws(FileError) -> (any DirectoryFile, [UInt8]) in
+            let file = try DataDirectory.fileSystem.openOrCreate(path)
             return (file, try file.read(at: 0, count: Self.byteCount))
         }
         self.file = file
@@ -46,7 +46,7 @@ public final class JournalWatermarks: Sendable {
         state = Mutex(State(batches: found ?? empty, isDirty: found == nil))
         guard wasReset else { return }
         sync()
-        try? FileSystem.syncDirectory(directory.path)
+        try? DataDirectory.fileSystem.syncDirectory(directory.path)
     }
 
     public func watermark(of shard: ShardID) -> UInt64 {

@@ -17,7 +17,8 @@ public struct MarkerFile: Sendable {
         if try DataDirectory.read(path, in: folder) != nil { return true }
         for prefix in PathProblem.prefixes(of: path) {
             let target = try DataDirectory.checked(in: folder) { () throws(FileError) in
-                try FileSystem.status(of: prefix) == nil ? FileSystem.target(ofLink: prefix) : nil
+                try DataDirectory.fileSystem.status(of: prefix) == nil
+                    ? DataDirectory.fileSystem.target(ofLink: prefix) : nil
             }
             if let target { throw .inaccessible(folder, .danglingLink(prefix, target: target)) }
         }
@@ -27,9 +28,9 @@ public struct MarkerFile: Sendable {
     /// Creates the file and its folder durably, unless it exists; they get the data directory's user.
     public func create(text: String, for dataDirectory: String) throws(DataDirectoryError) {
         guard try !exists() else { return }
-        ServiceFiles.protect(folder, ownedLike: "\(dataDirectory)/lock")
+        DataDirectory.fileSystem.protect(folder, ownedLike: "\(dataDirectory)/lock")
         try DataDirectory.make(folder)
         try DataDirectory.write(text, to: path, in: folder)
-        FileSystem.discard("\(path).next")
+        DataDirectory.fileSystem.discard("\(path).next")
     }
 }

@@ -7,9 +7,9 @@ public import MartletModel
 /// starts.
 public final class NewDataDirectory: Sendable {
     private let path: String
-    private let lock: OpenFile
+    private let lock: any DirectoryFile
 
-    private init(_ path: String, lock: OpenFile) {
+    private init(_ path: String, lock: any DirectoryFile) {
         self.path = path
         self.lock = lock
     }

@@ -1,7 +1,7 @@
 internal import Glibc
 internal import MartletBytes
 internal import MartletCPosix
-internal import MartletFiles
+public import MartletFiles
 
 // The checked calls that only Linux has. They are not in Files, because the SDK builds that module.
 extension OpenFile {
@@ -24,7 +24,7 @@ extension OpenFile {
 
     /// Allocates blocks for `range`; returns false if the file system cannot.
     @discardableResult
-    func allocate(_ range: Range<Int>) throws(FileError) -> Bool {
+    public func allocate(_ range: Range<Int>) throws(FileError) -> Bool {
         try ifSupported("allocate") {
             errno = posix_fallocate(descriptor, range.lowerBound, range.count)
             return errno == 0 ? 0 : -1

@@ -11,7 +11,7 @@ public enum RiskyFileSystem: Sendable, Equatable {
     /// Nil if `path` is on any other file system.
     public init?(of path: String) throws(DataDirectoryError) {
         let type = try DataDirectory.checked(in: path) { () throws(FileError) in
-            try OpenFile(path, .directory).fileSystemType()
+            try DataDirectory.fileSystem.fileSystemType(at: path)
         }
         // The magic numbers are those of statfs(2).
         switch type {

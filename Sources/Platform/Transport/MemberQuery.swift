@@ -13,7 +13,13 @@ public enum MemberQuery {
         public var roster: MemberRoster
 
         /// The node's `PeerTransportSettings.inheritedSettings`; empty if its version sends none.
-        public var inheritedSettings = ""
+        public var inheritedSettings: String
+
+        public init(cluster: ClusterID, roster: MemberRoster, inheritedSettings: String = "") {
+            self.cluster = cluster
+            self.roster = roster
+            self.inheritedSettings = inheritedSettings
+        }
     }
 
     /// The target of an answering hello whose roster is followed by a frame with the inherited settings.

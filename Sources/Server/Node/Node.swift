@@ -53,48 +53,22 @@ public final class Node: Sendable {
         for warning in given.warnings {
             log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.setting)]))
         }
-        let certificates = try CertificateStore(given, log: log)
-        let tokens = try await given.startTokenVerifier(log: log)
-        // Before joining, so that a key that cannot be used changes nothing in the cluster either.
-        let keys = try await UnlockedKeys.forNode(given)
-        let given = try await given.admitted(tls: certificates.peer)
-        try given.checkMemberID(in: certificates.peer)
-        try certificates.use(given.listeners)
-        let directory = try DataDirectory.open(
-            for: given,
-            shards: try given.shardRequest(nodeCount: nodeCount),
-            keys: keys?.directoryKeys
-        )
-        if let keys { log.tell(keys.logRecord) }
-        let cipher = keys?.cipher
-        let configuration = try await ForcedStart(
-            configuration: given.completed(origin: directory.origin, joiners: directory.others),
-            directory: directory,
-            cipher: cipher,
-            tls: certificates.peer,
+        let startup = try await NodeStartup(
+            given,
+            nodeCount: nodeCount,
+            on: SystemMachine(),
             log: log
-        ).run()
-        try configuration.checkFirstStart(in: directory)
+        )
+        let configuration = startup.configuration
         let recovered = try await NodeStorage.recover(
             for: configuration,
-            in: directory,
-            cipher: cipher,
+            in: startup.directory,
+            cipher: startup.keys?.cipher,
             log: log
         )
         try configuration.markStarted()
         do {
-            let node = try await Node(
-                configuration,
-                certificates,
-                tokens,
-                keys,
-                directory,
-                recovered,
-                log,
-                timeline,
-                isolation,
-                onEnd
-            )
+            let node = try await Node(startup, recovered, log, timeline, isolation, onEnd)
             beginLogging(to: log, configuration, storage: recovered)
             return node
         } catch {
@@ -108,17 +82,15 @@ public final class Node: Sendable {
     }
 
     private init(
-        _ configuration: NodeConfiguration,
-        _ certificates: CertificateStore,
-        _ tokens: OIDCVerifier?,
-        _ keys: UnlockedKeys?,
-        _ directory: DataDirectory,
+        _ startup: NodeStartup,
         _ recovered: NodeStorage,
         _ log: Log,
         _ timeline: EventTimeline,
         _ isolation: PeerIsolation?,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
+        let (configuration, directory) = (startup.configuration, startup.directory)
+        let certificates = startup.certificates
         let host: ShardHost
         do {
             host = ShardHost(
@@ -128,16 +100,16 @@ public final class Node: Sendable {
                 timeline: timeline,
                 recovered: recovered,
                 certificates: certificates,
-                tokens: tokens,
-                tiering: try configuration.tieringSettings(unlocked: keys, log: log),
+                tokens: startup.tokens,
+                tiering: try configuration.tieringSettings(unlocked: startup.keys, log: log),
                 backupOptions: try configuration.backupOptions(
-                    acceptsTokens: tokens != nil,
+                    acceptsTokens: startup.tokens != nil,
                     diskReserveBytes: recovered.layout.reserveBytes
                 ),
                 isolation: isolation
             )
         } catch {
-            for shard in recovered.shards { shard.storage.stop() }
+            recovered.close()
             throw error
         }
         var listeners: [any Channel] = []

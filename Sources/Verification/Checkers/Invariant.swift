@@ -54,6 +54,9 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// What rots under a running process is found and written anew, and nothing else is taken for rot.
     case scrubbing = "S4"
 
+    /// A node starts in one cluster, with its own ID and data directory, and a new boot number.
+    case nodeIdentity = "N1"
+
     /// Every answer is that of one atomic keyspace, in an order that agrees with real time.
     case strictSerializability = "K1"
 

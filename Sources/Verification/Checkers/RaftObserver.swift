@@ -135,8 +135,10 @@ public struct RaftObserver: Sendable {
     }
 
     /// The nodes 1 to `voters` vote first.
-    public init(voters: Int) {
-        founders = ObservedConfiguration(voters: (1...UInt64(voters)).map { NodeID($0) })
+    public init(voters: Int) { self.init(founders: (1...UInt64(voters)).map { NodeID($0) }) }
+
+    public init(founders: [NodeID]) {
+        self.founders = ObservedConfiguration(voters: founders.sorted())
     }
 
     /// A group that others begin; to be told before anything else of it.

@@ -1,4 +1,5 @@
 internal import MartletCheckers
+internal import MartletSystemEnvironment
 
 /// Runs a whole cluster on one thread, from one seed.
 ///
@@ -94,12 +95,18 @@ public final class ClusterSimulation {
         for node in host.cluster.nodes { host.start(node, after: UInt64(node.index) * 1_000) }
         for workload in workloads { workload.start() }
         faults.start()
-        recovery.start()
-        context.run {
-            host.wakeUpShards()
-            tiering.store.acceptRequests()
+        if context.options.endsInForcedRecovery {
+            ForcedRecoveryPhase(host, faults: faults, network: clientNetwork).start()
+        } else {
+            recovery.start()
         }
-        if context.violation == nil {
+        DataDirectory.$fileSystem.withValue(SimulatedFiles(host.cluster)) {
+            context.run {
+                host.wakeUpShards()
+                tiering.store.acceptRequests()
+            }
+        }
+        if context.violation == nil, !context.options.endsInForcedRecovery {
             context.verify {
                 try host.monitors.keyspaces.checkHistories()
                 for workload in workloads { try workload.checkResults() }

@@ -1,13 +1,10 @@
-internal import MartletClientCore
-internal import MartletNodeSettings
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
-internal import NIOCore
-internal import NIOPosix
-internal import NIOSSL
+internal import MartletNodeSettings
 internal import MartletPeerWire
+internal import MartletResilience
 internal import MartletTransport
 
 /// Asks a running cluster for the IDs and peers of a node that was added to it.
@@ -16,6 +13,7 @@ internal import MartletTransport
 struct ClusterJoin {
     let node: NodeConfiguration
     let tls: PeerTLS?
+    var machine: any NodeMachine = SystemMachine()
 
     /// A peer may be restarting, or may not have applied the addition yet.
     ///
@@ -60,15 +58,12 @@ struct ClusterJoin {
     private func retrying<Value>(
         _ attempt: () async throws(CLIError) -> Value
     ) async throws(CLIError) -> Value {
-        let deadline = ContinuousClock.now + Self.retryPeriod
-        while ContinuousClock.now < deadline {
-            do {
-                return try await attempt()
-            } catch {
-                try? await Task.sleep(for: Self.retryInterval)
-            }
-        }
-        return try await attempt()
+        try await Retry.run(
+            for: Self.retryPeriod,
+            backoff: .constant(Self.retryInterval),
+            while: { _ in true },
+            attempt
+        )
     }
 
     private func attempt() async throws(CLIError) -> JoinResponse {
@@ -101,13 +96,9 @@ struct ClusterJoin {
     typealias Reply = (peer: Address, result: Result<MemberQuery.Answer, MemberQuery.Failure>)
 
     private func ask(_ peers: [Address]) async -> [Reply] {
-        let loop = MultiThreadedEventLoopGroup.singleton.next()
-        let replies = await withTaskGroup(of: Reply.self, returning: [Reply].self) { [tls] group in
+        let replies = await withTaskGroup(of: Reply.self, returning: [Reply].self) { group in
             for peer in peers {
-                group.addTask {
-                    let (host, port) = (peer.host, peer.port)
-                    return (peer, await MemberQuery.ask(host: host, port: port, tls: tls, on: loop))
-                }
+                group.addTask { (peer, await machine.ask(peer, tls: tls)) }
             }
             var replies: [Reply] = []
             for await reply in group { replies.append(reply) }
@@ -153,12 +144,7 @@ struct ClusterJoin {
 
     private func memberList() async throws(CLIError) -> MemberListResponse {
         do {
-            var client = node.joinsByTLS ? tls?.client.configuration : nil
-            client?.applicationProtocols = ["h2"]
-            return try await EtcdClient.withConnection(
-                to: node.join.map { Endpoint(host: $0.host, port: $0.port) },
-                ClientAccess(tls: try client.map { try NIOSSLContext(configuration: $0) })
-            ) { try await $0.call(.memberList, MemberListRequest(linearizable: true)) }
+            return try await machine.memberList(from: node.join, tls: node.joinsByTLS ? tls : nil)
         } catch {
             throw CLIError(
                 failure: "cannot get the member list from \(endpoints)",

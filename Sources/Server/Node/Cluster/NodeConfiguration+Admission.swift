@@ -6,7 +6,10 @@ internal import MartletTransport
 
 extension NodeConfiguration {
     /// Adds the membership that the data directory records or, on a first start, that the cluster grants.
-    func admitted(tls: PeerTLS?) async throws(CLIError) -> NodeConfiguration {
+    func admitted(
+        tls: PeerTLS?,
+        on machine: any NodeMachine
+    ) async throws(CLIError) -> NodeConfiguration {
         let recorded: RecordedMembership?
         do throws(DataDirectoryError) {
             recorded = try DataDirectory.membership(in: dataDirectory)
@@ -26,7 +29,7 @@ extension NodeConfiguration {
             try checkFirstStart()
             return configuration
         }
-        let cluster = ClusterJoin(node: configuration, tls: tls)
+        let cluster = ClusterJoin(node: configuration, tls: tls, machine: machine)
         let admission = try await cluster.admission()
         configuration.admission = admission
         guard let modes = try await cluster.kafkaAuthModes(of: admission) else {

@@ -1,7 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletNodeSettings
+public import MartletNodeSettings
 internal import MartletSystemEnvironment
 internal import MartletTransport
 
@@ -39,7 +39,7 @@ extension NodeConfiguration {
     }
 
     /// Creates the marker file; call it once the storage is recovered, and before the node serves.
-    func markStarted() throws(CLIError) {
+    public func markStarted() throws(CLIError) {
         guard let markerFile else { return }
         let text =
             "Martlet node \(name) has run with the data directory \(dataDirectory).\n"

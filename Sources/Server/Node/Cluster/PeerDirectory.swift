@@ -1,16 +1,16 @@
-internal import MartletNodeSettings
 internal import MartletController
-internal import MartletGroups
-internal import MartletModel
+public import MartletGroups
+public import MartletModel
+public import MartletNodeSettings
 internal import MartletPeerWire
 internal import MartletTelemetry
-internal import MartletTransport
+public import MartletTransport
 
 /// Tells the transport where to dial the shard's peers.
 ///
 /// A member's recorded address comes first. It cannot be changed without a quorum, so the addresses in
 /// this node's settings take turns with it while the member is not connected.
-final class PeerDirectory {
+public final class PeerDirectory {
     /// One peer's addresses, which are never empty, and the attempt to connect.
     private struct Search {
         let addresses: [PeerAddress]
@@ -42,7 +42,7 @@ final class PeerDirectory {
     /// More than enough to be found by one of them, and a page of `node.json` holds them.
     private static let joinersNotedMax = 16
 
-    init(
+    public init(
         _ configuration: NodeConfiguration,
         _ transport: PeerTransport?,
         founders: [NodeID]?,
@@ -59,7 +59,7 @@ final class PeerDirectory {
     }
 
     /// Updates the transport if the shard's peers or their addresses have changed.
-    func passTick(of shard: Shard) {
+    public func passTick(of shard: Shard) {
         let isReplaying = shard.controlPlane.cluster.isReplaying
         let current = (shard.metadataVersion, shard.peers, shard.removedNodes, isReplaying)
         let hasAdvanced = advanceSearches()

@@ -5,13 +5,13 @@ internal import MartletDiagnostics
 internal import MartletMetering
 internal import MartletModel
 internal import MartletNodeClient
-internal import MartletNodeRuntime
-internal import MartletNodeSettings
+public import MartletNodeRuntime
+public import MartletNodeSettings
 internal import MartletSessions
 internal import MartletTiering
 
 extension NodeConfiguration {
-    var runtimeSettings: RuntimeSettings {
+    public var runtimeSettings: RuntimeSettings {
         let scheme = peerTLS == nil ? "http" : "https"
         let initialMembers = members.map { member in
             ClusterMember(

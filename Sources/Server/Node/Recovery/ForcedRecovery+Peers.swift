@@ -3,8 +3,6 @@ internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletTransport
-internal import NIOCore
-internal import NIOPosix
 
 extension ForcedRecovery {
     /// Fails if another member of `cluster` answers on its peer port.
@@ -13,18 +11,18 @@ extension ForcedRecovery {
     func checkStopped(
         _ cluster: ClusterID,
         besides own: NodeID,
-        tls: PeerTLS?
+        tls: PeerTLS?,
+        on machine: any NodeMachine
     ) async throws(CLIError) {
-        let loop = MultiThreadedEventLoopGroup.singleton.next()
         let running = await withTaskGroup(of: (NodeID, Address)?.self) { group in
             for member in image.members where member.id != own {
                 guard let peer = member.peerURLs.compactMap(PeerURL.init).first else { continue }
                 group.addTask {
-                    let (host, port) = (peer.host, peer.port)
-                    let reply = await MemberQuery.ask(host: host, port: port, tls: tls, on: loop)
+                    let address = Address(host: peer.host, port: peer.port)
+                    let reply = await machine.ask(address, tls: tls)
                     let isMember =
                         (try? reply.get())?.cluster == cluster || reply == .failure(.unsupported)
-                    return isMember ? (member.id, Address(host: host, port: port)) : nil
+                    return isMember ? (member.id, address) : nil
                 }
             }
             var running: [NodeID: Address] = [:]

@@ -15,6 +15,7 @@ struct ForcedStart {
     let directory: DataDirectory
     let cipher: DataCipher?
     let tls: PeerTLS?
+    let machine: any NodeMachine
     let log: Log
 
     /// Returns the configuration to start with, which has a new cluster ID after a forced recovery.
@@ -52,7 +53,8 @@ struct ForcedStart {
             try await recovery.checkStopped(
                 configuration.cluster,
                 besides: configuration.id,
-                tls: tls
+                tls: tls,
+                on: machine
             )
         }
         logLosses(in: recovery.report)
@@ -85,6 +87,7 @@ struct ForcedStart {
             directory,
             of: configuration,
             cipher: cipher,
+            on: machine,
             log: log
         )
         return SurvivorSet(own: own, cluster: configuration.cluster)

@@ -21,7 +21,11 @@ public struct OfflineRecovery {
     public var reportPath: String { survivors.own.directory.forcedReportPath }
 
     /// Reads the directories as a start does, which changes no group's contents.
-    public init(_ given: NodeConfiguration, from paths: [String]) async throws(CLIError) {
+    public init(
+        _ given: NodeConfiguration,
+        from paths: [String],
+        on machine: any NodeMachine = SystemMachine()
+    ) async throws(CLIError) {
         let log = given.log.open(node: given.name)
         var configuration = try given.resuming(Self.membership(in: given.dataDirectory))
         configuration.forcesNewCluster = true
@@ -38,6 +42,7 @@ public struct OfflineRecovery {
             directory,
             of: configuration,
             cipher: keys?.cipher,
+            on: machine,
             log: log
         )
         var survivors = SurvivorSet(own: own, cluster: configuration.cluster)
@@ -45,7 +50,7 @@ public struct OfflineRecovery {
         isRepeated = directory.forcedStage == .finished
         for (path, member) in zip(paths, members) where !isRepeated {
             survivors.others.append(
-                try await .openCopy(path, of: member, for: configuration, log: log)
+                try await .openCopy(path, of: member, for: configuration, on: machine, log: log)
             )
         }
         self.survivors = survivors
@@ -61,7 +66,8 @@ public struct OfflineRecovery {
             try await recovery.checkStopped(
                 configuration.cluster,
                 besides: configuration.id,
-                tls: tls
+                tls: tls,
+                on: machine
             )
         }
         plan = try LossPlan(recovery, of: survivors)

@@ -7,21 +7,22 @@ internal import MartletSystemEnvironment
 internal import MartletTelemetry
 
 /// A survivor's data directory, locked and read as at a start.
-struct SurvivorDirectory: SurvivorStorage {
+struct SurvivorDirectory {
     let directory: DataDirectory
     let survivor: Survivor
-    private let storage: NodeStorage
+    let storage: any StoppedStorage
 
     init(
         _ directory: DataDirectory,
         of configuration: NodeConfiguration,
         cipher: DataCipher?,
+        on machine: any NodeMachine,
         log: Log
     ) async throws(CLIError) {
         self.directory = directory
-        storage = try await NodeStorage.recover(
-            for: configuration,
+        storage = try await machine.openStorage(
             in: directory,
+            of: configuration,
             cipher: cipher,
             log: log
         )
@@ -29,9 +30,9 @@ struct SurvivorDirectory: SurvivorStorage {
             configuration.id,
             name: directory.nodeName,
             incarnation: directory.incarnation,
-            seeded: storage.shards[ShardID.home.number].replicas,
-            held: storage.shards.map(\.held),
-            map: storage.map
+            seeded: storage.seeded,
+            held: storage.held,
+            map: ShardMap(directory.shards)
         )
     }
 
@@ -40,6 +41,7 @@ struct SurvivorDirectory: SurvivorStorage {
         _ path: String,
         of member: RecordedMembership,
         for own: NodeConfiguration,
+        on machine: any NodeMachine,
         log: Log
     ) async throws(CLIError) -> SurvivorDirectory {
         var keys: UnlockedKeys?
@@ -57,7 +59,13 @@ struct SurvivorDirectory: SurvivorStorage {
             node: member.node,
             peers: []
         )
-        return try await Self(directory, of: configuration, cipher: keys?.cipher, log: log)
+        return try await Self(
+            directory,
+            of: configuration,
+            cipher: keys?.cipher,
+            on: machine,
+            log: log
+        )
     }
 
     /// Nil if the directory is not encrypted.
@@ -71,19 +79,20 @@ struct SurvivorDirectory: SurvivorStorage {
         }
     }
 
-    var isDamaged: Bool { storage.shards.contains(where: \.isDamaged) }
+    var isDamaged: Bool { storage.isDamaged }
 
     /// The folder of the object store that a node has without `--object-store`.
     var objectsPath: String { "\(directory.path)/\(ObjectStoreSettings.embeddedFolder)" }
 
     /// Whether that store has a file which the one of `other` lacks, or has only in part.
     func hasObjects(missingIn other: SurvivorDirectory) throws(FileError) -> Bool {
+        let files = DataDirectory.fileSystem
         var paths = [""]
         while let path = paths.popLast() {
-            guard let status = try FileSystem.status(of: objectsPath + path) else { continue }
+            guard let status = try files.status(of: objectsPath + path) else { continue }
             if status.kind == .directory {
-                paths += try FileSystem.list(objectsPath + path).map { "\(path)/\($0)" }
-            } else if try FileSystem.status(of: other.objectsPath + path)?.byteCount
+                paths += try files.list(objectsPath + path).map { "\(path)/\($0)" }
+            } else if try files.status(of: other.objectsPath + path)?.byteCount
                 != status.byteCount
             {
                 return true
@@ -91,16 +100,6 @@ struct SurvivorDirectory: SurvivorStorage {
         }
         return false
     }
-
-    func run(_ job: SnapshotJob, on shard: ShardID) async -> StorageCompletion? {
-        await storage.shards[shard.number].storage.run(job)
-    }
-
-    func run(_ job: JournalJob, on shard: ShardID) async -> StorageCompletion? {
-        await storage.shards[shard.number].storage.run(job)
-    }
-
-    func close() { for shard in storage.shards { shard.storage.stop() } }
 }
 
 extension DataDirectoryError {

@@ -18,7 +18,7 @@ struct SurvivorSet {
     func verifiedPlan(_ scope: ForcedRecovery.Scope) async throws(CLIError) -> ForcedRecovery {
         let draft = try plan(scope)
         let storage = Dictionary(
-            uniqueKeysWithValues: ([own] + others).map { ($0.survivor.node, $0) }
+            uniqueKeysWithValues: ([own] + others).map { ($0.survivor.node, $0.storage) }
         )
         let survey = await SurvivorRepair(storage).survey(draft)
         return survey.isEmpty ? draft : try plan(scope, survey: survey)
@@ -51,7 +51,7 @@ struct SurvivorSet {
         try DataDirectoryError.explained { () throws(DataDirectoryError) in
             if directory.forcedStage == nil {
                 // As for derived IDs, the top bit stays clear for etcd's clients.
-                cluster = ClusterID(max(1, SystemRandomSource().next() >> 1))
+                cluster = ClusterID(max(1, Runtime.Generator().next() >> 1))
                 try directory.leaveCluster(for: cluster, merging: otherNodes, report: report)
             } else if directory.mergedNodes != otherNodes {
                 try directory.continueLeavingCluster(merging: otherNodes, report: report)
@@ -63,9 +63,11 @@ struct SurvivorSet {
     }
 
     func write(_ recovery: ForcedRecovery) async throws(CLIError) {
-        let sources = Dictionary(uniqueKeysWithValues: others.map { ($0.survivor.node, $0) })
+        let sources = Dictionary(
+            uniqueKeysWithValues: others.map { ($0.survivor.node, $0.storage) }
+        )
         do throws(ForcedRecoveryError) {
-            try await RecoveryWriter(own: own, others: sources).write(recovery)
+            try await RecoveryWriter(own: own.storage, others: sources).write(recovery)
         } catch {
             var fix = "check the disk and its free space, then repeat the command to continue"
             if case .notCopied = error {
@@ -80,5 +82,5 @@ struct SurvivorSet {
         }
     }
 
-    func close() { for directory in [own] + others { directory.close() } }
+    func close() { for directory in [own] + others { directory.storage.close() } }
 }

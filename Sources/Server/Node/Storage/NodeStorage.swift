@@ -24,15 +24,9 @@ struct NodeStorage: Sendable {
     ) async throws(CLIError) -> NodeStorage {
         let recorded = ShardMap(directory.shards)
         let count = max(recorded.count, configuration.shardCount ?? 1)
-        let plan = RecoveryPlan(
-            configuration: configuration,
-            directory: directory,
-            cipher: cipher,
-            map: recorded,
-            shardCount: count,
-            layout: try DiskLayout(configuration, shardCount: count),
-            watermarks: try openWatermarks(in: directory, log: log)
-        )
+        let layout = try DiskLayout(configuration, shardCount: count)
+        let stored = try StoredNode(configuration, in: directory, log: log)
+        let plan = RecoveryPlan(stored: stored, cipher: cipher, shardCount: count, layout: layout)
         var shards = try await recover(0..<recorded.count, by: plan)
         if count > recorded.count {
             try grow(directory, to: count, from: shards)
@@ -77,23 +71,6 @@ struct NodeStorage: Sendable {
         return try results.map { (result) throws(CLIError) in try result.get() }
     }
 
-    private static func openWatermarks(
-        in directory: DataDirectory,
-        log: Log
-    ) throws(CLIError) -> JournalWatermarks {
-        do throws(DataDirectoryError) {
-            let watermarks = try JournalWatermarks(in: directory)
-            if watermarks.wasReset, directory.boots > 1, directory.shards.shardCount > 1 {
-                let message =
-                    "the watermarks file is missing or invalid, so the journals are not checked"
-                log.tell(LogRecord(.warn, message, [.text("path", directory.path)]))
-            }
-            return watermarks
-        } catch {
-            throw error.complaint
-        }
-    }
-
     private static func grow(
         _ directory: DataDirectory,
         to count: Int,
@@ -118,7 +95,7 @@ struct NodeStorage: Sendable {
 }
 
 extension ShardMap {
-    fileprivate init(_ layout: ShardLayout) {
+    init(_ layout: ShardLayout) {
         let ranges = layout.ranges.map {
             ShardMap.Range(firstGroup: $0.firstGroup, shardCount: $0.shardCount)
         }

@@ -98,7 +98,7 @@ struct RecoveredStorage: Sendable {
             nil
         }
         let snapshots = IOThread<SnapshotThread<GroupsDisk>?>(name: "snapshots-\(id)") { nil }
-        let seeds = id == .home ? seeds(of: plan.configuration) : []
+        let seeds = plan.stored.seeds(of: id)
         let commits = SystemDisk.IOClass.commit { job in snapshots.submit { _ in job() } }
         let ledger = ExtentLedger(try plan.extentPolicy(of: id))
         // In parallel, because one waits for the disk while the other decodes.
@@ -116,11 +116,14 @@ struct RecoveredStorage: Sendable {
                 index,
                 over: &found,
                 recordBytes: plan.configuration.recordMemoryBytes / plan.shardCount,
-                hasPeers: plan.hasPeers
+                hasPeers: plan.stored.hasPeers
             )
             return (groups ?? [], found)
         }
-        let disk = DiskCondition(hasPeers: plan.hasPeers, isJournalDamaged: !journalDamages.isEmpty)
+        let disk = DiskCondition(
+            hasPeers: plan.stored.hasPeers,
+            isJournalDamaged: !journalDamages.isEmpty
+        )
         let replicas = try Recovery.replicas(
             of: seeds,
             journal: groups,
@@ -158,7 +161,7 @@ struct RecoveredStorage: Sendable {
             in: id.journalFolder,
             settings: journalSettings(plan, ledger)
         )
-        try plan.checkJournal(
+        try plan.stored.checkJournal(
             of: id,
             durableBatch: journal.durableBatchNumber,
             groups: index.groups.map(\.group),
@@ -184,12 +187,14 @@ struct RecoveredStorage: Sendable {
         let files = id.groupsDisk(on: disk, cipher: plan.cipher, ledger: ledger)
         let store = try SnapshotStore(on: files, in: id.groupsFolder, settings: JournalSettings())
         let folders = try store.groups()
-        try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
+        try plan.stored.checkOwner(of: folders, in: id.groupsFolder, is: id)
         var segments = SegmentSettings()
         segments.segmentBytes = plan.layout.segmentBytes
         segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
         thread = SnapshotThread(store, segments: segments)
-        return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)
+        return (
+            try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.stored.hasPeers), folders
+        )
     }
 
     private static func journalSettings(
@@ -200,19 +205,10 @@ struct RecoveredStorage: Sendable {
         // What no client can guess, no client can forge a batch of within a value.
         settings.salt = SystemRandomSource().next()
         settings.fileBytes = plan.layout.journalFileBytes
-        settings.isRepairable = plan.hasPeers
+        settings.isRepairable = plan.stored.hasPeers
         settings.ledger = ledger
         settings.cipher = plan.cipher
         return settings
-    }
-
-    /// The groups of a new cluster: its metadata, and one keyspace.
-    private static func seeds(of configuration: NodeConfiguration) -> [GroupSeed] {
-        let voters = configuration.members.map { ReplicaID($0.id.number) }
-        // Who joins a running cluster is told by its leaders who belongs to the groups.
-        let group =
-            configuration.admission == nil ? GroupConfiguration(voters: voters) : .unknown
-        return GroupSeed.ofNewCluster(group)
     }
 }
 

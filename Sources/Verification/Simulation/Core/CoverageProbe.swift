@@ -86,6 +86,13 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case removalsOverlapped, nodeDecommissioned, allFoundersReplaced
     case rackInterrupted, rackLost, grewBeyondFiveNodes, nodeDeclaredDead, movePlanned
 
+    // Starts and forced recoveries.
+    case joined, joinReplyLost, startInterrupted, startedUnmounted
+    case clusterForced, survivorsMerged, forcedRecoveryInterrupted
+
+    // The trash.
+    case topicTrashed, topicRestored, topicPurged
+
     // Tenants.
     case tenantKeyWritten, tenantRecordWritten, tenantWatchServed, tenantLongPollServed
     case suspendedTenantRejected, revokedTokenRejected, deletedUserRejected

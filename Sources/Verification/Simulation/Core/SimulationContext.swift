@@ -45,7 +45,9 @@ final class SimulationContext {
 
     init(_ options: SimulationOptions, narrate: ((String) -> Void)?) {
         self.options = options
-        trace = Trace(narrate: narrate)
+        trace = Trace(
+            narrate: narrate.map { narrate in { narrate(options.abbreviatingIDs(in: $0)) } }
+        )
         faultRandom = SeededGenerator(seed: options.seed, subsystem: "faults")
         delayRandom = SeededGenerator(seed: options.seed, subsystem: "delays")
     }
@@ -106,6 +108,9 @@ final class SimulationContext {
         } catch {
             guard violation == nil else { return }
             violation = error as? Violation ?? Violation(.orderlyStop, "\(error)")
+            violation = violation.map {
+                Violation($0.invariant, options.abbreviatingIDs(in: $0.message))
+            }
             trace.tell(now, "VIOLATION \(error)")
         }
     }

@@ -13,8 +13,8 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         var images: [DiskImage?]
         /// The watermarks of the copied journals, likewise.
         var watermarks: [DiskWatermark?]
-        /// The boot counter, if the whole data directory was copied.
-        var boots: UInt64?
+        /// `node.json` and its neighbours, if the whole data directory was copied.
+        var directory: DiskImage?
     }
 
     let context: SimulationContext
@@ -38,9 +38,9 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         for node in host.cluster.nodes where !node.hasReplacedDisk {
             guard let backup = backups[node.index] else { continue }
             if restore(backup, on: node) {
-                mark(backup.boots == nil ? .journalRolledBack : .diskRolledBack)
+                mark(backup.directory == nil ? .journalRolledBack : .diskRolledBack)
                 backups[node.index] = nil
-            } else if backup.boots == nil, faultRandom.happens(permille: 200) {
+            } else if backup.directory == nil, faultRandom.happens(permille: 200) {
                 // An idle shard's journal never advances, so its copy would never be older.
                 backups[node.index] = nil
             }
@@ -65,10 +65,9 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         let empty = Backup(
             images: node.volumes.map { _ in DiskImage() },
             watermarks: node.volumes.map { _ in watermark },
-            boots: 0
+            directory: DiskImage()
         )
         guard restore(empty, on: node) else { return }
-        node.incarnation = watermark.incarnation
         mark(.diskWiped)
     }
 
@@ -81,7 +80,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         backups[node.index] = Backup(
             images: zip(isCopied, node.volumes).map { $0 ? $1.disk.image() : nil },
             watermarks: zip(isCopied, watermarks).map { $0 ? $1 : nil },
-            boots: shard == nil ? node.boots : nil
+            directory: shard == nil ? node.files.directory.image() : nil
         )
     }
 
@@ -93,7 +92,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
             node.volumes[shard].disk.replace(with: image)
             noteLoss(of: shard, on: node)
         }
-        node.boots = backup.boots ?? node.boots
+        if let image = backup.directory { node.files.directory.replace(with: image) }
         return true
     }
 
@@ -106,7 +105,7 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         guard let current = node.process?.durableWatermarks[shard], current.batch > 0,
             !host.budget.decidesAlone(node)
         else { return }
-        let older = DiskWatermark(incarnation: node.incarnation, batch: current.batch - 1)
+        let older = DiskWatermark(incarnation: current.incarnation, batch: current.batch - 1)
         guard takeDown(node, toReturnAt: node.volumes.indices.map { $0 == shard ? older : nil })
         else { return }
         damagedEnds[node.index] = (shard, current)

@@ -27,6 +27,8 @@ final class GroupCatalog: SimulationComponent {
     /// The others only elect leaders.
     private(set) var activeCoordinators: [GroupID] = []
     private var droppedKeyspaces: Set<GroupID> = []
+    /// Whether a forced recovery has begun, after which no group is followed.
+    private(set) var isAbandoned = false
     private var hasLostData = false
 
     init(_ context: SimulationContext) {
@@ -54,6 +56,7 @@ final class GroupCatalog: SimulationComponent {
     /// Once a disk has lost data it follows only the fixed groups: a node cannot report what it lost
     /// of a group that it does not know yet. The groups of tenants and features are not cataloged.
     func isFollowed(_ group: GroupID) -> Bool {
+        guard !isAbandoned else { return false }
         guard group > .lastReserved else { return true }
         if !options.features.isEmpty, !createdKeyspaces.contains(group), !isStream(group) {
             return false
@@ -70,6 +73,8 @@ final class GroupCatalog: SimulationComponent {
     func isPlaced(_ group: GroupID, on node: NodeID) -> Bool {
         placedGroups.first { $0.group == group }?.replicas.contains(node) ?? true
     }
+
+    func abandon() { isAbandoned = true }
 
     func noteDataLoss() { hasLostData = true }
 
@@ -118,12 +123,12 @@ final class GroupCatalog: SimulationComponent {
     /// The initial state of the groups on a shard that were created during the run and still exist.
     func dynamicSeeds(on shard: ShardID, of map: ShardMap) -> [GroupSeed] {
         dynamicSeeds.filter {
-            map.shard(of: $0.id) == shard
+            !isAbandoned && map.shard(of: $0.id) == shard
         }
     }
 
     private var dynamicSeeds: [GroupSeed] {
-        let founders = (1...options.founders).map { NodeID(UInt64($0)) }
+        let founders = options.founderIDs
         let keyspaces = createdKeyspaces.map { group in
             GroupSeed(
                 id: group,

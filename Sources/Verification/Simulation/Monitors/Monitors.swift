@@ -5,6 +5,7 @@ struct Monitors {
     let storage: StorageMonitor
     let keyspaces: KeyspaceMonitor
     let streams: StreamMonitor
+    let starts = StartMonitor()
 
     init(_ cluster: Cluster, catalog: GroupCatalog) {
         self.catalog = catalog

@@ -22,7 +22,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
     init(_ catalog: GroupCatalog) {
         context = catalog.context
         self.catalog = catalog
-        observer = RaftObserver(voters: context.options.founders)
+        observer = RaftObserver(founders: context.options.founderIDs)
     }
 
     func began(_ group: GroupID, with founders: [NodeID]) { observer.began(group, with: founders) }
@@ -156,7 +156,8 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
     func observeProgress(on host: ShardHost) throws(Violation) {
         let isStorageChanged = host.observed.isStorageChanged
         host.observed.isStorageChanged = false
-        for group in catalog.fixedGroups + catalog.followedDynamicGroups where host.owns(group) {
+        for group in catalog.fixedGroups + catalog.followedDynamicGroups
+        where host.owns(group) && !catalog.isAbandoned {
             guard let status = host.shard.status(group),
                 host.shard.engine.replicas[group]?.isRestoring == false,
                 host.observed.statuses.updateValue(status, forKey: group) != status

@@ -17,7 +17,7 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
 
     func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) throws(Violation) {
         let recoveries = process.shards.map(\.recovery)
-        for recovery in recoveries { markCoverage(of: recovery, boots: node.boots) }
+        for recovery in recoveries { markCoverage(of: recovery, boots: node.starts) }
         for (recovery, volume) in zip(recoveries, node.volumes) where volume.corruptedPaths.isEmpty
         {
             guard let damage = recovery.damages.first, !node.mayStop else { continue }

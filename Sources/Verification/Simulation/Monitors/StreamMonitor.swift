@@ -143,7 +143,8 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
         _ state: MartletStreams.Partition,
         on node: SimulatedNode
     ) {
-        guard let observed = partitions.first(where: { $0.group == group }) else { return }
+        guard !catalog.isAbandoned, let observed = partitions.first(where: { $0.group == group })
+        else { return }
         context.verify {
             try observed.compare(state, at: index, on: node.id, boot: node.starts, isThorough: true)
         }

@@ -1,6 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeSettings
 
 /// The nodes of a run, and what an outside observer can tell about them.
 final class Cluster: SimulationComponent {
@@ -34,6 +35,10 @@ final class Cluster: SimulationComponent {
 
     func node(_ id: NodeID) -> SimulatedNode? { nodes.first { $0.id == id } }
 
+    func node(named host: some StringProtocol) -> SimulatedNode? {
+        nodes.first { $0.hostName == host }
+    }
+
     /// The node that leads the group in the highest term.
     func leader(of group: GroupID) -> SimulatedNode? {
         var found: (node: SimulatedNode, term: Term)?
@@ -55,7 +60,19 @@ final class Cluster: SimulationComponent {
     }
 }
 
-extension SimulatedNode {
-    var hostName: String { "node-\(id)" }
-    var peerURL: String { "http://\(hostName):2380" }
+extension SimulationOptions {
+    static func hostName(ofNode index: Int) -> String { "node-\(index + 1)" }
+
+    /// Founders derive their IDs from their names, and a spare is given the number in its name.
+    func id(ofNode index: Int) -> NodeID {
+        guard index < founders else { return NodeID(UInt64(index) + 1) }
+        return NodeConfiguration.Member(name: Self.hostName(ofNode: index), peer: nil).id
+    }
+
+    var founderIDs: [NodeID] { (0..<founders).map(id(ofNode:)) }
+
+    /// Replaces the founders' long IDs with the numbers in their names.
+    func abbreviatingIDs(in text: String) -> String {
+        zip(founderIDs, 1...).reduce(text) { $0.replacing("\($1.0.number)", with: "\($1.1)") }
+    }
 }

@@ -2,6 +2,8 @@ internal import MartletCheckers
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNode
+internal import MartletSystemEnvironment
 
 /// Starts and stops the processes of all nodes, as their machines and service managers would.
 final class NodeHost: SimulationComponent {
@@ -39,6 +41,7 @@ final class NodeHost: SimulationComponent {
     func shutDown() {
         observe(with: [])
         features = []
+        for node in cluster.nodes { node.startingTasks = nil }
         for process in cluster.nodes.compactMap({ $0.process.take() }) {
             process.terminate()
             for shard in process.shards { process.tasks.enter(shard.discardSessions) }
@@ -49,6 +52,10 @@ final class NodeHost: SimulationComponent {
     ///
     /// A power loss also discards what was not synced.
     func crash(_ node: SimulatedNode, losesPower: Bool) {
+        if let tasks = node.startingTasks.take() {
+            tasks.freeze()
+            node.stopDisks(losesPower: losesPower)
+        }
         guard let process = node.process.take() else { return }
         log("node \(node.id) \(losesPower ? "loses power" : "is killed")")
         process.terminate()
@@ -56,8 +63,8 @@ final class NodeHost: SimulationComponent {
         for volume in node.volumes {
             volume.corruptedFiles = []
             if losesPower, options.encrypts, volume.disk.hasUnsyncedWrites { mark(.ciphertextTorn) }
-            if losesPower { volume.disk.losePower() } else { volume.disk.restart() }
         }
+        node.stopDisks(losesPower: losesPower)
         network.closeConnections(to: node, silently: losesPower)
         process.tasks.enter { for observer in nodeObservers { observer.nodeStopped(node) } }
     }
@@ -109,38 +116,46 @@ final class NodeHost: SimulationComponent {
             guard node.hasReplacedDisk else {
                 throw Violation(.orderlyStop, "node \(node.id)'s own disk is rejected: \(reason)")
             }
-            mark(.diskRefused)
-            node.isLeftBroken = true
-            crash(node, losesPower: false)
+            guard let directory = node.process?.stored.directory else { return }
+            context.verify { try directory.refuse(reason) }
+            monitors.starts.noteRefusal(of: node)
+            reject(node)
+            // A service manager tries again.
+            start(node, after: 100_000_000)
         }
+    }
+
+    /// Stops a node that its peers or its own start have found to be on a replaced disk.
+    func reject(_ node: SimulatedNode) {
+        mark(.diskRefused)
+        node.isLeftBroken = true
+        crash(node, losesPower: false)
     }
 
     func start(_ node: SimulatedNode, after delay: UInt64) {
-        schedule(after: delay) { try self.start(node) }
+        schedule(after: delay) { self.start(node) }
     }
 
-    private func start(_ node: SimulatedNode) throws(Violation) {
-        guard !node.isRunning, !node.isLeftBroken || isFaulty, !node.isDecommissioned else {
-            return
+    private func start(_ node: SimulatedNode) {
+        guard !node.isRunning, node.startingTasks == nil, !node.isLeftBroken || isFaulty,
+            !node.isDecommissioned
+        else { return }
+        // The operator starts a spare once a node reports its addition.
+        guard
+            node.isAdmitted
+                || cluster.awakeNodes.contains(where: { $0.metadata?.member(node.id) != nil })
+        else {
+            return start(node, after: 100_000_000)
         }
-        guard admit(node) else { return start(node, after: 100_000_000) }
-        node.boots += 1
         node.starts += 1
         considerUpgrade(node)
         if node.starts > 1, node.keys?.considerRotation() == true { mark(.keyRotated) }
-        node.mayStop = node.volumes.contains { $0.disk.faults.mayFail }
-        let tasks = context.makeScheduler(on: node)
-        try tasks.enter { () throws(Violation) in try launch(node, tasks: tasks) }
+        NodeStart(node, host: self).begin()
     }
 
-    private func launch(_ node: SimulatedNode, tasks: TaskScheduler) throws(Violation) {
-        let process: NodeProcess
-        do throws(ShardRecovery.Failure) {
-            process = try NodeProcess(node, host: self, tasks: tasks, options: settings(for: node))
-        } catch {
-            return try retryStart(node, after: error)
-        }
-        log("node \(node.id) starts, boot \(node.boots)")
+    /// Runs a process whose start has succeeded.
+    func launch(_ process: NodeProcess, on node: SimulatedNode) throws(Violation) {
+        log("node \(node.id) starts, boot \(process.stored.directory.boots)")
         mark(.restarted)
         node.process = process
         for observer in nodeObservers { try observer.nodeStarted(node, process) }
@@ -152,39 +167,10 @@ final class NodeHost: SimulationComponent {
         }
     }
 
-    /// Like `martlet start --join`, a spare waits until a member lists it, and keeps that list.
-    private func admit(_ node: SimulatedNode) -> Bool {
-        guard !node.isAdmitted else { return true }
-        let image = cluster.awakeNodes.compactMap(\.metadata).first { $0.member(node.id) != nil }
-        node.membersAtAdmission = image?.members.map(\.id) ?? []
-        return node.isAdmitted
-    }
-
     private func continueCrashLoop(_ node: SimulatedNode, _ process: NodeProcess) {
         guard isFaulty, !budget.awaitsRejection, node.process === process else { return }
         let losesPower = faultRandom.happens(permille: 300)
         crashAndRestart(node, losesPower: losesPower, as: .diedWhileStarting)
-    }
-
-    /// Schedules another start.
-    ///
-    /// Only a disk fault that is in effect may make a start fail.
-    private func retryStart(
-        _ node: SimulatedNode,
-        after failure: ShardRecovery.Failure
-    ) throws(Violation) {
-        log("node \(node.id) fails to start: \(failure)")
-        let disks = node.volumes.map(\.disk)
-        let wasUnreadable = node.isDamaged && disks.count { $0.giveUpUnreadable() } > 0
-        let lostPower = disks.contains(where: \.isOff)
-        let isFull = disks.contains { $0.faults.capacity != nil }
-        guard wasUnreadable || lostPower || isFull || node.mayStop else {
-            throw Violation(.recovery, "node \(node.id) fails to start: \(failure)")
-        }
-        for disk in disks {
-            if lostPower { disk.losePower() } else { disk.restart() }
-        }
-        start(node, after: 50_000_000)
     }
 
     /// Restarts a node with the newest binary, because the cluster has raised its feature level before
@@ -215,7 +201,8 @@ final class NodeHost: SimulationComponent {
         }
     }
 
-    private func settings(for node: SimulatedNode) -> SimulationOptions {
+    /// The settings of the node's current start.
+    func settings(for node: SimulatedNode) -> SimulationOptions {
         guard let changed = options.changed(atStart: node.starts, of: node.index) else {
             return options
         }

@@ -4,32 +4,37 @@ internal import MartletModel
 internal import MartletNode
 internal import MartletNodeClient
 internal import MartletNodeRuntime
+internal import MartletNodeSettings
 internal import MartletPeerWire
 internal import MartletSessions
+internal import MartletSystemEnvironment
 
 /// One run of a node's process, from recovery to its crash.
 final class NodeProcess {
     let runtime: NodeRuntime
     let tasks: TaskScheduler
+    let stored: StoredNode
+    /// Records the nodes that join a sole founder.
+    let peers: PeerDirectory
     /// Indexed by shard.
     let shards: [ShardHost]
     private var connectedPeers: [NodeID] = []
 
-    /// Recovers every shard from its volume and creates the runtime with its fronts.
+    /// Creates the runtime with its fronts.
     init(
         _ node: SimulatedNode,
+        _ stored: StoredNode,
+        _ recoveries: [ShardRecovery],
         host: NodeHost,
         tasks: TaskScheduler,
         options: SimulationOptions
-    ) throws(ShardRecovery.Failure) {
-        let resources = NodeResources(options.shard, shardCount: node.volumes.count)
-        var recoveries: [ShardRecovery] = []
-        for number in node.volumes.indices {
-            let id = ShardID(number)
-            recoveries.append(try ShardRecovery(id, of: node, host, resources, options))
+    ) {
+        self.stored = stored
+        peers = PeerDirectory(stored.configuration, nil, founders: nil) {
+            try? stored.directory.note(others: $0)
         }
         let runtime = NodeRuntime(
-            Self.settings(of: node, in: host.cluster),
+            Self.settings(of: node, stored, options),
             shardCount: recoveries.count,
             fronts: SimulatedFronts.factories(options, store: host.context.storeRequests)
                 + host.features.flatMap { $0.fronts(of: node) }
@@ -57,7 +62,7 @@ final class NodeProcess {
     var durableWatermarks: [DiskWatermark] {
         shards.map {
             DiskWatermark(
-                incarnation: $0.node.incarnation,
+                incarnation: stored.directory.incarnation,
                 batch: $0.recovery.journal.durableBatchNumber
             )
         }
@@ -83,26 +88,17 @@ final class NodeProcess {
         connectedPeers = peers
     }
 
-    private static func settings(of node: SimulatedNode, in cluster: Cluster) -> RuntimeSettings {
-        var record = NodeRecord(
-            id: node.id,
-            name: node.hostName,
-            peerAddress: "boot-\(node.boots)",
-            clientURLs: [],
-            rack: cluster.options.rack(ofNode: node.index),
-            level: node.level
-        )
-        if cluster.options.servesKafka { record.kafkaAddress = "\(node.hostName):9092" }
-        let isFounder = cluster.founders.contains(node)
-        var settings = RuntimeSettings(
-            cluster: ClusterID(1),
-            record: record,
-            initialMembers: (cluster.founders + (isFounder ? [] : [node])).map {
-                ClusterMember(id: $0.id, name: $0.hostName, peerURLs: [$0.peerURL], clientURLs: [])
-            },
-            foundsCluster: isFounder
-        )
-        settings.region = cluster.options.region(ofNode: node.index)
+    private static func settings(
+        of node: SimulatedNode,
+        _ stored: StoredNode,
+        _ options: SimulationOptions
+    ) -> RuntimeSettings {
+        var settings = stored.configuration.runtimeSettings
+        // Every start changes the record, so that it must be registered again.
+        settings.record.peerAddress = "boot-\(stored.directory.boots)"
+        settings.record.level = node.level
+        settings.record.replicaCapacity = nil
+        if options.servesKafka { settings.record.kafkaAddress = "\(node.hostName):9092" }
         return settings
     }
 }

@@ -4,7 +4,9 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
+internal import MartletNode
 internal import MartletNodeRuntime
+internal import MartletPeerWire
 internal import MartletSessions
 
 /// The thread of one shard: it decides when the real `ShardRuntime` ticks, runs a turn and reads its
@@ -60,6 +62,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     }
 
     var shard: Shard { recovery.shard }
+    var roster: MemberRoster? { runtime?.roster }
     var volume: SimulatedVolume { node.volumes[id.number] }
     var description: String { "node \(node.id) shard \(id)" }
 
@@ -153,7 +156,10 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
             shard.keyspace(group)?.watches.pace = options.watchPace
         }
         run(after: node.clock.trueDuration(options.shard.tickNanoseconds)) { self.tick() }
-        if id == .home, options.changesMembers { node.process?.reportConnections(nodeHost.network) }
+        if id == .home, options.changesMembers {
+            node.process?.reportConnections(nodeHost.network)
+            node.process?.peers.passTick(of: shard)
+        }
         hasReadMailbox = false
         runtime?.tick()
         hasReadMailbox = true

@@ -8,6 +8,8 @@ final class SimulatedNode {
     /// The node's position in `Cluster.nodes`.
     let index: Int
     let id: NodeID
+    let hostName: String
+    let files: MachineFiles
     /// One volume per shard.
     let volumes: [SimulatedVolume]
     var clock: SimulatedClock
@@ -15,14 +17,13 @@ final class SimulatedNode {
     var keys: SimulatedKeys?
     /// The feature level of the binary that the node starts with.
     var level: FeatureLevel
-    /// The boot counter of the data directory, which a disk rollback sets back.
-    var boots: UInt64 = 0
-    /// How often the node was really started.
+    /// How often the node was started.
     var starts: UInt64 = 0
-    /// The identity of the data directory.
-    var incarnation: Incarnation
-    /// The peers in the node's settings; empty for a spare that has not been added yet.
-    var membersAtAdmission: [NodeID]
+    /// Whether the node is a founder, or has joined.
+    var isAdmitted: Bool
+    var forcesNewCluster = false
+    /// The tasks of a process that has not finished its start.
+    var startingTasks: TaskScheduler?
     var process: NodeProcess?
     var pausedUntil: UInt64 = 0
     /// Whether events that waited during a pause keep their order.
@@ -44,10 +45,13 @@ final class SimulatedNode {
 
     init(index: Int, options: SimulationOptions) {
         self.index = index
-        id = NodeID(UInt64(index) + 1)
-        incarnation = Incarnation(id.number)
-        membersAtAdmission =
-            index < options.founders ? (1...options.founders).map { NodeID(UInt64($0)) } : []
+        id = options.id(ofNode: index)
+        hostName = SimulationOptions.hostName(ofNode: index)
+        isAdmitted = index < options.founders
+        files = MachineFiles(
+            random: SeededGenerator(seed: options.seed, subsystem: "files", number: index),
+            powerLoss: options.powerLoss
+        )
         level = index < options.founders ? options.level : .newest
         volumes = (0..<options.shardCount(ofNode: index)).map { shard in
             let number = index + 100 * shard
@@ -64,12 +68,20 @@ final class SimulatedNode {
         )
     }
 
-    var isAdmitted: Bool { !membersAtAdmission.isEmpty }
+    var peerURL: String { "http://\(hostName):2380" }
 
     var isRunning: Bool { process != nil }
 
     /// Whether the process runs and is not paused.
     func isAwake(at now: UInt64) -> Bool { process != nil && pausedUntil <= now }
+
+    /// Closes the files of a process that has ended; a power loss also discards what was not synced.
+    func stopDisks(losesPower: Bool) {
+        for disk in volumes.map(\.disk) + files.disks {
+            if losesPower { disk.losePower() } else { disk.restart() }
+        }
+        files.endFaults()
+    }
 
     /// Cancels every crash that was arranged for the future.
     func disarm() {

@@ -5,8 +5,10 @@ internal import MartletEncryption
 internal import MartletGroups
 internal import MartletJournal
 internal import MartletModel
+internal import MartletNode
 internal import MartletNodeRuntime
 internal import MartletSegments
+internal import MartletSystemEnvironment
 
 /// The journal and snapshot threads of one shard.
 ///
@@ -104,6 +106,14 @@ final class StorageModel: SimulationComponent, ShardStorage {
 
     private func finishJournalJob(_ completion: StorageCompletion?) {
         journalJobs.removeFirst()
+        // Without watermarks, other runs leave it to the peers to detect a rolled-back journal.
+        if options.disruptsStarts {
+            node.process?.stored.watermarks.record(
+                journal.durableBatchNumber,
+                of: host.id,
+                at: node.clock.reading(at: now)
+            )
+        }
         if let completion { deliver(completion) }
         guard journalJobs.isEmpty else {
             return host.runInBackground(after: 1_000) { self.beginJournalJob() }

@@ -50,7 +50,7 @@ extension JournalBatch {
         let states = states.map {
             "[\($0.group) term \($0.state.term) vote \($0.state.votedFor)]"
         }
-        let marks = marks.map { "[\($0.group) snapshot \($0.index)]" }
+        let marks = markers.map { "[\($0.group) snapshot \($0.index)]" }
         let entries = runs.map { run in
             "[\(run.group) \(run.first)…\(run.first + (run.entries.count - 1))]"
         }

@@ -3,6 +3,9 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case keys
     case core
     case membership
+    case starts
+    case forced
+    case trash
     case streams
     case queues
     case damage
@@ -23,6 +26,9 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .keys: SimulationOptions(seed: seed)
         case .core: SimulationOptions(coreSeed: seed)
         case .membership: SimulationOptions(membershipSeed: seed)
+        case .starts: SimulationOptions(startsSeed: seed)
+        case .forced: SimulationOptions(forcedSeed: seed)
+        case .trash: SimulationOptions(trashSeed: seed)
         case .streams: SimulationOptions(streamsSeed: seed)
         case .queues: SimulationOptions(queuesSeed: seed)
         case .damage: SimulationOptions(damageSeed: seed)
@@ -45,6 +51,9 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .keys: "With etcd's clients."
         case .core: "Simulate the core alone: no clients, no watchers, more nodes."
         case .membership: "The core alone, with membership changes."
+        case .starts: "With starts and joins whose calls fail or are cut off."
+        case .forced: "With topics, the loss of the cluster, and a forced recovery."
+        case .trash: "With topics that are deleted, restored and purged."
         case .streams: "With topics, coordinators and Kafka's clients."
         case .queues: "With a share group and its dead-letter topic."
         case .damage: "With topics, damage in the flushed files of all nodes, and one node lost."

@@ -56,6 +56,10 @@ public struct SimulationOptions: Sendable {
     var hasTenants = false
     /// The features whose async code runs on the nodes.
     var features: [any SimulatedFeature.Type] = []
+    /// Whether `NodeStart` injects faults, and nodes keep a marker file and journal watermarks.
+    var disruptsStarts = false
+    /// Whether `ForcedRecoveryPhase` replaces `RecoveryPhase`.
+    var endsInForcedRecovery = false
     /// Whether the nodes encrypt their disks.
     var encrypts = false
     /// The number of racks that the nodes are spread over; zero: they name none.

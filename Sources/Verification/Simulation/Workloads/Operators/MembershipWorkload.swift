@@ -117,6 +117,8 @@ final class MembershipWorkload: SimulationComponent, Workload {
             return host.budget.mayRemove(leaving) ? .memberRemoved(leaving) : nil
         default:
             let member = faultRandom.pick(image.members).id
+            // A joining node finds its member by its address.
+            guard cluster.node(member)?.isAdmitted == true else { return nil }
             return .memberUpdated(member, peerURLs: ["http://moved-\(now)-\(member):1"])
         }
     }

@@ -1,0 +1,151 @@
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
+
+/// Writes to topics while they are moved to the trash, restored under either of two names, and purged.
+///
+/// In the end, a topic must have every acknowledged record unless its purge was requested, and a
+/// purged one must have left no file.
+final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
+    private struct Topic {
+        let id: TopicID
+        let name: String
+        let audit: RecordAudit
+        /// Nil until a node was seen to have the topic.
+        var group: GroupID?
+        var mayBePurged = false
+    }
+
+    let context: SimulationContext
+    private let network: ClientNetwork
+    private let producer: KafkaClient
+    private var random: SeededGenerator
+    private var topics: [Topic] = []
+    /// The index in `topics` of each batch that was sent, by the batch's source number.
+    private var destinations: [Int] = []
+
+    init(_ host: NodeHost, network: ClientNetwork) {
+        context = host.context
+        self.network = network
+        producer = KafkaClient(network, name: "trash producer")
+        random = SeededGenerator(seed: context.options.seed, subsystem: "topic trash")
+    }
+
+    func start() {
+        guard isFaulty else { return }
+        schedule(after: random.heavyTailed(20_000_000)) { self.start() }
+        guard let node = network.cluster.awakeNodes.randomElement(using: &random),
+            let image = node.metadata, image.haveAllStarted, image.level == .newest
+        else { return }
+        if image.topics.count < 3, random.happens(permille: 100) { return create(on: node) }
+        guard let record = image.topics.randomElement(using: &random),
+            let index = topics.firstIndex(where: { $0.id == record.id })
+        else { return }
+        topics[index].group = record.partitions[0].group
+        let item = image.trash.items.first { $0.storedName == record.name }
+        switch (item, random.below(20)) {
+        case (nil, 0...1):
+            mark(.topicTrashed)
+            propose(.deleted(TrashItem.Deletion(.topic, record.name, at: 0, until: .max)), on: node)
+        case (nil, _): produce(to: index, named: record.name)
+        case (let item?, 0):
+            topics[index].mayBePurged = true
+            propose(.purged(item.id), on: node)
+        case (let item?, 1...5):
+            let name = topics[index].name + random.pick(["", "-restored"])
+            propose(.restored(item.id, name: name, existingName: nil), on: node)
+        default: return
+        }
+    }
+
+    /// No name is used for two topics, so that a late acknowledgement belongs to a known one.
+    private func create(on node: SimulatedNode) {
+        let (id, name) = (TopicID(high: 1, low: UInt64(topics.count)), "topic-\(topics.count)")
+        topics.append(Topic(id: id, name: name, audit: RecordAudit(network, name: name)))
+        let creation = TopicCreation(name: name, id: id, partitionCount: 1, replicationFactor: 3)
+        node.process?.home.call { $0.propose(.topicCreated(creation)) }
+    }
+
+    private func propose(_ change: TrashChange, on node: SimulatedNode) {
+        log("node \(node.id) proposes \(change)")
+        node.process?.home.call { $0.propose(.trashChanged(change)) }
+    }
+
+    private func produce(to index: Int, named name: String) {
+        let source = UInt64(destinations.count)
+        destinations.append(index)
+        var label = ByteWriter(capacity: 16)
+        label.integer(source)
+        label.integer(UInt64(0))
+        var builder = BatchBuilder()
+        builder.add(key: nil, value: label.slice, timestamp: 1_000)
+        let request = StreamsRequest.produce(Self.partition(of: name), builder.batch)
+        producer.send([StreamsCall(number: source, request: request, mayRepeat: false)]) { [self] in
+            guard case .produced(let result) = $1, result.errorCode == .none else { return }
+            mark(.recordsAcknowledged)
+            try topics[destinations[Int($0)]].audit.expect(
+                .records(source: $0, first: 0, isTransactional: false),
+                at: Offset(result.baseOffset)
+            )
+        }
+    }
+
+    func assistRecovery() {
+        guard let leader = network.cluster.leader(of: .control), let image = leader.metadata else {
+            return
+        }
+        for item in image.trash.items {
+            propose(.restored(item.id, name: item.deletion.name, existingName: nil), on: leader)
+        }
+        for record in image.topics where !record.isDeleted {
+            if record.name.hasSuffix("-restored") { mark(.topicRestored) }
+            topics.first { $0.id == record.id }?.audit.read(from: Self.partition(of: record.name))
+        }
+    }
+
+    var unfinishedWork: String? {
+        for topic in topics where !isPurged(topic) {
+            if let offset = topic.audit.firstUnread {
+                return "\(topic.name) lacks the record at \(offset)"
+            }
+        }
+        return nil
+    }
+
+    func pendingConvergence() -> Violation? {
+        let paths = network.cluster.healedMembers.flatMap(\.paths)
+        for group in topics.filter(isPurged).compactMap(\.group) {
+            mark(.topicPurged)
+            guard let path = paths.first(where: { $0.hasPrefix("groups/\(group)/") }) else {
+                continue
+            }
+            return Violation(.removal, "\(path) outlives its purged topic")
+        }
+        return nil
+    }
+
+    private func isPurged(_ topic: Topic) -> Bool {
+        topic.mayBePurged
+            && network.cluster.leaderMetadata?.topics.contains { $0.id == topic.id } == false
+    }
+
+    private static func partition(of topic: String) -> TopicPartition {
+        TopicPartition(topic: ByteSlice(topic), partition: 0)
+    }
+}
+
+extension SimulationOptions {
+    /// Topics whose records reach segments quickly, and that pass through the trash.
+    public init(trashSeed seed: UInt64) {
+        self.init(shortCoreSeed: seed, nodes: [3], seconds: 8...14)
+        features = [TopicTrashWorkload.self]
+        faults.removeAll { $0 == .clockLeaps }
+        shard.recordMemoryBytes = 4_000
+        if seed.isMultiple(of: 2) { addReferences() }
+    }
+}
