@@ -1,0 +1,120 @@
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletKafkaWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletStreams
+
+/// Reads restored resources as a client, and compares them with their backup (B3).
+final class RestoreChecker: SimulationComponent {
+    enum Expectation {
+        case topic(String, SavedData.Topic)
+        /// Its revision must be above those that were issued under its name before.
+        case keyspace(String, SavedData.Keyspace, above: Int64)
+    }
+
+    /// The key that is written to see a keyspace's revisions; it is not compared.
+    static let probeKey: ByteSlice = "probe"
+    private static let attemptsAfterFaults = 50
+
+    let context: SimulationContext
+    private let network: ClientNetwork
+
+    init(_ network: ClientNetwork) {
+        context = network.context
+        self.network = network
+    }
+
+    /// A node that lags may still know the name's former resource, so only a lasting difference counts.
+    func check(_ expectation: Expectation) async throws {
+        var attempts = 0
+        while let difference = try await difference(from: expectation) {
+            log("after a restore, \(difference)")
+            if !isFaulty { attempts += 1 }
+            guard attempts < Self.attemptsAfterFaults else {
+                throw Violation(.restoredContents, difference)
+            }
+            try await Runtime.sleep(for: .milliseconds(300))
+        }
+    }
+
+    private func difference(from expectation: Expectation) async throws -> String? {
+        switch expectation {
+        case .topic(let name, let saved):
+            guard let found = try await read(topic: ByteSlice(name)) else {
+                return "topic \(name) cannot be read"
+            }
+            return found == saved
+                ? nil : "topic \(name) has \(found.summary) instead of \(saved.summary)"
+        case .keyspace(let name, var saved, let issued):
+            let etcd = EtcdClient(network, name: "reader \(now)", keyspace: name)
+            let all = RangeRequest(key: "\0", rangeEnd: "\0")
+            guard
+                let found = try await etcd.response(
+                    to: all,
+                    from: network.cluster.anyReachableNode
+                ),
+                let revision = found.header?.revision
+            else { return "keyspace \(name) cannot be read" }
+            guard revision > issued else {
+                return "keyspace \(name) is at revision \(revision), but had issued \(issued)"
+            }
+            saved.entries[Self.probeKey] = nil
+            // A put that its client gave up on may arrive after the restore.
+            for pair in found.kvs
+            where pair.key != Self.probeKey && pair.modRevision <= max(issued, saved.revision) {
+                let entry = saved.entries.removeValue(forKey: pair.key)
+                guard entry == .init(value: pair.value, revision: pair.modRevision) else {
+                    return "keyspace \(name) has \(pair), unlike its backup"
+                }
+            }
+            return saved.entries.isEmpty
+                ? nil : "keyspace \(name) lacks \(saved.entries.count) keys"
+        }
+    }
+
+    private func read(topic name: ByteSlice) async throws -> SavedData.Topic? {
+        // A new client, because leader epochs start again in a restored topic.
+        let kafka = KafkaClient(network, name: "reader \(now)")
+        var topic = SavedData.Topic()
+        for index in 0..<Int32(WriteLedger.partitionCount) {
+            var (partition, position) = (SavedData.Partition(), Int64(0))
+            repeat {
+                let fetch = FetchCall(
+                    place: TopicPartition(topic: name, partition: index),
+                    offset: Offset(position),
+                    isolation: .readUncommitted,
+                    bytesMax: 1 << 20
+                )
+                guard case .fetched(let result, _) = try await kafka.answer(to: .fetch(fetch)),
+                    result.errorCode == .none
+                else { return nil }
+                partition.end = result.highWatermark
+                position = try partition.append(result.records?.joined ?? .empty) ?? partition.end
+            } while position < partition.end
+            topic.partitions.append(partition)
+        }
+        for group in WriteLedger.groups {
+            let request = OffsetFetchRequest(
+                groupID: group,
+                topics: [.init(name: name, partitions: [0])]
+            )
+            let response = try await kafka.response(to: request, at: CoordinatorKey(name: group))
+            guard let offset = response?.topics.first?.partitions.first?.committedOffset else {
+                return nil
+            }
+            if offset >= 0 { topic.offsets[group] = offset }
+        }
+        return topic
+    }
+}
+
+extension SavedData.Topic {
+    fileprivate var summary: String {
+        "\(partitions.map(\.entries.count)) records before \(partitions.map(\.end)) "
+            + "and groups at \(WriteLedger.groups.map { offsets[$0] ?? -1 })"
+    }
+}

@@ -1,0 +1,83 @@
+internal import FoundationEssentials
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletKeyspaceModel
+internal import MartletKeyspaceWire
+internal import MartletModel
+internal import MartletStreams
+
+/// What a backup holds, in a form that can also be read from a cluster.
+struct SavedData {
+    struct Keyspace {
+        struct Entry: Equatable {
+            let value: ByteSlice
+            let revision: Int64
+        }
+
+        var revision: Int64 = 0
+        var entries: [ByteSlice: Entry] = [:]
+    }
+
+    struct Partition: Equatable {
+        struct Entry: Equatable {
+            let offset: Int64
+            let transaction: Int
+        }
+
+        var end: Int64 = 0
+        var entries: [Entry] = []
+
+        /// Appends the records of whole batches, and returns the offset after the last batch.
+        @discardableResult
+        mutating func append(_ bytes: ByteSlice) throws -> Int64? {
+            let batches = try RecordBatch.all(in: bytes)
+            for batch in batches where !batch.header.attributes.isControl {
+                var records = batch.records
+                while let record = try records?.next() {
+                    let transaction = record.value.flatMap { Int($0.text) } ?? -1
+                    entries.append(Entry(offset: record.offset.number, transaction: transaction))
+                }
+            }
+            return batches.last?.endOffset.number
+        }
+    }
+
+    struct Topic: Equatable {
+        var partitions: [Partition] = []
+        /// The offset of each group in partition 0.
+        var offsets: [ByteSlice: Int64] = [:]
+    }
+
+    private(set) var keyspaces: [String: Keyspace] = [:]
+    private(set) var topics: [String: Topic] = [:]
+
+    /// Reads every object of a backup, and so checks it against the manifest.
+    init(_ reader: BackupReader) async throws {
+        let tenant = try await reader.catalog().tenants[0]
+        for saved in tenant.keyspaces {
+            var (keyspace, decoder) = (Keyspace(), KeyspaceFileDecoder())
+            try await reader.forEach(saved.chunks) { _, bytes in
+                for item in try decoder.append(bytes) {
+                    if case .header(let header) = item { keyspace.revision = header.revision }
+                    guard case .version(let put) = item else { continue }
+                    keyspace.entries[put.key] = .init(value: put.value, revision: put.revision)
+                }
+            }
+            try decoder.finish()
+            keyspaces[saved.name] = keyspace
+        }
+        for saved in tenant.topics {
+            var topic = Topic(partitions: saved.partitions.map { Partition(end: $0.end) })
+            for (index, partition) in saved.partitions.enumerated() {
+                try await reader.forEach(partition.chunks) {
+                    try topic.partitions[index].append($1)
+                }
+            }
+            for group in tenant.groups {
+                let committed = group.offsets.first { $0.topic == saved.name }
+                topic.offsets[ByteSlice([UInt8](group.id))] = committed?.offset
+            }
+            topics[saved.name] = topic
+        }
+    }
+}
