@@ -170,6 +170,17 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// A share group never delivers a record again after its acknowledgement was confirmed, or beyond its limit.
     case shareRedelivery = "Q2"
 
+    /// A backup that is reported complete verifies, has everything that was acknowledged before it
+    /// began, and has only whole, committed transactions.
+    case backupContents = "B1"
+
+    /// No deletion damages another backup, and a scheduled backup expires only when enough newer
+    /// ones are intact.
+    case backupRetention = "B2"
+
+    /// A restored resource equals its backup, and a keyspace issues no revision twice.
+    case restoredContents = "B3"
+
     /// Once faults end, a leader is found and every call returns.
     case availability = "V1"
 

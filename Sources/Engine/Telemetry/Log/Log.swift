@@ -11,6 +11,11 @@ public struct Log: Sendable {
     /// Sees every record that is passed to ``tell(_:)``, whatever the log level, on the caller's thread.
     public var observer: (@Sendable (LogRecord) -> Void)?
 
+    /// A log that writes nothing.
+    public static let silent = Log(
+        LineLogHandler(node: "", level: .error, format: .text, output: { _ in })
+    )
+
     private static let isBootstrapped = Atomic(false)
 
     public init(node: String, level: LogLevel = .info, format: LogFormat = .text) {

@@ -101,6 +101,10 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     // Encryption at rest.
     case journalEncrypted, snapshotEncrypted, segmentEncrypted, keyRotated, ciphertextTorn
 
+    // Backups.
+    case fullBackupChecked, incrementalBackupChecked, backupExpired, backupChunkDeleted
+    case restoreSucceeded, resumedRestoreSucceeded
+
     // The cache.
     case cacheHit, cacheHandedOver, cacheTakenFromDeadOwner, cacheTakenFromUnawareOwner
     case backedKeyRead, unflushedWritesLost

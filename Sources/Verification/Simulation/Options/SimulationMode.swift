@@ -10,6 +10,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case queues
     case damage
     case tiering
+    case backups
     case access
     case tenants
     case encryption
@@ -33,6 +34,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .queues: SimulationOptions(queuesSeed: seed)
         case .damage: SimulationOptions(damageSeed: seed)
         case .tiering: SimulationOptions(tieringSeed: seed)
+        case .backups: SimulationOptions(backupsSeed: seed)
         case .access: SimulationOptions(accessSeed: seed)
         case .tenants: SimulationOptions(tenantsSeed: seed)
         case .encryption: SimulationOptions(encryptionSeed: seed)
@@ -58,6 +60,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .queues: "With a share group and its dead-letter topic."
         case .damage: "With topics, damage in the flushed files of all nodes, and one node lost."
         case .tiering: "With topics that are tiered to a faulty object store."
+        case .backups: "With backups, their expiry and restores, on a faulty object store."
         case .access: "With users of a keyspace, whose clients must log in."
         case .tenants: "With tenants whose access changes while they use both ports."
         case .encryption: "With topics, on encrypted disks whose keys are rotated."
