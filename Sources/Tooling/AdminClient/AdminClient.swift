@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletResilience
 internal import NIOHTTP1
 internal import NIOSSL
 
@@ -78,18 +79,24 @@ public actor AdminClient {
     /// Returns a successful response, trying each endpoint once and then again until `retryPeriod` ends.
     @discardableResult
     func send(_ request: AdminRequest) async throws(AdminError) -> AdminResponse {
-        let deadline = ContinuousClock.now + configuration.retryPeriod
-        var pause = Duration.milliseconds(50)
-        while true {
-            do throws(AdminError) {
-                return try await sendToAnyNode(request)
-            } catch {
-                guard error.isTransient, request.isIdempotent || !error.isOutcomeUnknown,
-                    ContinuousClock.now + pause < deadline
-                else { throw error }
+        func mayRepeat(after error: AdminError) -> Bool {
+            error.isTransient && (request.isIdempotent || !error.isOutcomeUnknown)
+        }
+        let backoff = Backoff.exponential(
+            initial: .milliseconds(50),
+            maximum: Self.retryPauseMax,
+            jitter: 0
+        )
+        do throws(AdminError) {
+            return try await Retry.run(
+                for: configuration.retryPeriod,
+                backoff: backoff,
+                while: mayRepeat
+            ) { () throws(AdminError) in
+                try await sendToAnyNode(request)
             }
-            guard (try? await Task.sleep(for: pause)) != nil else { throw .cancelled }
-            pause = min(pause * 2, Self.retryPauseMax)
+        } catch {
+            throw Task.isCancelled && mayRepeat(after: error) ? .cancelled : error
         }
     }
 

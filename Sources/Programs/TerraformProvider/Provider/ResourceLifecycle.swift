@@ -1,3 +1,5 @@
+internal import MartletResilience
+
 import MartletAdminClient
 import MartletBytes
 import MartletJSON
@@ -252,14 +254,13 @@ extension ResourceLifecycle {
     }
 
     private func repeating(_ body: (_ isRepetition: Bool) async throws -> Void) async throws {
-        for attempt in 1...Self.attemptsMax {
-            do {
-                return try await body(attempt > 1)
-            } catch {
-                guard attempt < Self.attemptsMax, (error as? AdminError)?.isOutcomeUnknown == true
-                else { throw error }
-            }
-            try await Task.sleep(for: .seconds(1))
+        var isRepetition = false
+        try await Retry.run(attempts: Self.attemptsMax, backoff: .constant(.seconds(1))) {
+            (error: any Error) in
+            isRepetition = true
+            return (error as? AdminError)?.isOutcomeUnknown == true
+        } _: {
+            try await body(isRepetition)
         }
     }
 

@@ -1,6 +1,7 @@
-package import MartletClientCore
 internal import MartletBytes
+package import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletResilience
 
 /// Reads topics through a Kafka client, and follows their leaders.
 package struct KafkaTopicSource: TopicSource {
@@ -46,18 +47,16 @@ package struct KafkaTopicSource: TopicSource {
     }
 
     private func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
-        var attempts = 1
-        while true {
-            do {
-                return try await request()
-            } catch {
-                try Task.checkCancellation()
-                guard let failure = error as? KafkaClientError, failure.isRetriable,
-                    attempts < Self.attemptsMax
-                else { throw error }
-            }
-            attempts += 1
+        func switchesBroker(after error: any Error) async -> Bool {
+            guard (error as? KafkaClientError)?.isRetriable == true else { return false }
             await client.switchDefaultBroker()
+            return true
+        }
+        do {
+            return try await Retry.run(attempts: Self.attemptsMax, while: switchesBroker, request)
+        } catch {
+            try Task.checkCancellation()
+            throw error
         }
     }
 }

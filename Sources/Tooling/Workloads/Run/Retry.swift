@@ -1,8 +1,11 @@
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletResilience
 
 /// Repeats requests that fail because a node is down or a leader is changing.
 enum Retry {
+    private static let interval = Duration.milliseconds(100)
+
     /// Calls `body` until it succeeds, fails permanently, or `seconds` have passed.
     ///
     /// A write whose response was lost may be applied twice.
@@ -11,21 +14,20 @@ enum Retry {
         onRetry: () -> Void = {},
         _ body: () async throws -> Value
     ) async throws -> Value {
-        let deadline = ContinuousClock.now + .seconds(seconds)
-        while true {
-            do {
-                return try await body()
-            } catch {
-                guard isTransient(error), ContinuousClock.now < deadline, await pause() else {
-                    throw error
-                }
-                onRetry()
-            }
+        var isRetry = false
+        return try await MartletResilience.Retry.run(
+            for: .seconds(seconds),
+            backoff: .constant(interval),
+            while: isTransient
+        ) {
+            if isRetry { onRetry() }
+            isRetry = true
+            return try await body()
         }
     }
 
     /// Waits before another attempt, and returns false if the task is cancelled.
-    static func pause() async -> Bool { (try? await Task.sleep(for: .milliseconds(100))) != nil }
+    static func pause() async -> Bool { (try? await Task.sleep(for: interval)) != nil }
 
     static func isTransient(_ error: any Error) -> Bool {
         if let error = error as? ClientError { return error.isTransient }
