@@ -17,10 +17,50 @@ extension LineRule {
         "Segments",
     ]
 
+    /// The file through which async code reaches the system's clocks, tasks and randomness.
+    private static let runtime = "Sources/Base/Environment/Runtime.swift"
+
+    /// The modules that the simulator runs besides `simulated`, most of them with async code.
+    private static let features: Set<String> = [
+        "Administration", "Backup", "BackupService", "CacheFront", "NodeClient", "NodeRuntime",
+        "ObjectStorage", "SchemaRegistry", "Sessions", "SystemKeyspaces", "Tiering",
+    ]
+
     static let determinism: [LineRule] = [
+        LineRule(
+            name: "time, tasks and randomness come from Runtime",
+            layers: ["Verification"],
+            modules: simulated.union(features),
+            exemptPaths: [
+                "Sources/Platform/ObjectStorage/Directory/",
+                "Sources/Verification/Simulation/Core/TaskScheduler.swift",
+            ],
+            words: ["Task", "Clock", "Date", "NIODeadline", "andom", "shuffle", "UUID("],
+            caught: [
+                "Task { await run() }", "Task(priority: .low) {", "Task.immediate {",
+                "let task = Task<Int, Never> {", "try await Task.sleep(for: pause)",
+                "ContinuousClock.now", "SystemWallClock()", "Date().milliseconds", "Date.now",
+                "NIODeadline.now()", "id ?? .random(in: 1...9)", "Int.random(in: 1...9)",
+                "SystemRandomSource()", "nodes.randomElement()", "nodes.shuffled()", "UUID()",
+            ],
+            spared: [
+                "Runtime.task { await run() }", "group.addTask {", ") -> Task<Void, Never> {",
+                "Task.isCancelled", "Runtime.random(in: 1...9)", "Date(timeIntervalSince1970: 0)",
+                "Int.random(in: 1...9, using: &random)",
+            ]
+        ) { line in
+            String(line).replacing("Runtime.random", with: "").contains(
+                #/
+                \bTask(\ \{|\(|\.sleep|\.immediate) | =\ Task< | \bDate(\(\)|\.now) | \bNIODeadline\b
+                | \b(Continuous|Suspending|System|SystemWall)Clock\b | \bSystemRandom | \bUUID\(\)
+                | \.random\((in:|\))(?!.*using:) | \.(shuffled?|randomElement)\(\)
+                /#.wordBoundaryKind(.simple)
+            )
+        },
         LineRule(
             name: "nothing waits or runs beside",
             layers: pure,
+            exemptPaths: [runtime],
             words: ["async", "await", "Task", "Thread", "Dispatch", "Mutex", "Atomic"],
             caught: [
                 "func vote() async {", "    await vote()", "    Task { vote() }",
@@ -41,6 +81,7 @@ extension LineRule {
             layers: pure,
             modules: simulated,
             exempt: converters,
+            exemptPaths: [runtime],
             words: ["Date", "Clock", "clock_", "gettimeofday", "Timer", "time("],
             caught: [
                 "let now = Date()", "let now = ContinuousClock.now",
@@ -61,6 +102,7 @@ extension LineRule {
             name: "no chance",
             layers: pure,
             modules: simulated,
+            exemptPaths: [runtime],
             words: ["random", "shuffle", "UUID", "SystemRandom", "arc4random", "rand("],
             caught: [
                 "let timeout = Int.random(in: 10...20)", "members.shuffle()",
@@ -119,6 +161,7 @@ extension LineRule {
         LineRule(
             name: "no errors of any type",
             layers: pure,
+            exemptPaths: [runtime],
             words: ["any Error"],
             caught: ["func decode() throws(any Error) {", "case failed(any Error)"],
             spared: ["enum DecodeError: Error {"]
@@ -135,6 +178,7 @@ extension LineRule {
         LineRule(
             name: "no way around the compiler's checks",
             layers: pure,
+            exemptPaths: [runtime],
             words: ["@unchecked", "nonisolated(unsafe)", "@preconcurrency", "@_"],
             caught: [
                 "final class Log: @unchecked Sendable {", "nonisolated(unsafe) var count = 0",

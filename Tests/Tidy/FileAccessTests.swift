@@ -70,7 +70,7 @@ struct FileAccessTests {
     ) { line in
         let types =
             /FileSystem|OpenFile|SystemDisk|DataDirectory|DirectoryKeys|\w*(Text|Token|PEM|Input|Keyring|Scratch)File/
-        let values = /\w*([dD]isk|[fF]ile|[hH]andle)/
+        let values = /\w*([dD]isk|[fF]ile|fileSystem|[hH]andle)/
         return line.matches(of: /try\? (?:self\.)?(\w+)[?]?[.(](\w*)/).contains { match in
             match.1.wholeMatch(of: types) != nil
                 || match.1.wholeMatch(of: values) != nil && match.2 != "get"

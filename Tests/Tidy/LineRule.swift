@@ -13,6 +13,9 @@ struct LineRule: Sendable, CustomTestStringConvertible {
     /// Modules of its layers that it does not bind.
     var exempt: Set<String> = []
 
+    /// The paths of files and folders that it does not bind.
+    var exemptPaths: [String] = []
+
     /// A line that breaks the rule holds one of them.
     let words: [String]
 
@@ -25,7 +28,9 @@ struct LineRule: Sendable, CustomTestStringConvertible {
     /// The places in `files` that break it.
     func faults(in files: [SourceFile]) -> [String] {
         files.filter { layers.contains($0.layer) || modules.contains($0.module) }
-            .filter { !exempt.contains($0.module) }.flatMap { file in
+            .filter {
+                !exempt.contains($0.module) && !exemptPaths.contains(where: $0.path.hasPrefix)
+            }.flatMap { file in
                 file.code(holding: words).filter { breaks($0.text) }
                     .map { "\(name): \(file.place($0.index)):\($0.text)" }
             }

@@ -29,6 +29,10 @@ struct Tidy {
             "Sources/Fronts/EtcdFront/Sessions/EtcdSession.swift", "@unchecked Sendable",
             "HTTP/2 state that one event loop hands to another"
         ),
+        (
+            "Sources/Verification/Simulation/Core/TaskScheduler.swift", "@unchecked Sendable",
+            "an executor whose jobs all run on the simulation's thread, which it asserts"
+        ),
     ]
 
     // What each layer may import from outside, besides FoundationEssentials and its declared packages.
@@ -43,7 +47,7 @@ struct Tidy {
         "Fronts": ["Synchronization"],
         "SDK": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Server": ["Dispatch", "Glibc", "Synchronization"],
-        "Verification": ["Synchronization"],
+        "Verification": ["Glibc", "Synchronization"],
         "CLI": ["Dispatch", "Glibc", "Synchronization"],
         "Programs": ["Dispatch", "Glibc", "Synchronization"],
     ]

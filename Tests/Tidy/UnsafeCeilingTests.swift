@@ -8,7 +8,7 @@ struct UnsafeCeilingTests {
     private static let ceilings: [(layer: String, lines: Int)] = [
         ("Base", 37), ("Core", 19), ("Wire", 171), ("Platform", 32), ("SDK", 20), ("Engine", 26),
         ("NodeAPI", 1), ("Features", 5), ("Fronts", 34), ("Tooling", 0),
-        ("Server", 1), ("Verification", 12), ("CLI", 1), ("Programs", 0),
+        ("Server", 1), ("Verification", 14), ("CLI", 1), ("Programs", 0),
     ]
 
     @Test(arguments: ceilings)
