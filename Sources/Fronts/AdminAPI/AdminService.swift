@@ -69,7 +69,6 @@ public struct AdminService: HTTPService {
         AuditRoutes.add(to: &table)
         ApplyRoutes.add(to: &table)
         BackupRoutes.add(to: &table, jobs: backups)
-        MirrorRoutes.add(to: &table)
         DiagnosticsRoutes.add(to: &table)
         for service in services { service.add(to: &table) }
         return table

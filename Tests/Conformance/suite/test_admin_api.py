@@ -377,6 +377,35 @@ def test_groups(tenants, root, acme, name):
     assert acme.status("GET", f"groups/{segment(groups[0])}") == 404
 
 
+def test_groups_are_filtered_by_topic_before_they_are_paged(tenants, acme, name):
+    wanted, other = (create_topic(tenants.acme, f"{name}-{part}") for part in ("wanted", "other"))
+    for group, topic in ("a", other), ("b", wanted), ("c", other), ("d", other), ("d", wanted):
+        acme.post(f"groups/{name}-{group}/offsets", {"topic": topic, "to": "offset", "value": 0})
+
+    def readers(api, topic):
+        return [group["name"].removeprefix(name) for group in api.items("groups", topic=topic, limit=1)]
+
+    assert readers(acme, wanted) == ["-b", "-d"]
+    assert acme.get("groups", topic=other, limit=1)["total"] == 3
+    assert readers(acme, f"{name}-missing") == []
+
+    # This user can list all groups, but must not learn what the others read.
+    login = f"acme/{name}"
+    user = AdminAPI.of(tenants.create_user(login))
+    tenants.allow(login, "--operation", "describe", "--cluster", "--topic", wanted, "--group", f"{name}-d")
+    assert readers(user, wanted) == ["-d"]
+
+
+@pytest.mark.long
+def test_the_topic_filter_covers_more_groups_than_the_largest_page(tenants):
+    owner = tenants.create_tenant("crowded")
+    api, reset = AdminAPI.of(owner), {"topic": create_topic(owner, "t"), "to": "offset", "value": 0}
+    groups = [f"g{number:03}" for number in range(520)]
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda group: api.post(f"groups/{group}/offsets", reset), groups))
+    assert [group["name"] for group in api.items("groups", topic="t", limit=500)] == groups
+
+
 def test_keys(tenants, root, acme):
     acme.post("keyspaces", {"name": "config"})
     assert "acme/config" in [keyspace["name"] for keyspace in root.items("keyspaces")]

@@ -165,18 +165,40 @@ def test_queued_commands_are_authorized_at_exec(site, extent):
     commands = [
         [row.operation, *row.body.split()]
         for row in table("cache")
-        # WATCH is invalid in a transaction, and SCRIPT takes effect when it is queued.
-        if row.no_acl == "denied" and row.operation not in ("WATCH", "SCRIPT")
+        # WATCH is invalid in a transaction.
+        if row.no_acl == "denied" and row.operation != "WATCH"
     ]
+    sample = [["FLUSHALL"], ["DBSIZE"], ["EVAL", "return 1", 0], ["SCRIPT", "FLUSH"]]
     with RawConnection(site.node.cluster.host, site.node.ports["resp"], site.root.ssl_context()) as bob:
         bob.call("AUTH", site.token(f"queued-{extent}", "bob"))
-        for words in commands if extent == "matrix" else [["FLUSHALL"], ["DBSIZE"], ["EVAL", "return 1", 0]]:
+        for words in commands if extent == "matrix" else sample:
             api.patch("acls", {"add": [acl]})
             assert bob.pipeline([["MULTI"], words])[1] == ("+", b"QUEUED"), words
             api.patch("acls", {"remove": [acl]})
             _, [(kind, text)] = bob.call("EXEC")
             assert kind == "-" and text.startswith(b"NOPERM"), words
     assert api.status("GET", "cache/key", key="k") == 200
+
+
+def test_queued_script_and_client_commands_take_effect_only_at_exec(site):
+    load, flush, rename = ("SCRIPT", "LOAD", "return 7"), ("SCRIPT", "FLUSH"), ("CLIENT", "SETNAME", "new")
+    with RawConnection.of(site.tenants.create_tenant("deferred")) as cache:
+        _, sha = cache.call(*load)
+        exists, run = ("SCRIPT", "EXISTS", sha), ("EVALSHA", sha, 0)
+        state = [exists, ("CLIENT", "GETNAME")]
+        spoil = [("WATCH", "k"), ("SET", "k", 1)]
+        for change in flush, load:
+            before = cache.pipeline(state)
+            for start, end in ([], [["DISCARD"]]), ([], [["GET"], ["EXEC"]]), (spoil, [["EXEC"]]):
+                cache.pipeline([*start, ["MULTI"], change, rename, *end])
+                assert cache.pipeline(state) == before, (change, start, end)
+            cache.call(*flush)
+        commands = [exists, load, exists, run, flush, exists, run, load, rename]
+        _, replies = cache.pipeline([["MULTI"], *commands, ["EXEC"]])[-1]
+        after = cache.pipeline(state)
+        cache.pipeline([flush, ("CLIENT", "SETNAME", "old")])
+        assert replies == cache.pipeline(commands)
+        assert after == cache.pipeline(state)
 
 
 def test_a_logout_does_not_shed_the_charge_for_earlier_replies(site):

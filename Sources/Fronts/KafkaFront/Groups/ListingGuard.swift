@@ -2,6 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSessions
 
 /// Keeps ListGroups and ListTransactions from looking complete when they are not; it runs on the home shard.
 ///
@@ -19,7 +20,9 @@ struct ListingGuard: RequestHandler {
         context.elections.beforeListing(all, call) {
             let leaders = all.compactMap { shard.leader(of: $0.group)?.node }
             // This is the only error after which the Java client retries both requests.
-            guard leaders.count == all.count else { return completion(.coordinatorLoadInProgress) }
+            guard leaders.count == all.count,
+                context.recheck(call, isAllowed: { _ in false }) == nil
+            else { return completion(.coordinatorLoadInProgress) }
             let isReachable =
                 brokers.endpoint(of: node, on: call.listener) == nil
                 || leaders.allSatisfy { brokers.endpoint(of: $0, on: call.listener) != nil }

@@ -8,7 +8,9 @@ internal import MartletNodeClient
 internal import MartletSessions
 
 /// The copies in the caller's tenant, as `martlet mirror status` reports them without a source.
-enum MirrorRoutes {
+///
+/// The node adds this route, so that neither the admin API nor the mirror, which the CLI runs, needs the other.
+struct MirrorRoutes: APIRoutes {
     private struct Row: Encodable {
         let kind: String
         let name: String
@@ -24,7 +26,7 @@ enum MirrorRoutes {
         }
     }
 
-    static func add(to table: inout RouteTable) {
+    func add(to table: inout RouteTable) {
         table.add(.get, "mirrors") { _, caller in
             // Anyone else would get a list that silently leaves out what its ACLs hide.
             guard caller.permissions.isTenantAdmin || caller.permissions.isClusterAdmin else {
@@ -36,11 +38,12 @@ enum MirrorRoutes {
         }
     }
 
-    private static func report(for caller: Caller) async throws -> MirrorReport {
-        try await caller.client.withAccess { node, etcd, kafka in
+    private func report(for caller: Caller) async throws -> MirrorReport {
+        let client = caller.client
+        return try await client.withStreams { kafka in
             let target = ClusterAddress(
                 kafka: ClusterAddress.Port(kafka: kafka),
-                etcd: ClusterAddress.Port([node]) { etcd }
+                etcd: ClusterAddress.Port(keyspaces: { try await client.keyspace($0) })
             )
             let source = ClusterAddress(kafka: nil, etcd: nil)
             do {
