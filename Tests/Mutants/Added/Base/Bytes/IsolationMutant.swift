@@ -1,4 +1,4 @@
-/// A deliberate bug in tenancy, encryption, the cache or the registry, which the simulator must find.
+/// A deliberate bug in tenancy, encryption, a start or a feature, which the simulator must find.
 ///
 /// These bugs are in values that carry no settings, so the run's mutant is a task-local value in a
 /// module that they all import.
@@ -41,6 +41,21 @@ public enum IsolationMutant: CaseIterable, Comparable, Sendable {
 
     /// The encrypting disk does not pass syncs on, so a power loss tears what was durable.
     case encryptedFilesAreNotSynced
+
+    /// A founder whose volume is not mounted founds a second cluster.
+    case markerIsIgnored
+
+    /// A member that has lost its data joins again under its old ID.
+    case startedMemberJoinsAgain
+
+    /// `node.json` is replaced by a file that was not synced.
+    case identityIsNotSynced
+
+    /// The replacement of `node.json` is not made durable, so a boot number is used twice.
+    case identityRenameIsNotSynced
+
+    /// A forced recovery is recorded as finished before the journals are rewritten.
+    case forcedRecoveryFinishesEarly
 
     /// A new owner serves a partition at once.
     case takeoverDoesNotWait

@@ -90,7 +90,9 @@ extension Mutant {
     public func control(seed: UInt64) -> SimulationOptions {
         if let isolation {
             if isolation < .segmentsAreNotEncrypted { return SimulationOptions(tenantsSeed: seed) }
-            if isolation < .takeoverDoesNotWait { return SimulationOptions(encryptionSeed: seed) }
+            if isolation < .markerIsIgnored { return SimulationOptions(encryptionSeed: seed) }
+            if isolation == .forcedRecoveryFinishesEarly { return .init(forcedSeed: seed) }
+            if isolation < .takeoverDoesNotWait { return SimulationOptions(startsSeed: seed) }
             if isolation < .registryChangesAreNotCompared {
                 return SimulationOptions(cacheSeed: seed)
             }
