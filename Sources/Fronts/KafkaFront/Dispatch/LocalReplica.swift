@@ -36,7 +36,7 @@ struct LocalReplica {
     ) throws(PartitionError) {
         guard let group else { throw PartitionError(.unknownTopicOrPartition) }
         let term =
-            mayFollow ? shard.standing(of: group, mayFollow: true)?.term : shard.servingTerm(group)
+            mayFollow ? shard.status(of: group, mayFollow: true)?.term : shard.servingTerm(group)
         guard let term, let partition = shard.partition(group) else {
             throw PartitionError(.notLeaderOrFollower)
         }

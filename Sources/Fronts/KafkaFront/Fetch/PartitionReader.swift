@@ -155,14 +155,14 @@ final class PartitionReader: RequestHandler {
             throw PartitionError(.offsetNotAvailable)
         }
         // As in Kafka, a follower serves any rack: librdkafka may keep using a former leader as its replica.
-        guard let standing = shard.standing(of: group, mayFollow: options.mayFollow),
+        guard let status = shard.status(of: group, mayFollow: options.mayFollow),
             let partition = shard.partition(group)
         else { throw PartitionError(.notLeaderOrFollower) }
-        try PartitionError.check(fetch.wanted.currentLeaderEpoch, in: standing.term)
+        try PartitionError.check(fetch.wanted.currentLeaderEpoch, in: status.term)
         subscribe(options.call.client.shard, to: group)
         // A leader may have been replaced without noticing, and the consumer may have read from the new one.
         let isAhead = Offset(fetch.wanted.fetchOffset) > partition.highWatermark
-        if standing != .serves(standing.term) || isAhead {
+        if status != .serves(status.term) || isAhead {
             guard let isConfirmed = options.confirmations[group] else {
                 result.response.errorCode = .notLeaderOrFollower
                 result.content = .unconfirmed
