@@ -270,7 +270,11 @@ modules[.platform] = [
         uses: ["Bytes", "HTTP2Wire"],
         products: [.nioCore, .nioHPACK, .nioHTTP2]
     ),
-    Module(name: "ObjectStorage", uses: ["Bytes", "Cryptography", "Files"], tests: Tests()),
+    Module(
+        name: "ObjectStorage",
+        uses: ["Bytes", "Cryptography", "Environment", "Files"],
+        tests: Tests()
+    ),
     Module(
         name: "OutboundHTTP",
         uses: ["Bytes", "Sockets", "UserInput"],
@@ -330,11 +334,11 @@ modules[.sdk] = [
     Module(
         name: "ClientCore",
         uses: [
-            "Bytes", "Compression", "Cryptography", "EtcdWire", "HTTP2Wire", "JSON", "KafkaWire",
-            "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
+            "Bytes", "Cryptography", "Environment", "EtcdWire", "HTTP2Wire", "JSON", "KafkaWire",
+            "KeyspaceModel", "Model", "Records", "Resilience", "SASLWire", "Sockets",
         ],
         products: [.dequeModule, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
-        tests: Tests(uses: ["Streams"], products: [.nioEmbedded])
+        tests: Tests(uses: ["Compression", "Streams"], products: [.nioEmbedded])
     ),
     Module(
         name: "Coordination",
@@ -348,7 +352,7 @@ modules[.sdk] = [
         name: "Query",
         uses: [
             "Bytes", "CQueryShims", "Client", "ClientCore", "Compression", "JSON", "KafkaWire",
-            "KeyspaceModel", "Model", "Records", "Schemas",
+            "KeyspaceModel", "Model", "Records", "Resilience", "Schemas",
         ],
         products: [.nioPosix],
         tests: Tests()
@@ -483,8 +487,8 @@ modules[.nodeAPI] = [
     Module(
         name: "APIKit",
         uses: [
-            "Bytes", "ClientCore", "Controller", "HTTPFront", "JSON", "KafkaWire", "Model",
-            "NodeClient", "Resources", "Sessions",
+            "Bytes", "ClientCore", "Controller", "Environment", "EtcdWire", "HTTPFront", "JSON",
+            "KafkaWire", "Model", "NodeClient", "Resources", "Sessions",
         ],
         products: [.httpTypes, .hummingbird, .nioCore],
         tests: Tests()
@@ -512,13 +516,13 @@ modules[.nodeAPI] = [
         name: "Doctor",
         uses: [
             "Bytes", "ClientCore", "Compression", "Controller", "DiagnosticReports", "EtcdWire",
-            "KeyspaceModel", "Model", "Streams",
+            "KeyspaceModel", "Model", "Streams", "UserInput",
         ],
         tests: Tests()
     ),
     Module(
         name: "HTTPFront",
-        uses: ["Bytes", "Controller", "Sessions", "Transport"],
+        uses: ["Bytes", "Controller", "Environment", "Sessions", "Transport"],
         products: [
             .httpTypes, .hummingbird, .hummingbirdCore, .logging, .nioCore, .nioHTTP1, .nioSSL,
         ],
@@ -575,8 +579,8 @@ modules[.nodeAPI] = [
     Module(
         name: "SystemKeyspaces",
         uses: [
-            "APIKit", "Administration", "Bytes", "ClientCore", "Controller", "EtcdWire",
-            "KeyspaceModel", "Model", "NodeClient", "Sessions",
+            "APIKit", "Administration", "Bytes", "ClientCore", "Controller", "Environment",
+            "EtcdWire", "KeyspaceModel", "Model", "NodeClient", "Resilience", "Sessions",
         ]
     ),
 ]
@@ -585,9 +589,9 @@ modules[.features] = [
     Module(
         name: "Backup",
         uses: [
-            "Bytes", "ClientCore", "Compression", "Controller", "Cryptography", "EtcdWire", "Files",
-            "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model", "ObjectStorage",
-            "Resources", "Streams",
+            "Bytes", "ClientCore", "Compression", "Controller", "Cryptography", "Environment",
+            "EtcdWire", "Files", "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model",
+            "ObjectStorage", "Resilience", "Resources", "Streams",
         ],
         products: [.crypto],
         tests: Tests()
@@ -595,17 +599,14 @@ modules[.features] = [
     Module(
         name: "BackupService",
         uses: [
-            "Administration", "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService",
-            "Cryptography", "DiagnosticReports", "EtcdWire", "Groups", "KafkaWire", "KeyspaceModel",
-            "KeyspaceWire", "Model", "NodeClient", "NodeRuntime", "ObjectStorage", "Resources",
-            "ServiceModel", "Sessions", "Streams", "Telemetry", "UserInput",
+            "Administration", "Backup", "Bytes", "ClientCore", "Compression", "Controller",
+            "CoordinatorService", "Cryptography", "DiagnosticReports", "Environment", "EtcdWire",
+            "Groups", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model", "NodeClient",
+            "NodeRuntime", "ObjectStorage", "Resilience", "Resources", "ServiceModel", "Sessions",
+            "Streams", "Telemetry", "UserInput",
         ]
     ),
     Module(name: "CLua", uses: ["CServerLibraries"]),
-    Module(
-        name: "CacheCluster",
-        uses: ["Bytes", "CacheStore", "Controller", "Environment", "Groups", "Model", "Sessions"]
-    ),
     Module(
         name: "CacheScripts",
         uses: ["Bytes", "CLua", "Controller", "Model", "RESPWire"],
@@ -635,8 +636,9 @@ modules[.features] = [
     Module(
         name: "FeatureFlags",
         uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "Cryptography", "EtcdWire", "FlagModel",
-            "KeyspaceModel", "Resources", "Sessions", "SystemKeyspaces", "Telemetry",
+            "APIKit", "Bytes", "ClientCore", "Controller", "Cryptography", "Environment",
+            "EtcdWire", "FlagModel", "KeyspaceModel", "Resilience", "Resources", "Sessions",
+            "SystemKeyspaces", "Telemetry",
         ],
         products: [.httpTypes, .hummingbird],
         tests: Tests()
@@ -662,9 +664,8 @@ modules[.features] = [
     Module(
         name: "SchemaRegistry",
         uses: [
-            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Cryptography", "EtcdWire",
-            "JSON", "KeyspaceModel", "Model", "NodeClient", "Schemas", "Sessions",
-            "SystemKeyspaces",
+            "APIKit", "Bytes", "Controller", "Cryptography", "Environment", "JSON", "KeyspaceModel",
+            "Model", "NodeClient", "Resilience", "Schemas", "Sessions", "SystemKeyspaces",
         ],
         products: [.dequeModule, .httpTypes, .hummingbird],
         tests: Tests()
@@ -675,9 +676,9 @@ modules[.fronts] = [
     Module(
         name: "AdminAPI",
         uses: [
-            "APIKit", "Administration", "Backup", "BackupService", "Bytes", "Client", "ClientCore",
-            "Controller", "Cryptography", "DiagnosticReports", "Doctor", "EtcdWire", "HTTPFront",
-            "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Mirroring", "Model", "NodeClient",
+            "APIKit", "Administration", "Backup", "BackupService", "Bytes", "ClientCore",
+            "Compression", "Controller", "Cryptography", "DiagnosticReports", "Doctor", "EtcdWire",
+            "HTTPFront", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient",
             "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams", "WebAssets",
             "YAML",
         ],
@@ -688,10 +689,10 @@ modules[.fronts] = [
     Module(
         name: "CacheFront",
         uses: [
-            "APIKit", "Bytes", "CacheCluster", "CacheScripts", "CacheStore", "ClientCore",
-            "ControlPlane", "Controller", "Environment", "EtcdWire", "Groups", "JSON",
-            "KeyspaceModel", "Model", "NodeClient", "NodeRuntime", "RESPWire", "Resources",
-            "Sessions", "SystemKeyspaces", "Telemetry",
+            "APIKit", "Bytes", "CacheScripts", "CacheStore", "ClientCore", "ControlPlane",
+            "Controller", "Environment", "EtcdWire", "Groups", "JSON", "KeyspaceModel", "Model",
+            "NodeClient", "NodeRuntime", "RESPWire", "Resilience", "Resources", "Sessions",
+            "SystemKeyspaces", "Telemetry",
         ],
         products: [.httpTypes, .hummingbird]
     ),
@@ -713,17 +714,13 @@ modules[.fronts] = [
     Module(
         name: "KafkaFront",
         uses: [
-            "Administration", "Bytes", "Compression", "Controller", "CoordinatorService",
-            "Coordinators", "Cryptography", "Environment", "Groups", "KafkaWire", "Model",
-            "SASLWire", "Segments", "Sessions", "Streams", "Telemetry", "Tiering", "TraceWire",
-            "UserInput",
+            "Administration", "Bytes", "ClientCore", "Compression", "Controller",
+            "CoordinatorService", "Coordinators", "Cryptography", "Environment", "Groups",
+            "KafkaWire", "Model", "NodeClient", "SASLWire", "Segments", "Sessions", "Streams",
+            "Telemetry", "Tiering", "TraceWire", "UserInput",
         ],
         products: [.dequeModule],
         tests: Tests(uses: ["Checkers", "NodeRuntime", "SystemEnvironment"])
-    ),
-    Module(
-        name: "KafkaTunnel",
-        uses: ["Bytes", "Controller", "Groups", "KafkaFront", "Model", "NodeClient", "Sessions"]
     ),
     Module(name: "WebAssets", excludes: ["console"]),
     Module(
@@ -751,10 +748,10 @@ modules[.server] = [
             "CacheFront", "CacheStore", "ClientCore", "ClusterMetrics", "Controller",
             "Coordinators", "DiagnosticReports", "Diagnostics", "Discovery", "Encryption",
             "Environment", "EtcdFront", "EtcdHTTP", "EtcdWire", "FeatureFlags", "Files", "Groups",
-            "HTTPFront", "JSON", "Journal", "KafkaFront", "KafkaTunnel", "Keyspace",
-            "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime", "NodeSettings",
-            "OIDC", "OTLP", "ObjectStorage", "OutboundHTTP", "PKI", "PeerWire", "QueryAPI",
-            "RaftCore", "Resources", "S3Storage", "SchemaRegistry", "Segments", "Sessions",
+            "HTTPFront", "JSON", "Journal", "KafkaFront", "Keyspace", "KeyspaceModel", "Metering",
+            "Mirroring", "Model", "NodeClient", "NodeRuntime", "NodeSettings", "OIDC", "OTLP",
+            "ObjectStorage", "OutboundHTTP", "PKI", "PeerWire", "QueryAPI", "RaftCore",
+            "Resilience", "Resources", "S3Storage", "SchemaRegistry", "Segments", "Sessions",
             "SessionsNIO", "Sockets", "Streams", "SystemEnvironment", "SystemKeyspaces",
             "Telemetry", "Tiering", "Transport", "XDSFront",
         ],
@@ -777,13 +774,16 @@ modules[.verification] = [
     Module(
         name: "Simulation",
         uses: [
-            "Access", "Administration", "Bytes", "CacheCluster", "CacheStore", "Checkers",
-            "Controller", "CoordinatorService", "Coordinators", "Cryptography", "Encryption",
-            "Environment", "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaFront",
-            "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire",
-            "RaftCore", "Segments", "Sessions", "Streams", "Tiering",
+            "APIKit", "Access", "Administration", "Backup", "BackupService", "Bytes", "CacheFront",
+            "CacheStore", "Checkers", "ClientCore", "Controller", "CoordinatorService",
+            "Coordinators", "Cryptography", "Encryption", "Environment", "EtcdFront", "EtcdWire",
+            "Files", "Groups", "HTTP2Wire", "HTTPFront", "JSON", "Journal", "KafkaFront",
+            "KafkaWire", "Keyspace", "KeyspaceModel", "KeyspaceWire", "Model", "Node", "NodeClient",
+            "NodeRuntime", "NodeSettings", "ObjectStorage", "PeerWire", "RESPWire", "RaftCore",
+            "SchemaRegistry", "Segments", "Sessions", "Streams", "SystemEnvironment",
+            "SystemKeyspaces", "Telemetry", "Tiering", "Transport",
         ],
-        products: [.dequeModule, .heapModule],
+        products: [.dequeModule, .httpTypes, .heapModule, .hummingbird, .nioCore],
         tests: Tests()
     ),
 ]
@@ -791,7 +791,9 @@ modules[.verification] = [
 modules[.tooling] = [
     Module(
         name: "AdminClient",
-        uses: ["Backup", "ClientCore", "JSON", "ObjectStorage", "Resources", "Sockets"],
+        uses: [
+            "Backup", "ClientCore", "JSON", "ObjectStorage", "Resilience", "Resources", "Sockets",
+        ],
         products: [.asyncHTTPClient, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
         tests: Tests()
     ),
@@ -810,10 +812,11 @@ modules[.tooling] = [
     Module(
         name: "Workloads",
         uses: [
-            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Mirroring",
-            "Model", "NodeSettings", "Streams",
+            "Bytes", "Client", "ClientCore", "EtcdWire", "HTTP2Wire", "KafkaWire", "KeyspaceModel",
+            "Mirroring", "Model", "NodeSettings", "Records", "Resilience", "Streams",
         ],
-        tests: Tests()
+        products: [.nioCore, .nioPosix],
+        tests: Tests(products: [.nioEmbedded])
     ),
 ]
 
@@ -857,8 +860,9 @@ modules[.cli] = [
     Module(
         name: "ServiceCommands",
         uses: [
-            "Bytes", "CLISupport", "Client", "ClientCore", "Files", "FlagModel", "JSON",
-            "NodeSettings", "Resources", "ServiceModel", "UserInput", "XDSProtocol", "YAML",
+            "AdminClient", "Bytes", "CLISupport", "Client", "ClientCore", "Files", "FlagModel",
+            "JSON", "NodeSettings", "Resilience", "Resources", "ServiceModel", "UserInput",
+            "XDSProtocol", "YAML",
         ],
         products: [.argumentParser, .nioCore, .nioPosix]
     ),
@@ -866,10 +870,10 @@ modules[.cli] = [
         name: "StorageCommands",
         uses: [
             "AdminClient", "Backup", "BackupService", "Bytes", "CLISupport", "ClientCore",
-            "Controller", "Cryptography", "Encryption", "Environment", "EtcdSnapshot", "EtcdWire",
-            "Files", "Groups", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "Node",
-            "NodeSettings", "ObjectStorage", "RaftCore", "Resources", "Segments", "Streams",
-            "SystemEnvironment", "Tiering", "UserInput",
+            "Compression", "Controller", "Cryptography", "Encryption", "Environment",
+            "EtcdSnapshot", "EtcdWire", "Files", "Groups", "Journal", "KafkaWire", "Keyspace",
+            "KeyspaceModel", "Model", "Node", "NodeSettings", "ObjectStorage", "RaftCore",
+            "Resources", "Segments", "Streams", "SystemEnvironment", "Tiering", "UserInput",
         ],
         products: [.argumentParser]
     ),
@@ -918,7 +922,7 @@ modules[.programs] = [
         name: "TerraformProvider",
         uses: [
             "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "Files", "GRPCServer",
-            "HTTP2Wire", "JSON", "PKI", "Resources", "Sockets",
+            "HTTP2Wire", "JSON", "PKI", "Resilience", "Resources", "Sockets",
         ],
         products: [.nioCore, .nioPosix, .nioSSL],
         tests: Tests()

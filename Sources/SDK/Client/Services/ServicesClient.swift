@@ -81,7 +81,7 @@ public final class ServicesClient: Service, Sendable {
 
     /// Makes a call, and returns its response if the status is 2xx or 304.
     ///
-    /// A long poll outlasts the policies' time limits, so it is sent only once: see `persistently`.
+    /// A long poll outlasts the policies' time limits, so it is sent only once: its caller retries.
     @discardableResult
     package func send(_ request: ServiceRequest) async throws -> ServiceResponse {
         try await telemetry.measure(request.name) {
@@ -99,20 +99,6 @@ public final class ServicesClient: Service, Sendable {
                 if request.effect == .read { failure.isOutcomeUnknown = false }
                 throw failure
             }
-        }
-    }
-
-    /// Repeats an idempotent call until it succeeds, fails permanently or is cancelled.
-    package func persistently<Value>(_ call: () async throws -> Value) async throws -> Value {
-        var failures = 0
-        while true {
-            do {
-                return try await call()
-            } catch {
-                guard (error as? MartletError)?.isRetryable == true else { throw error }
-            }
-            failures += 1
-            try await pause(afterFailures: failures)
         }
     }
 

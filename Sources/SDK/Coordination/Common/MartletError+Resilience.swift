@@ -24,3 +24,17 @@ extension MartletError: ClassifiedError {
         return wrapped
     }
 }
+
+extension Retry {
+    /// Repeats an idempotent call until it succeeds, fails permanently or is cancelled.
+    package static func whileRetryable<Value>(
+        _ call: () async throws -> Value
+    ) async throws -> Value {
+        do {
+            return try await run(while: { ($0 as? MartletError)?.isRetryable == true }, call)
+        } catch let error as MartletError where error.isRetryable {
+            // Without a limit, only cancellation ends the retries.
+            throw CancellationError()
+        }
+    }
+}

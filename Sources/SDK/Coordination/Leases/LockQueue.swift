@@ -95,7 +95,7 @@ struct LockQueue: Sendable {
         request.sortOrder = .descend
         request.maxCreateRevision = lock.fencingToken - 1
         while true {
-            let response = try await channel.persistently { try await channel.range(request) }
+            let response = try await Retry.whileRetryable { try await channel.range(request) }
             guard let predecessor = response.kvs.first else { break }
             try await waitForDeletion(
                 of: predecessor.key,
@@ -104,7 +104,7 @@ struct LockQueue: Sendable {
             )
         }
         let read = RangeRequest(key: lock.key.slice, keysOnly: true)
-        let own = try await channel.persistently { try await channel.range(read) }
+        let own = try await Retry.whileRetryable { try await channel.range(read) }
         guard own.kvs.first?.createRevision == lock.fencingToken else {
             throw lock.lease.lose("the key '\(lock.key.name)' was deleted")
         }
@@ -127,7 +127,7 @@ struct LockQueue: Sendable {
                 guard (error as? MartletError)?.code == .compacted else { throw error }
             }
             let read = RangeRequest(key: key, keysOnly: true)
-            let response = try await channel.persistently { try await channel.range(read) }
+            let response = try await Retry.whileRetryable { try await channel.range(read) }
             guard response.kvs.first?.createRevision == createRevision else { return }
             revision = response.header?.revision ?? revision
         }

@@ -113,20 +113,6 @@ final class CoordinationChannel: Sendable {
         }
     }
 
-    /// Repeats a read until it succeeds, fails permanently or is cancelled.
-    func persistently<Value>(_ read: () async throws -> Value) async throws -> Value {
-        var failures = 0
-        while true {
-            do {
-                return try await read()
-            } catch {
-                guard (error as? MartletError)?.isRetryable == true else { throw error }
-            }
-            failures += 1
-            try await pause(afterFailures: failures)
-        }
-    }
-
     func pause(afterFailures count: Int, _ backoff: Backoff = .standard) async throws {
         try await clock.sleep(for: backoff.delay(beforeRetry: count, using: RandomSource()))
     }

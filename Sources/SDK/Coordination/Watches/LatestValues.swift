@@ -1,4 +1,5 @@
 internal import MartletKeyspaceModel
+internal import MartletResilience
 
 /// The current state of a key or an election, followed by its latest state after each change.
 ///
@@ -34,7 +35,7 @@ public struct LatestValues<Element: Sendable>: AsyncSequence, Sendable {
             let (channel, read) = (source.channel, source.read)
             while true {
                 try await waitForChange()
-                let response = try await channel.persistently { try await channel.range(read) }
+                let response = try await Retry.whileRetryable { try await channel.range(read) }
                 readRevision = response.header?.revision ?? 0
                 if feed == nil {
                     let request = WatchCreateRequest(

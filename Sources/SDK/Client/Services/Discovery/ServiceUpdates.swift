@@ -1,3 +1,4 @@
+internal import MartletResilience
 public import MartletServiceModel
 
 /// A service's current state, followed by its latest state after each change.
@@ -30,7 +31,7 @@ public struct ServiceUpdates: AsyncSequence, Sendable {
             let request = ServiceRequest("discovery.poll", .get, path, query: ["after": version])
                 .waiting(ServiceUpdates.pollDuration)
             while true {
-                let details: ServiceDetails = try await client.persistently {
+                let details: ServiceDetails = try await Retry.whileRetryable {
                     try await client.call(request)
                 }
                 guard details.version != version else { continue }

@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletCompression
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletRecords
@@ -31,7 +32,7 @@ struct ShareFetchResult: Sendable {
             from: first
         )
         for batch in fetched.batches {
-            try batch.decodeRecords(at: first..<last + 1, into: &decoded)
+            try batch.decodeRecords(at: first..<last + 1, into: &decoded, codecs: .system)
         }
         let place = TopicPartition(topic: topic, partition: partition.index)
         let storage = ConsumerRecord.Storage(partition: place, records: decoded)

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletCompression
 internal import MartletModel
 internal import MartletRecords
 internal import Synchronization
@@ -52,7 +53,8 @@ final class DecodedFetch: Sendable {
                 }
                 byteCount += try batch.decodeRecords(
                     at: fetch.start.offset..<fetch.nextOffset,
-                    into: &decoded
+                    into: &decoded,
+                    codecs: .system
                 )
                 isFull =
                     records.count + decoded.count >= recordCount

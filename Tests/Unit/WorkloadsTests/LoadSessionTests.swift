@@ -1,10 +1,11 @@
 import MartletBytes
+import MartletClientCore
 import MartletHTTP2Wire
 import NIOCore
 import NIOEmbedded
 import Testing
 
-@testable import MartletClientCore
+@testable import MartletWorkloads
 
 /// A session against a server that answers when it is told to.
 struct LoadSessionTests {

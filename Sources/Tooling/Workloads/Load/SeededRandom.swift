@@ -1,10 +1,10 @@
 /// SplitMix64 (Steele, Lea and Flood, 2014), so that a seed always gives the same load.
-package struct SeededRandom: RandomNumberGenerator {
+struct SeededRandom: RandomNumberGenerator {
     private var state: UInt64
 
-    package init(seed: UInt64) { state = seed }
+    init(seed: UInt64) { state = seed }
 
-    package mutating func next() -> UInt64 {
+    mutating func next() -> UInt64 {
         state &+= 0x9e37_79b9_7f4a_7c15
         var mixed = state
         mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
@@ -13,5 +13,5 @@ package struct SeededRandom: RandomNumberGenerator {
     }
 
     /// Returns a uniform number in `0..<1`.
-    package mutating func fraction() -> Double { Double(next() >> 11) * 0x1p-53 }
+    mutating func fraction() -> Double { Double(next() >> 11) * 0x1p-53 }
 }

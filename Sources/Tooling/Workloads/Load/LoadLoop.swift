@@ -1,3 +1,4 @@
+internal import MartletClientCore
 internal import NIOCore
 
 /// The sessions of one event loop, and in an open loop the times at which they are to send.

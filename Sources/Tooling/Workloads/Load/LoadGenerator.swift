@@ -1,3 +1,4 @@
+public import MartletClientCore
 internal import NIOCore
 internal import NIOPosix
 

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import MartletClientCore
+@testable import MartletWorkloads
 
 struct LatencyHistogramTests {
     @Test func smallLatenciesAreExact() {

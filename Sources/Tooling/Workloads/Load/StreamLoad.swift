@@ -1,4 +1,5 @@
 internal import MartletBytes
+public import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletRecords

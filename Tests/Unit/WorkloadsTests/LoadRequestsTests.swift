@@ -1,9 +1,10 @@
 import MartletBytes
+import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
 import Testing
 
-@testable import MartletClientCore
+@testable import MartletWorkloads
 
 struct LoadRequestsTests {
     private static func plan(_ operation: LoadPlan.Operation) -> LoadPlan {

@@ -1,4 +1,5 @@
 public import MartletBytes
+public import MartletClientCore
 
 /// What load to put on a cluster, and when to stop.
 public struct LoadPlan: Sendable {

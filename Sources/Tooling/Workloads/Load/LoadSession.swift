@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import NIOCore
