@@ -1,11 +1,11 @@
 internal import MartletSockets
-internal import NIOCore
+package import NIOCore
 internal import NIOPosix
-internal import NIOSSL
+package import NIOSSL
 
 extension Endpoint {
     /// How a protocol starts: what to send first, and how to recognize the response.
-    struct Handshake: Sendable {
+    package struct Handshake: Sendable {
         /// Empty if the session sends the first bytes itself.
         var greeting: [UInt8] = []
 
@@ -13,14 +13,14 @@ extension Endpoint {
         var accepts: @Sendable ([UInt8]) -> Bool
 
         /// A server's first frame is SETTINGS, type 4, on stream 0 (RFC 9113, section 3.4).
-        static let http2 = Handshake { $0[3] == 4 && $0.suffix(4) == [0, 0, 0, 0] }
+        package static let http2 = Handshake { $0[3] == 4 && $0.suffix(4) == [0, 0, 0, 0] }
     }
 
     /// Connects, in plaintext if `tls` is nil, and waits for the server's first response.
     ///
     /// Cancelling the task abandons the attempt. A task that was cancelled before may still connect,
     /// in order to clean up.
-    func open<Session: ChannelInboundHandler & SendableMetatype>(
+    package func open<Session: ChannelInboundHandler & SendableMetatype>(
         timeoutSeconds: Int64,
         tls: NIOSSLContext?,
         transport: (any ClientTransport)? = nil,

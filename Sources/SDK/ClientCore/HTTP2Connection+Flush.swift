@@ -1,9 +1,9 @@
-internal import MartletHTTP2Wire
-internal import NIOCore
+package import MartletHTTP2Wire
+package import NIOCore
 
 extension HTTP2Connection {
     /// Sends all that is ready, and what becomes ready by that.
-    func flush<Sink: HTTP2EventSink>(to context: ChannelHandlerContext, as sink: Sink) {
+    package func flush<Sink: HTTP2EventSink>(to context: ChannelHandlerContext, as sink: Sink) {
         while hasOutput {
             drainOutput { bytes in
                 var buffer = context.channel.allocator.buffer(capacity: bytes.count)

@@ -85,7 +85,7 @@ import Testing
         #expect(try created("repartition", settings) == KafkaErrorCode.none)
         let found = try described("repartition")
         #expect(found["segment.bytes"]?.value == "52428800")
-        #expect(found["segment.bytes"]?.configType == TopicSettingDefinition.Kind.int.rawValue)
+        #expect(found["segment.bytes"]?.configType == SettingKind.int.rawValue)
         #expect(found["segment.bytes"]?.documentation?.isEmpty == false)
         #expect(found["segment.ms"]?.value == "604800000")
         #expect(found["unclean.leader.election.enable"]?.value == "false")

@@ -3,6 +3,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletNode
 import MartletNodeSettings
+import MartletWorkloads
 
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

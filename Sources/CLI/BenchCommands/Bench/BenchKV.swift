@@ -5,6 +5,7 @@ import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
 import MartletNodeSettings
+import MartletWorkloads
 
 struct BenchKV: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import MartletCLISupport
 import MartletClientCore
+import MartletWorkloads
 
 /// The result of `bench kv`.
 struct BenchReport {

@@ -3,6 +3,7 @@ import MartletNodeSettings
 import ArgumentParser
 import MartletClientCore
 import MartletStreams
+import MartletWorkloads
 
 struct BenchStream: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

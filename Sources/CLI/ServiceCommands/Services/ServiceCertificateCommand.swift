@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
+import MartletResilience
 import MartletXDSProtocol
 
 struct ServiceCertificateCommand: AsyncParsableCommand {
@@ -46,7 +47,7 @@ struct ServiceCertificateCommand: AsyncParsableCommand {
             try store(issued)
             while renew {
                 try await Task.sleep(for: .milliseconds(issued.renewAfterMs))
-                issued = try await client.persistently { try await client.call(request) }
+                issued = try await Retry.whileRetryable { try await client.call(request) }
                 try store(issued)
             }
         }

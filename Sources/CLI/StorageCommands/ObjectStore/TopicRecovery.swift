@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletCLISupport
 import MartletClientCore
+import MartletCompression
 import MartletController
 import MartletKafkaWire
 import MartletModel
@@ -79,7 +80,8 @@ struct TopicRecovery {
             client,
             TopicPartition(name, Int32(manifest.partition)),
             source: source,
-            logStart: manifest.logStart.number
+            logStart: manifest.logStart.number,
+            codecs: .system
         )
         let resumed = await importer.endOffset
         for segment in manifest.segments where segment.endOffset.number > resumed {

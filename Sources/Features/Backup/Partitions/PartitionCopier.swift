@@ -1,5 +1,6 @@
 public import MartletBytes
 internal import MartletClientCore
+internal import MartletCompression
 public import MartletKafkaWire
 internal import MartletModel
 public import MartletStreams
@@ -100,7 +101,12 @@ public struct PartitionCopier: Sendable {
                 isComplete = false
                 break
             }
-            let read = try CommittedBatches(answer, from: position, before: stableEnd)
+            let read = try CommittedBatches(
+                answer,
+                from: position,
+                before: stableEnd,
+                codecs: .system
+            )
             try await append(read.batches, to: &builder)
             position = read.nextOffset
         }
@@ -135,7 +141,7 @@ public struct PartitionCopier: Sendable {
         let isIntact = try await read(source, before: end) { answer, offset, _ in
             var answer = answer
             answer.abortedTransactions = scan.excluded(from: offset)
-            let committed = try CommittedBatches(answer, from: offset, before: end)
+            let committed = try CommittedBatches(answer, from: offset, before: end, codecs: .system)
             try await copier.append(committed.batches, to: &builder)
         }
         guard isIntact else { return nil }
@@ -155,7 +161,12 @@ public struct PartitionCopier: Sendable {
         guard let answer = try await source.fetch(from: mark.offset, committedOnly: true) else {
             return false
         }
-        return try CommittedBatches(answer, from: mark.offset, before: mark.offset + 1).batches
+        return try CommittedBatches(
+            answer,
+            from: mark.offset,
+            before: mark.offset + 1,
+            codecs: .system
+        ).batches
             .first?.mark == mark
     }
 

@@ -1,6 +1,7 @@
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletCompression
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletKafkaWire
@@ -312,7 +313,8 @@ struct TopicRestorer: Sendable {
                 kafka,
                 TopicPartition(topic.name, Int32(index)),
                 source: source,
-                logStart: partition.start
+                logStart: partition.start,
+                codecs: .system
             )
         } catch {
             // An earlier restore may have been interrupted while it promoted the topic.

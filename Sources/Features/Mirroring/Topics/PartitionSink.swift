@@ -61,7 +61,8 @@ struct ImportSink: PartitionSink {
             target,
             partition,
             source: source,
-            logStart: logStart
+            logStart: logStart,
+            codecs: .system
         )
     }
 
@@ -94,7 +95,8 @@ struct ImportedLog {
                 last = try await target.partitions.committedBatches(
                     of: partition,
                     from: end - 1,
-                    bytesMax: 1
+                    bytesMax: 1,
+                    codecs: .system
                 )
             } catch {
                 guard error.kafkaCode == .offsetOutOfRange else { throw error }
@@ -123,7 +125,8 @@ struct ImportedLog {
             of: partition,
             from: start,
             before: end,
-            bytesMax: 1
+            bytesMax: 1,
+            codecs: .system
         )
         return try whole.batches.first?.decodedRecords().last?.offset.next.number ?? base
     }

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletCompression
 internal import MartletKafkaWire
 internal import MartletStreams
 
@@ -52,7 +53,7 @@ struct SourcePartition {
             throw KafkaClientError.invalidResponse("Fetch lacks the requested partition")
         }
         try answer.errorCode.require("the source")
-        return try CommittedBatches(answer, from: position, before: end)
+        return try CommittedBatches(answer, from: position, before: end, codecs: .system)
     }
 
     /// Checks that `last` is still the source's last record before `position`.

@@ -1,6 +1,7 @@
 internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletCompression
 internal import MartletKafkaWire
 internal import MartletSessions
 internal import MartletStreams
@@ -86,7 +87,11 @@ struct TopicBrowser {
             !offsets.isEmpty
         {
             scan.receive(
-                try await client.partitions.fetchAvailable(from: offsets, in: topic),
+                try await client.partitions.fetchAvailable(
+                    from: offsets,
+                    in: topic,
+                    codecs: .system
+                ),
                 for: offsets
             )
             try await prepare()

@@ -124,7 +124,7 @@ enum BrokerThrottle: String {
     /// The rate in bytes per second that an operation sets, or nil if it removes the throttle.
     func rate(after operation: SettingEdit) throws(AdminError) -> UInt64? {
         guard let value = try operation.scalarValue(of: rawValue) else { return nil }
-        if let reason = TopicSettingDefinition.number(0...Int64.max)(value) {
+        if let reason = ClusterSetting.number(0...Int64.max)(value) {
             throw AdminError.invalid(rawValue, value, reason)
         }
         return UInt64(value)

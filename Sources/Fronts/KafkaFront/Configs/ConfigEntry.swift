@@ -23,7 +23,7 @@ extension ConfigEntry {
     /// A broker setting that has a single source; only the replication throttle is writable.
     init(
         _ name: String,
-        _ kind: TopicSettingDefinition.Kind,
+        _ kind: SettingKind,
         _ value: String?,
         _ source: ConfigSource = .byDefault
     ) {

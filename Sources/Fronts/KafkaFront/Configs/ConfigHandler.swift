@@ -76,7 +76,7 @@ struct ConfigHandler: RequestHandler {
             do throws(AdminError) {
                 let group = call.scope.storedID(try GroupSetting.groupID(wanted.resourceName))
                 let overrides = shard.metadata?.settings(ofGroup: group) ?? []
-                answer.configs = GroupSetting.definitions.filter { wanted.includes($0.rawValue) }
+                answer.configs = GroupSetting.all.filter { wanted.includes($0.name) }
                     .map { describe($0, overrides).response(to: request) }
             } catch {
                 answer.errorCode = error.code
@@ -95,10 +95,10 @@ struct ConfigHandler: RequestHandler {
     )
 
     private func describe(
-        _ setting: any GroupSettingDefinition,
+        _ setting: GroupSetting,
         _ overrides: [TopicSetting]
     ) -> ConfigEntry {
-        var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
+        var synonyms = overrides.filter { $0.name == setting.name }.map {
             ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
         }
         if let limit = setting.numeric?.value, let value = clusterSettings[stored: limit] {
@@ -107,14 +107,7 @@ struct ConfigHandler: RequestHandler {
         synonyms.append(
             .init(name: setting.brokerName, value: setting.defaultValue, source: .byDefault)
         )
-        return ConfigEntry(
-            name: setting.rawValue,
-            kind: setting.kind,
-            value: synonyms[0].value,
-            source: synonyms[0].source,
-            synonyms: synonyms,
-            documentation: setting.documentation
-        )
+        return setting.entry(value: synonyms[0].value, synonyms: synonyms)
     }
 
     /// Replaces all settings of each resource; those that are not named return to their defaults.

@@ -5,79 +5,77 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// A setting of a GROUP config resource.
-protocol GroupSettingDefinition: Sendable {
-    var rawValue: String { get }
+/// How a stored value changes a group.
+enum GroupSettingEffect: Sendable {
+    case consumer(@Sendable (Int32, inout ConsumerGroupTiming) -> Void)
 
-    /// The name of the broker setting that gives the default.
-    var brokerName: String { get }
-    var kind: TopicSettingDefinition.Kind { get }
-    var defaultValue: String { get }
-    var documentation: String { get }
-
-    /// Validates a value and returns the form in which it is stored.
-    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String
+    /// These settings need `FeatureLevel.services`.
+    case share(@Sendable (String, inout ShareGroupSettings) -> Void)
 }
 
-extension GroupSettingDefinition {
-    /// Nil unless the setting is a number.
-    var numeric: GroupDefault? { GroupDefault.of(groupSetting: rawValue) }
+/// A setting of a GROUP config resource.
+typealias GroupSetting = SettingDefinition<GroupSettingEffect>
 
-    /// Whether the widest bounds that a cluster can have would admit the value.
-    func isPossibleNumber(_ text: String) -> Bool {
-        Int64(text).flatMap { numeric?.value.range.contains($0) } ?? false
-    }
-
-    /// Checks a value against the cluster's bounds; returns nil unless the setting is a number.
-    func number(_ text: String, in cluster: ClusterSettings) throws(AdminError) -> String? {
-        guard let numeric else { return nil }
-        let (lowest, highest) = (cluster[numeric.lowest], cluster[numeric.highest])
-        if let number = Int64(text), lowest <= number, number <= highest { return "\(number)" }
-        throw AdminError(
-            .invalidConfig,
-            "invalid \(rawValue): expected a number from \(lowest) to \(highest) "
-                + "(\(numeric.lowest.name) and \(numeric.highest.name))"
+extension GroupSetting {
+    /// A number whose default and bounds are cluster settings.
+    init(number name: String, _ documentation: String, _ effect: Effect) {
+        guard let limit = GroupDefault.of(groupSetting: name)?.value else {
+            preconditionFailure("\(name) has no cluster default")
+        }
+        self.init(
+            name: name,
+            kind: .int,
+            defaultValue: "\(limit.defaultValue)",
+            documentation: documentation,
+            rule: Self.number(limit.range),
+            effect: effect
         )
     }
-}
 
-/// A consumer group's setting.
-///
-/// Kafka's broker setting of the same meaning has the prefix `group.`.
-enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
-    case assignmentInterval = "consumer.assignment.interval.ms"
-    case assignorOffload = "consumer.assignor.offload.enable"
-    case heartbeatInterval = "consumer.heartbeat.interval.ms"
-    case sessionTimeout = "consumer.session.timeout.ms"
+    init(boolean name: String, _ defaultValue: Bool, _ documentation: String, _ effect: Effect) {
+        self.init(
+            name: name,
+            kind: .boolean,
+            defaultValue: "\(defaultValue)",
+            documentation: documentation,
+            rule: { Bool($0) == nil ? "expected true or false" : nil },
+            effect: effect
+        )
+    }
+
+    private static let assignmentInterval = GroupSetting(
+        number: "consumer.assignment.interval.ms",
+        "The minimum time between two computations of the assignment.",
+        .consumer { $1.assignmentInterval = $0 }
+    )
+    static let assignorOffload = GroupSetting(
+        boolean: "consumer.assignor.offload.enable",
+        false,
+        "Has no effect: the coordinator computes assignments itself.",
+        .consumer { _, _ in }
+    )
+    private static let heartbeatInterval = GroupSetting(
+        number: "consumer.heartbeat.interval.ms",
+        "How often members send heartbeats.",
+        .consumer { $1.heartbeatInterval = $0 }
+    )
+    private static let sessionTimeout = GroupSetting(
+        number: "consumer.session.timeout.ms",
+        "How long a member may go without a heartbeat before it is removed.",
+        .consumer { $1.sessionTimeout = $0 }
+    )
 
     /// The settings of all types of groups, sorted by name.
-    static let definitions: [any GroupSettingDefinition] = allCases + ShareSetting.allCases
+    static let all: [GroupSetting] =
+        [assignmentInterval, assignorOffload, heartbeatInterval, sessionTimeout] + ofShareGroups
 
-    var brokerName: String { "group." + rawValue }
+    static func named(_ name: String) -> GroupSetting? { all.first { $0.name == name } }
 
-    var kind: TopicSettingDefinition.Kind { numeric == nil ? .boolean : .int }
+    /// Nil unless the setting is a number.
+    var numeric: GroupDefault? { GroupDefault.of(groupSetting: name) }
 
-    var defaultValue: String {
-        field.map { "\(GroupSettings().defaultTiming[keyPath: $0])" } ?? "false"
-    }
-
-    var documentation: String {
-        switch self {
-        case .assignmentInterval: "The minimum time between two computations of the assignment."
-        case .assignorOffload: "Has no effect: the coordinator computes assignments itself."
-        case .heartbeatInterval: "How often members send heartbeats."
-        case .sessionTimeout: "How long a member may go without a heartbeat before it is removed."
-        }
-    }
-
-    private var field: WritableKeyPath<ConsumerGroupTiming, Int32>? {
-        switch self {
-        case .assignmentInterval: \ConsumerGroupTiming.assignmentInterval
-        case .assignorOffload: nil
-        case .heartbeatInterval: \ConsumerGroupTiming.heartbeatInterval
-        case .sessionTimeout: \ConsumerGroupTiming.sessionTimeout
-        }
-    }
+    /// The name of the broker setting that gives the default.
+    var brokerName: String { kind == .int || name.hasPrefix("consumer.") ? "group." + name : name }
 
     /// The coordinator settings that put the stored overrides into effect.
     static func coordinatorSettings(
@@ -102,10 +100,10 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
         for config in configs {
             var timing = settings.defaultTiming
             for setting in config.settings {
-                guard let field = GroupSetting(rawValue: setting.name)?.field,
+                guard case .consumer(let apply) = named(setting.name)?.effect,
                     let value = Int32(setting.value)
                 else { continue }
-                timing[keyPath: field] = value
+                apply(value, &timing)
             }
             timing.heartbeatInterval.fit(inSession: timing.sessionTimeout)
             settings.timings[config.group] = timing
@@ -135,14 +133,14 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
         let level = authorizer.context.shard.metadata?.level ?? .first
         let isRestore = authorizer.call.scope.identity.has(.restore) && level >= .isolation
         var config = GroupConfig(group: group, settings: [])
-        var removed = alteration.replacesAll ? definitions.map(\.rawValue) : []
+        var removed = alteration.replacesAll ? all.map(\.name) : []
         for (name, operation) in try alteration.operations() {
-            guard let setting = definitions.first(where: { $0.rawValue == name }) else {
-                let known = definitions.map(\.rawValue).joined(separator: ", ")
+            guard let setting = named(name) else {
+                let known = all.map(\.name).joined(separator: ", ")
                 throw AdminError(.invalidConfig, "unknown group setting '\(name)': use \(known)")
             }
             if let value = try operation.scalarValue(of: name) {
-                let isKept = isRestore && setting.isPossibleNumber(value)
+                let isKept = isRestore && setting.kind == .int && setting.rule(value) == nil
                 let text = isKept ? value : try setting.canonical(value, in: cluster)
                 config.settings.append(TopicSetting(name: name, value: text))
             } else {
@@ -152,15 +150,27 @@ enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
         let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
         let overrides = current.filter { !removed.contains($0.name) } + config.settings
         if !isRestore { try cluster.validateHeartbeats(overrides: overrides) }
-        try ShareSetting.authorize(config.settings, authorizer)
+        try authorize(shareSettings: config.settings, authorizer)
         return .groupConfigured(config, removed: removed)
     }
 
-    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
-        let text = kind.canonical(value, of: rawValue)
-        if let number = try number(text, in: cluster) { return number }
-        if Bool(text) != nil { return text }
-        throw AdminError(.invalidConfig, "invalid \(rawValue): expected true or false")
+    /// Validates a value, a number against the cluster's bounds, and returns the form that is stored.
+    private func canonical(
+        _ value: String,
+        in cluster: ClusterSettings
+    ) throws(AdminError) -> String {
+        let text = normalizingShareValue(kind.canonical(value, of: name))
+        guard let numeric else {
+            guard let reason = rule(text) else { return text }
+            throw AdminError(.invalidConfig, "invalid \(name): \(reason)")
+        }
+        let (lowest, highest) = (cluster[numeric.lowest], cluster[numeric.highest])
+        if let number = Int64(text), lowest <= number, number <= highest { return "\(number)" }
+        throw AdminError(
+            .invalidConfig,
+            "invalid \(name): expected a number from \(lowest) to \(highest) "
+                + "(\(numeric.lowest.name) and \(numeric.highest.name))"
+        )
     }
 }
 

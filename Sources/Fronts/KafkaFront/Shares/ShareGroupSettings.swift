@@ -27,128 +27,142 @@ struct ShareGroupSettings: Sendable {
     init(of group: ByteSlice, on shard: Shard) {
         for stored in shard.metadata?.clusterSettings ?? []
         where stored.name.hasPrefix("group.share.") {
-            if let setting = ShareSetting(rawValue: String(stored.name.trimmingPrefix("group."))) {
+            if let setting = GroupSetting.named(String(stored.name.trimmingPrefix("group."))) {
                 apply(stored.value, to: setting)
             } else if stored.name == BrokerLimit.shareGroupSize.name {
                 timing.membersMax = Int(stored.value) ?? timing.membersMax
             }
         }
         for stored in shard.metadata?.settings(ofGroup: group) ?? [] {
-            guard let setting = ShareSetting(rawValue: stored.name) else { continue }
+            guard let setting = GroupSetting.named(stored.name) else { continue }
             apply(stored.value, to: setting)
         }
         timing.heartbeatInterval.fit(inSession: timing.sessionTimeout)
     }
 
-    private mutating func apply(_ value: String, to setting: ShareSetting) {
-        let number = Int32(value).flatMap {
-            setting.numeric?.value.range.contains(Int64($0)) == true ? $0 : nil
-        }
-        switch setting {
-        case .deadLetterCopy: copiesDeadLetters = value == "true"
-        case .deadLetterTopic: deadLetterTopic = value.isEmpty ? nil : ByteSlice(value)
-        case .offsetReset: offsetReset = OffsetReset(value) ?? offsetReset
-        case .deliveryLimit: rules.deliveryLimit = number.map { Int16($0) } ?? rules.deliveryLimit
-        case .heartbeatInterval: timing.heartbeatInterval = number ?? timing.heartbeatInterval
-        case .isolation: isolation = value == "read_committed" ? .readCommitted : .readUncommitted
-        case .recordLocks: rules.locksMax = number ?? rules.locksMax
-        case .lockDuration: rules.lockMilliseconds = number ?? rules.lockMilliseconds
-        case .renewal: allowsRenewal = value == "true"
-        case .sessionTimeout: timing.sessionTimeout = number ?? timing.sessionTimeout
-        }
+    private mutating func apply(_ value: String, to setting: GroupSetting) {
+        guard case .share(let apply) = setting.effect,
+            setting.kind != .int || setting.rule(value) == nil
+        else { return }
+        apply(value, &self)
     }
 }
 
-/// A share group's setting of a GROUP config resource; each needs `FeatureLevel.services`.
-enum ShareSetting: String, CaseIterable, GroupSettingDefinition {
-    case deadLetterCopy = "errors.deadletterqueue.copy.record.enable"
-    case deadLetterTopic = "errors.deadletterqueue.topic.name"
-    case offsetReset = "share.auto.offset.reset"
-    case deliveryLimit = "share.delivery.count.limit"
-    case heartbeatInterval = "share.heartbeat.interval.ms"
-    case isolation = "share.isolation.level"
-    case recordLocks = "share.partition.max.record.locks"
-    case lockDuration = "share.record.lock.duration.ms"
-    case renewal = "share.renew.acknowledge.enable"
-    case sessionTimeout = "share.session.timeout.ms"
+extension GroupSetting {
+    static let ofShareGroups: [GroupSetting] = [
+        GroupSetting(
+            boolean: "errors.deadletterqueue.copy.record.enable",
+            true,
+            "Whether a dead letter contains the record's key, value and headers.",
+            .share { $1.copiesDeadLetters = $0 == "true" }
+        ),
+        deadLetterTopic, offsetReset,
+        share(number: "share.delivery.count.limit", "How often a record is delivered at most.") {
+            $1.rules.deliveryLimit = Int16($0)
+        },
+        share(
+            number: "share.heartbeat.interval.ms",
+            "How often members of a share group send heartbeats."
+        ) {
+            $1.timing.heartbeatInterval = $0
+        },
+        isolation,
+        share(
+            number: "share.partition.max.record.locks",
+            "The most unfinished records of the group in one partition."
+        ) {
+            $1.rules.locksMax = $0
+        },
+        share(
+            number: "share.record.lock.duration.ms",
+            "How long a member has to acknowledge a record."
+        ) {
+            $1.rules.lockMilliseconds = $0
+        },
+        GroupSetting(
+            boolean: "share.renew.acknowledge.enable",
+            true,
+            "Whether members may extend their locks.",
+            .share { $1.allowsRenewal = $0 == "true" }
+        ),
+        share(
+            number: "share.session.timeout.ms",
+            "How long a share group keeps a member that sends no heartbeat."
+        ) {
+            $1.timing.sessionTimeout = $0
+        },
+    ]
 
-    var brokerName: String { numeric == nil ? rawValue : "group." + rawValue }
+    private static let deadLetterTopic = GroupSetting(
+        name: "errors.deadletterqueue.topic.name",
+        kind: .string,
+        defaultValue: "",
+        documentation: "The topic for records that are rejected or reach the delivery count limit.",
+        rule: {
+            $0.isEmpty || TopicName.isSound($0) && !$0.hasPrefix("__")
+                ? nil : "expected a topic name that does not start with two underscores"
+        },
+        effect: .share { $1.deadLetterTopic = $0.isEmpty ? nil : ByteSlice($0) }
+    )
 
-    var kind: TopicSettingDefinition.Kind {
-        self == .deadLetterCopy || self == .renewal ? .boolean : numeric == nil ? .string : .int
+    private static let offsetReset = GroupSetting(
+        name: "share.auto.offset.reset",
+        kind: .string,
+        defaultValue: "latest",
+        documentation: "Where the group starts in a partition that it has not consumed yet.",
+        rule: {
+            ShareGroupSettings.OffsetReset($0) != nil
+                ? nil : "expected earliest, latest, or a duration such as by_duration:PT6H"
+        },
+        effect: .share { $1.offsetReset = ShareGroupSettings.OffsetReset($0) ?? $1.offsetReset }
+    )
+
+    private static let isolation = GroupSetting(
+        name: "share.isolation.level",
+        kind: .string,
+        defaultValue: "read_uncommitted",
+        documentation: "With read_committed, records of aborted transactions are skipped.",
+        rule: {
+            ["read_committed", "read_uncommitted"].contains($0)
+                ? nil : "expected read_committed or read_uncommitted"
+        },
+        effect: .share { $1.isolation = $0 == "read_committed" ? .readCommitted : .readUncommitted }
+    )
+
+    private static func share(
+        number name: String,
+        _ documentation: String,
+        apply: @escaping @Sendable (Int32, inout ShareGroupSettings) -> Void
+    ) -> GroupSetting {
+        GroupSetting(
+            number: name,
+            documentation,
+            .share { if let number = Int32($0) { apply(number, &$1) } }
+        )
     }
 
-    var defaultValue: String {
-        switch self {
-        case .deadLetterCopy, .renewal: "true"
-        case .deadLetterTopic: ""
-        case .offsetReset: "latest"
-        case .deliveryLimit: "\(ShareRules().deliveryLimit)"
-        case .heartbeatInterval: "\(ShareGroupTiming().heartbeatInterval)"
-        case .isolation: "read_uncommitted"
-        case .recordLocks: "\(ShareRules().locksMax)"
-        case .lockDuration: "\(ShareRules().lockMilliseconds)"
-        case .sessionTimeout: "\(ShareGroupTiming().sessionTimeout)"
-        }
-    }
-
-    var documentation: String {
-        switch self {
-        case .deadLetterCopy: "Whether a dead letter contains the record's key, value and headers."
-        case .deadLetterTopic:
-            "The topic for records that are rejected or reach the delivery count limit."
-        case .offsetReset: "Where the group starts in a partition that it has not consumed yet."
-        case .deliveryLimit: "How often a record is delivered at most."
-        case .heartbeatInterval: "How often members of a share group send heartbeats."
-        case .isolation: "With read_committed, records of aborted transactions are skipped."
-        case .recordLocks: "The most unfinished records of the group in one partition."
-        case .lockDuration: "How long a member has to acknowledge a record."
-        case .renewal: "Whether members may extend their locks."
-        case .sessionTimeout: "How long a share group keeps a member that sends no heartbeat."
-        }
-    }
-
-    func canonical(_ value: String, in cluster: ClusterSettings) throws(AdminError) -> String {
-        let text = kind.canonical(value, of: rawValue)
-        let invalid = { (expected: String) in
-            AdminError(.invalidConfig, "invalid \(rawValue): expected \(expected)")
-        }
-        switch self {
-        case .deadLetterCopy, .renewal:
-            guard Bool(text) != nil else { throw invalid("true or false") }
-        case .deadLetterTopic:
-            guard text.isEmpty || TopicName.isSound(text) && !text.hasPrefix("__") else {
-                throw invalid("a topic name that does not start with two underscores")
-            }
-        case .offsetReset:
-            let prefix = "by_duration:"
-            let age = String(text.dropFirst(prefix.count))
-            if text.hasPrefix(prefix), Int(age) == nil,
-                let seconds = Interval.count(of: .seconds, in: age)
-            {
-                return "\(prefix)PT\(seconds)S"
-            }
-            guard ShareGroupSettings.OffsetReset(text) != nil else {
-                throw invalid("earliest, latest, or a duration such as by_duration:PT6H")
-            }
-        case .isolation:
-            guard ["read_committed", "read_uncommitted"].contains(text.lowercased()) else {
-                throw invalid("read_committed or read_uncommitted")
-            }
-            return text.lowercased()
-        case .deliveryLimit, .heartbeatInterval, .recordLocks, .lockDuration, .sessionTimeout:
-            return try number(text, in: cluster) ?? text
-        }
-        return text
+    /// Converts the other spellings of an isolation level or a duration to Kafka's.
+    func normalizingShareValue(_ text: String) -> String {
+        if name == Self.isolation.name { return text.lowercased() }
+        let prefix = "by_duration:"
+        let age = String(text.dropFirst(prefix.count))
+        guard name == Self.offsetReset.name, text.hasPrefix(prefix), Int(age) == nil,
+            let seconds = Interval.count(of: .seconds, in: age)
+        else { return text }
+        return "\(prefix)PT\(seconds)S"
     }
 
     /// Throws if the caller may not store the settings, or if a node would ignore them.
-    static func authorize(_ settings: [TopicSetting], _ authorizer: Authorizer) throws(AdminError) {
-        for setting in settings where ShareSetting(rawValue: setting.name) != nil {
+    static func authorize(
+        shareSettings settings: [TopicSetting],
+        _ authorizer: Authorizer
+    ) throws(AdminError) {
+        for setting in settings {
+            guard case .share = named(setting.name)?.effect else { continue }
             guard authorizer.context.supportsShareGroups else { throw .olderNodes }
             // The cluster writes dead letters on behalf of whoever names their topic.
             let topic = ACLResource.topic(ByteSlice(setting.value))
-            guard setting.name == deadLetterTopic.rawValue, !setting.value.isEmpty else { continue }
+            guard setting.name == deadLetterTopic.name, !setting.value.isEmpty else { continue }
             guard authorizer.authorize(.write, topic) else { throw .denied(.write, topic) }
         }
     }

@@ -67,7 +67,7 @@ public struct PrincipalMapping {
     private static func takeWord(from rest: inout ArraySlice<UInt8>) -> String {
         let word = rest.prefix { $0 != UInt8(ascii: ",") }
         rest = rest.dropFirst(word.count + 1)
-        return TopicSettingDefinition.Kind.string.canonical(String(decoding: word, as: UTF8.self))
+        return SettingKind.string.canonical(String(decoding: word, as: UTF8.self))
     }
 
     /// Consumes the text up to and including the next slash that no backslash escapes.

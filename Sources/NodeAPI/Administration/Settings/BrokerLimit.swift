@@ -26,7 +26,7 @@ public struct BrokerLimit: Sendable {
             kind: range.upperBound > Self.intMax ? .long : .int,
             defaultValue: "\(defaultValue)",
             documentation: documentation,
-            objection: TopicSettingDefinition.number(range)
+            rule: ClusterSetting.number(range)
         )
     }
 

@@ -20,7 +20,7 @@ extension ClusterSetting {
         kind: .boolean,
         defaultValue: "true",
         documentation: "Whether topics can be deleted.",
-        objection: TopicSettingDefinition.oneOf("false", "true")
+        rule: oneOf("false", "true")
     )
 
     fileprivate static let cleaner = ClusterSetting(
@@ -28,7 +28,7 @@ extension ClusterSetting {
         kind: .boolean,
         defaultValue: "true",
         documentation: "Whether topics with cleanup.policy=compact are compacted.",
-        objection: TopicSettingDefinition.oneOf("false", "true")
+        rule: oneOf("false", "true")
     )
 
     private static let mechanismNames = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
@@ -38,7 +38,7 @@ extension ClusterSetting {
         kind: .list,
         defaultValue: mechanismNames.joined(separator: ","),
         documentation: "The SASL mechanisms that clients may use.",
-        objection: { text in
+        rule: { text in
             let names = text.split(separator: ",").map(String.init)
             if let other = names.first(where: { !mechanismNames.contains($0) }) {
                 return "\(other) is not supported: use \(mechanismNames.joined(separator: ", "))"
@@ -54,7 +54,7 @@ extension ClusterSetting {
         defaultValue: "",
         documentation: "ADDRESS:COUNT pairs that replace max.connections.per.ip.",
         bytesMax: AdminLimits.longClusterSettingBytesMax,
-        objection: {
+        rule: {
             parseAddressLimits($0) == nil
                 ? "expected a list such as 10.0.0.1:200, with IP addresses instead of host names"
                 : nil
@@ -69,7 +69,7 @@ extension ClusterSetting {
             "How the Kafka port derives a user from a certificate's subject. If not set, the user is the "
             + "common name.",
         bytesMax: AdminLimits.longClusterSettingBytesMax,
-        objection: { PrincipalMapping.problem(in: $0) }
+        rule: { PrincipalMapping.problem(in: $0) }
     )
 }
 

@@ -1,33 +1,44 @@
 internal import MartletController
-internal import MartletKafkaWire
 internal import MartletTiering
-internal import MartletUserInput
 
-/// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
-public struct ClusterSetting: Sendable {
-    public let name: String
-    let kind: TopicSettingDefinition.Kind
-
-    /// The built-in default; nil if there is none, or if it depends on the cluster.
-    let defaultValue: String?
-    let documentation: String
-
-    /// The topic setting whose default this sets.
-    var topicSetting: String?
+/// The topic setting whose default a cluster setting holds.
+public struct TopicDefault: Sendable {
+    let name: String
 
     /// For a duration in minutes or hours, the factor that converts it to the topic setting's unit.
     var millisecondsPerUnit: Int64?
-    var bytesMax = AdminLimits.clusterSettingBytesMax
+}
 
-    /// Returns the reason why a canonical value is invalid, or nil if it is valid.
-    let objection: @Sendable (String) -> String?
+/// One of Kafka's broker settings, stored by the control group.
+public typealias ClusterSetting = SettingDefinition<TopicDefault?>
+
+extension ClusterSetting {
+    init(
+        name: String,
+        kind: SettingKind,
+        defaultValue: String?,
+        documentation: String,
+        sets effect: TopicDefault? = nil,
+        bytesMax: Int = AdminLimits.clusterSettingBytesMax,
+        rule: @escaping Rule
+    ) {
+        self.init(
+            name: name,
+            kind: kind,
+            defaultValue: defaultValue,
+            documentation: documentation,
+            rule: rule,
+            effect: effect
+        )
+        self.bytesMax = bytesMax
+    }
 
     static let partitionCount = ClusterSetting(
         name: "num.partitions",
         kind: .int,
         defaultValue: "\(AdminLimits.partitionsByDefault)",
         documentation: "The partition count of a topic that is created without one.",
-        objection: TopicSettingDefinition.number(1...Int64(Controller.partitionsOfTopicMax))
+        rule: number(1...Int64(Controller.partitionsOfTopicMax))
     )
 
     static let replicationFactor = ClusterSetting(
@@ -37,7 +48,7 @@ public struct ClusterSetting: Sendable {
         documentation:
             "The replication factor of a topic that is created without one. If not set: 3, or the "
             + "number of voting members if that is lower.",
-        objection: TopicSettingDefinition.number(1...Int64(Controller.nodesMax))
+        rule: number(1...Int64(Controller.nodesMax))
     )
 
     static let autoCreation = ClusterSetting(
@@ -45,7 +56,7 @@ public struct ClusterSetting: Sendable {
         kind: .boolean,
         defaultValue: "true",
         documentation: "Whether a Metadata request can create a missing topic.",
-        objection: TopicSettingDefinition.oneOf("false", "true")
+        rule: oneOf("false", "true")
     )
 
     static let remoteDeletionDelay = ClusterSetting(
@@ -54,7 +65,7 @@ public struct ClusterSetting: Sendable {
         defaultValue: "\(TieringSettings.defaultDeletionDelay)",
         documentation:
             "How long tiered objects are kept after they expired, were replaced or lost their topic.",
-        objection: TopicSettingDefinition.number(0...Int64.max)
+        rule: number(0...Int64.max)
     )
 
     static let trashRetention = ClusterSetting(
@@ -64,7 +75,7 @@ public struct ClusterSetting: Sendable {
         documentation:
             "How long a deleted topic or keyspace can be restored; 0 makes deletions permanent. A "
             + "change applies to later deletions.",
-        objection: TopicSettingDefinition.number(0...ControllerLimits.trashRetentionMax)
+        rule: number(0...ControllerLimits.trashRetentionMax)
     )
 
     /// All settings; those for the same topic setting are in order of precedence.
@@ -81,7 +92,7 @@ public struct ClusterSetting: Sendable {
             of: "segment.ms",
             unit: 3_600_000,
             "168",
-            TopicSettingDefinition.number(1...Int64.max)
+            number(1...Int64.max)
         ),
     ]
 
@@ -92,31 +103,16 @@ public struct ClusterSetting: Sendable {
         byTopicSetting[topicSetting] ?? []
     }
 
-    private static let byTopicSetting = Dictionary(grouping: all, by: \.topicSetting)
-
-    /// Returns the setting to store, or throws INVALID_CONFIG.
-    func validated(_ text: String) throws(AdminError) -> TopicSetting {
-        let value = kind.canonical(text, of: name)
-        guard value.utf8.count <= bytesMax else {
-            throw AdminError(
-                .invalidConfig,
-                "the value of \(name) is longer than \(bytesMax) bytes"
-            )
-        }
-        if let reason = objection(value) {
-            throw AdminError.invalid(name, value, reason + SettingUnit.hint(for: value, of: name))
-        }
-        return TopicSetting(name: name, value: value)
-    }
+    private static let byTopicSetting = Dictionary(grouping: all, by: \.effect?.name)
 
     /// Converts a valid value to the unit of the topic setting.
     func topicValue(_ value: String) -> String {
-        guard let millisecondsPerUnit, let count = Int64(value) else { return value }
-        return count < 0 ? "-1" : "\(count * millisecondsPerUnit)"
+        guard let unit = effect?.millisecondsPerUnit, let count = Int64(value) else { return value }
+        return count < 0 ? "-1" : "\(count * unit)"
     }
 
     /// Kafka rejects a default retention of 0, which would empty every topic.
-    private static let retention: @Sendable (String) -> String? = { text in
+    private static let retention: Rule = { text in
         let isValid = Int64(text).map { $0 == -1 || $0 > 0 } ?? false
         return isValid ? nil : "expected a positive integer, or -1 for no limit"
     }
@@ -126,17 +122,16 @@ public struct ClusterSetting: Sendable {
         of topicSetting: String,
         unit: Int64,
         _ defaultValue: String?,
-        _ objection: @escaping @Sendable (String) -> String?
+        _ rule: @escaping Rule
     ) -> ClusterSetting {
         ClusterSetting(
             name: name,
             kind: .int,
             defaultValue: defaultValue,
             documentation: "The default \(topicSetting), unless it is also set in a finer unit.",
-            topicSetting: topicSetting,
-            millisecondsPerUnit: unit,
-            objection: { text in
-                objection(text) ?? (Int32(text) == nil ? "expected at most \(Int32.max)" : nil)
+            sets: TopicDefault(name: topicSetting, millisecondsPerUnit: unit),
+            rule: { text in
+                rule(text) ?? (Int32(text) == nil ? "expected at most \(Int32.max)" : nil)
             }
         )
     }
@@ -161,18 +156,16 @@ public struct ClusterSetting: Sendable {
         default: nil
         }
     }
-}
 
-extension ClusterSetting {
-    fileprivate init?(defaultOf topic: TopicSettingDefinition) {
+    private init?(defaultOf topic: TopicSettingDefinition) {
         guard let name = Self.name(ofTopicSetting: topic.name) else { return nil }
         self.init(
             name: name,
             kind: topic.kind,
-            defaultValue: topic.initial,
+            defaultValue: topic.defaultValue,
             documentation: "The default \(topic.name). " + topic.documentation,
-            topicSetting: topic.name,
-            objection: topic.name == "retention.ms" ? Self.retention : topic.objection
+            sets: TopicDefault(name: topic.name),
+            rule: topic.name == "retention.ms" ? Self.retention : topic.rule
         )
     }
 }

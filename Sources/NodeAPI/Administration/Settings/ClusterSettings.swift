@@ -15,7 +15,7 @@ public struct ClusterSettings {
     public init(_ stored: [TopicSetting] = []) {
         var overrides: [TopicSetting] = []
         for setting in ClusterSetting.all {
-            guard let name = setting.topicSetting, !overrides.contains(where: { $0.name == name }),
+            guard let name = setting.effect?.name, !overrides.contains(where: { $0.name == name }),
                 let value = stored.first(where: { $0.name == setting.name })?.value
             else { continue }
             overrides.append(TopicSetting(name: name, value: setting.topicValue(value)))
@@ -49,14 +49,12 @@ public struct ClusterSettings {
             synonyms.insert(.init(name: definition.name, value: override, source: .topic), at: 0)
         }
         let defaultName = settings.first?.name ?? definition.name
-        synonyms.append(.init(name: defaultName, value: definition.initial, source: .byDefault))
-        return ConfigEntry(
-            name: definition.name,
-            kind: definition.kind,
-            value: override ?? topicOverride(definition.name) ?? definition.initial,
-            source: synonyms[0].source,
-            synonyms: synonyms,
-            documentation: definition.documentation
+        synonyms.append(
+            .init(name: defaultName, value: definition.defaultValue, source: .byDefault)
+        )
+        return definition.entry(
+            value: override ?? topicOverride(definition.name) ?? definition.defaultValue,
+            synonyms: synonyms
         )
     }
 
@@ -70,8 +68,8 @@ public struct ClusterSettings {
         var synonyms = storedSynonyms([setting])
         if setting.name == ClusterSetting.replicationFactor.name {
             defaultValue = "\(min(AdminLimits.replicasByDefault, voters))"
-        } else if let name = setting.topicSetting, let effective = topicOverride(name) {
-            if setting.millisecondsPerUnit == nil {
+        } else if let name = setting.effect?.name, let effective = topicOverride(name) {
+            if setting.effect?.millisecondsPerUnit == nil {
                 value = effective
                 synonyms = storedSynonyms(ClusterSetting.defaults(of: name))
             } else {
@@ -81,14 +79,7 @@ public struct ClusterSettings {
         if let defaultValue {
             synonyms.append(.init(name: setting.name, value: defaultValue, source: .byDefault))
         }
-        return ConfigEntry(
-            name: setting.name,
-            kind: setting.kind,
-            value: value ?? defaultValue,
-            source: synonyms.first?.source ?? .byDefault,
-            synonyms: synonyms,
-            documentation: setting.documentation
-        )
+        return setting.entry(value: value ?? defaultValue, synonyms: synonyms)
     }
 
     /// Adds one operation of an alteration to `change`; throws INVALID_CONFIG for an invalid result.

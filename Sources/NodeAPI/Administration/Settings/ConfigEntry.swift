@@ -29,7 +29,7 @@ public struct ConfigEntry: Sendable {
     }
 
     public let name: String
-    public let kind: TopicSettingDefinition.Kind
+    public let kind: SettingKind
     public var value: String?
     public let source: ConfigSource
 
@@ -40,7 +40,7 @@ public struct ConfigEntry: Sendable {
 
     public init(
         name: String,
-        kind: TopicSettingDefinition.Kind,
+        kind: SettingKind,
         value: String?,
         source: ConfigSource,
         synonyms: [Synonym],

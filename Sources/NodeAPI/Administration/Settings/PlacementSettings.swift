@@ -6,37 +6,34 @@ extension TopicSettingDefinition {
         TopicSettingDefinition(
             name: PlacementPolicy.replicasSetting,
             kind: .string,
-            initial: PlacementPolicy.automaticReplicas,
+            defaultValue: PlacementPolicy.automaticReplicas,
             documentation:
                 "The number of replicas; 'auto' is 3, or all nodes if there are fewer. Setting it "
                 + "also ends manual assignments.",
-            objection: { text in
+            rule: { text in
                 text == PlacementPolicy.automaticReplicas
                     ? nil : number(1...Int64(Controller.nodesMax))(text).map { $0 + ", or auto" }
-            },
-            apply: { _, _ in }
+            }
         ),
         TopicSettingDefinition(
             name: PlacementPolicy.regionsSetting,
             kind: .list,
-            initial: "",
+            defaultValue: "",
             documentation: "The only regions that may hold replicas; empty allows every node.",
-            objection: { text in
+            rule: { text in
                 let names = text.split(separator: ",", omittingEmptySubsequences: false)
                 return text.isEmpty || names.allSatisfy(RegionName.isValid)
                     ? nil : "expected a list of region names, each \(RegionName.rule)"
-            },
-            apply: { _, _ in }
+            }
         ),
         TopicSettingDefinition(
             name: PlacementPolicy.leaderRegionSetting,
             kind: .string,
-            initial: "",
+            defaultValue: "",
             documentation: "The region that leads the partitions whenever it has a live replica.",
-            objection: {
+            rule: {
                 $0.isEmpty || RegionName.isValid($0) ? nil : "expected \(RegionName.rule)"
-            },
-            apply: { _, _ in }
+            }
         ),
     ]
 
@@ -51,7 +48,7 @@ extension ClusterSetting {
         documentation:
             "The most members that vote in the control group, and in each keyspace without a "
             + "replica count of its own. With 7, coordinators have as many replicas.",
-        objection: TopicSettingDefinition.oneOf(
+        rule: oneOf(
             "\(ControlVoters.countDefault)",
             "\(ControlVoters.countMax)"
         )
@@ -64,7 +61,7 @@ extension ClusterSetting {
             kind: .boolean,
             defaultValue: "true",
             documentation: "Whether the cluster starts moves to repair and balance its placement.",
-            objection: TopicSettingDefinition.oneOf("false", "true")
+            rule: oneOf("false", "true")
         ),
         ClusterSetting(
             name: BalancerSettings.deadNodeTimeoutSetting,
@@ -72,7 +69,7 @@ extension ClusterSetting {
             defaultValue: "\(BalancerSettings().deadNodeTimeoutMilliseconds)",
             documentation:
                 "How long a node must be down before its replicas are rebuilt elsewhere.",
-            objection: TopicSettingDefinition.number(1_000...Int64.max)
+            rule: number(1_000...Int64.max)
         ),
         ClusterSetting(
             name: BalancerSettings.movesPerNodeSetting,
@@ -80,14 +77,14 @@ extension ClusterSetting {
             defaultValue: "\(BalancerSettings().movesPerNode)",
             documentation:
                 "The most replicas that arrive at one node at a time; repairs may double it.",
-            objection: TopicSettingDefinition.number(1...1_000)
+            rule: number(1...1_000)
         ),
         ClusterSetting(
             name: BalancerSettings.minBytesSetting,
             kind: .long,
             defaultValue: "\(BalancerSettings().minBytes)",
             documentation: "The least difference between two nodes' data sizes that is rebalanced.",
-            objection: TopicSettingDefinition.number(1...Int64.max)
+            rule: number(1...Int64.max)
         ),
     ]
 }

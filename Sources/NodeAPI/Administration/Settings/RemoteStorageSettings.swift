@@ -61,47 +61,47 @@ extension TopicSettingDefinition {
         TopicSettingDefinition(
             name: "local.retention.bytes",
             kind: .long,
-            initial: "-2",
+            defaultValue: "-2",
             documentation:
                 "The replica size above which uploaded records leave the disks; -2 is "
                 + "retention.bytes, and -1 is no limit.",
-            objection: number(-2...Int64.max),
+            rule: number(-2...Int64.max),
             apply: { $1.remote.localBytes = Int64($0) ?? RemoteStorageSettings.inherited }
         ),
         TopicSettingDefinition(
             name: "local.retention.ms",
             kind: .long,
-            initial: "-2",
+            defaultValue: "-2",
             documentation:
                 "The age after which uploaded records leave the disks; -2 is retention.ms, and -1 "
                 + "is no limit.",
-            objection: number(-2...Int64.max),
+            rule: number(-2...Int64.max),
             apply: { $1.remote.localMilliseconds = Int64($0) ?? RemoteStorageSettings.inherited }
         ),
         TopicSettingDefinition(
             name: "remote.log.copy.disable",
             kind: .boolean,
-            initial: "false",
+            defaultValue: "false",
             documentation: "Stops uploads; what has been uploaded stays readable until it expires.",
-            objection: oneOf("false", "true"),
+            rule: oneOf("false", "true"),
             apply: { $1.remote.isCopyDisabled = $0 == "true" }
         ),
         TopicSettingDefinition(
             name: "remote.log.delete.on.disable",
             kind: .boolean,
-            initial: "false",
+            defaultValue: "false",
             documentation:
                 "Allows remote.storage.enable to be turned off, which deletes the records that are "
                 + "only in the object store.",
-            objection: oneOf("false", "true"),
+            rule: oneOf("false", "true"),
             apply: { $1.remote.deletesOnDisable = $0 == "true" }
         ),
         TopicSettingDefinition(
             name: "remote.storage.enable",
             kind: .boolean,
-            initial: "false",
+            defaultValue: "false",
             documentation: "Whether records are uploaded to the object store.",
-            objection: oneOf("false", "true"),
+            rule: oneOf("false", "true"),
             apply: { $1.remote.isEnabled = $0 == "true" }
         ),
     ]
@@ -115,7 +115,7 @@ extension ClusterSetting {
         documentation:
             "The placement region that the object store is in. A topic that is pinned to regions "
             + "is tiered only if they include this one.",
-        objection: { $0.isEmpty || RegionName.isValid($0) ? nil : "expected \(RegionName.rule)" }
+        rule: { $0.isEmpty || RegionName.isValid($0) ? nil : "expected \(RegionName.rule)" }
     )
 }
 

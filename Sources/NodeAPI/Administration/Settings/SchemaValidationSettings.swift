@@ -35,11 +35,11 @@ extension TopicSettingDefinition {
         TopicSettingDefinition(
             name: "confluent.\(part).schema.validation",
             kind: .boolean,
-            initial: "false",
+            defaultValue: "false",
             documentation:
                 "Whether each \(part) that is not null must start with a schema ID that is "
                 + "registered for the topic.",
-            objection: oneOf("false", "true"),
+            rule: oneOf("false", "true"),
             apply: { $1.schemas[part].isValidated = $0 == "true" }
         )
     }
@@ -48,9 +48,9 @@ extension TopicSettingDefinition {
         TopicSettingDefinition(
             name: "confluent.\(part).subject.name.strategy",
             kind: .string,
-            initial: strategyPackage + "TopicNameStrategy",
+            defaultValue: strategyPackage + "TopicNameStrategy",
             documentation: "How validation derives the subject of a \(part)'s schema.",
-            objection: {
+            rule: {
                 strategy(named: $0) == nil
                     ? "expected TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy"
                     : nil

@@ -10,7 +10,7 @@ public enum SettingEdit: Sendable {
     /// The new value of a setting whose effective value is `current`, or nil to restore its default.
     func result(
         for name: String,
-        _ kind: TopicSettingDefinition.Kind,
+        _ kind: SettingKind,
         current: String
     ) throws(AdminError) -> String? {
         let present = current.split(separator: ",")

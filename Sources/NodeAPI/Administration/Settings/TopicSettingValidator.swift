@@ -2,7 +2,6 @@ internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
-internal import MartletUserInput
 
 /// Checks the topic settings in a request.
 struct TopicSettingValidator {
@@ -29,19 +28,9 @@ struct TopicSettingValidator {
                 )
             )
         }
-        let value = definition.kind.canonical(value ?? definition.initial, of: name)
-        guard value.utf8.count <= AdminLimits.settingBytesMax else {
-            let limit = AdminLimits.settingBytesMax
-            return .failure(
-                AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
-            )
+        return Result { () throws(AdminError) in
+            try definition.validated(value ?? definition.defaultValue ?? "")
         }
-        if let objection = definition.objection(value) {
-            return .failure(
-                .invalid(name, value, objection + SettingUnit.hint(for: value, of: name))
-            )
-        }
-        return .success(TopicSetting(name: name, value: value))
     }
 
     private func validate(acceptedLoss value: String?) -> Result<TopicSetting, AdminError> {

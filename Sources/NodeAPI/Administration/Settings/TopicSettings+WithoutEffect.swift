@@ -6,18 +6,17 @@ extension TopicSettingDefinition {
 
     private init(
         withoutEffect name: String,
-        _ kind: Kind,
-        _ initial: String,
+        _ kind: SettingKind,
+        _ defaultValue: String,
         _ reason: String,
-        _ objection: @escaping @Sendable (String) -> String?
+        _ rule: @escaping Rule
     ) {
         self.init(
             name: name,
             kind: kind,
-            initial: initial,
+            defaultValue: defaultValue,
             documentation: "Has no effect: " + reason,
-            objection: objection,
-            apply: { _, _ in }
+            rule: rule
         )
     }
 
@@ -61,11 +60,11 @@ extension TopicSettingDefinition {
         )
     ]
 
-    private static let ofTieredStorage = [("bytes", "-1"), ("ms", "0")].map { unit, initial in
+    private static let ofTieredStorage = [("bytes", "-1"), ("ms", "0")].map { unit, defaultValue in
         TopicSettingDefinition(
             withoutEffect: "remote.copy.lag.\(unit)",
             .long,
-            initial,
+            defaultValue,
             "segment.* and local.retention.* determine when records are uploaded.",
             number(-1...Int64.max)
         )
@@ -131,7 +130,7 @@ extension TopicSettingDefinition {
         return numbers.count == 2 && numbers.allSatisfy { UInt32($0) != nil }
     }
 
-    private static func unsupported(_ feature: String) -> @Sendable (String) -> String? {
+    private static func unsupported(_ feature: String) -> Rule {
         {
             $0 == "false"
                 ? nil : "\(feature) is not supported: remove this setting or set it to false"

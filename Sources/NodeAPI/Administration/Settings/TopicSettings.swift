@@ -1,7 +1,6 @@
 public import MartletController
 public import MartletGroups
 public import MartletStreams
-internal import MartletUserInput
 
 /// What a topic's settings mean, Kafka's defaults where nothing was said.
 ///
@@ -86,54 +85,41 @@ public struct TopicSettings: Sendable, Equatable {
         }
         for setting in settings {
             guard let definition = TopicSettingDefinition.named(setting.name) else { continue }
-            definition.apply(setting.value, &self)
+            definition.effect.apply(setting.value, &self)
         }
     }
 }
 
-/// One setting that topics have.
-public struct TopicSettingDefinition: Sendable {
-    /// Kafka's numbers for kinds of values in DescribeConfigs.
-    public enum Kind: Int8, Sendable {
-        case boolean = 1
-        case string = 2
-        case int = 3
-        case long = 5
-        case double = 6
-        case list = 7
-
-        /// The form in which a value is stored: Kafka ignores whitespace around values and list items.
-        public func canonical(_ value: String) -> String {
-            switch self {
-            case .boolean: value.trimmed.lowercased()
-            case .list:
-                value.split(separator: ",", omittingEmptySubsequences: false)
-                    .map(\.trimmed).joined(separator: ",")
-            case .string, .int, .long, .double: value.trimmed
-            }
-        }
-
-        /// Also converts a duration or size to the unit of the setting `name`.
-        public func canonical(_ value: String, of name: String) -> String {
-            SettingUnit.plain(canonical(value), of: name)
-        }
-    }
-
-    public let name: String
-    let kind: Kind
-    let initial: String
-    let documentation: String
-
-    /// What is wrong with a value, in words; nil if nothing is.
-    let objection: @Sendable (String) -> String?
-
-    /// Puts a sound value into the settings.
+/// How a valid value changes a topic's settings.
+public struct TopicSettingEffect: Sendable {
     let apply: @Sendable (String, inout TopicSettings) -> Void
+}
+
+public typealias TopicSettingDefinition = SettingDefinition<TopicSettingEffect>
+
+extension TopicSettingDefinition {
+    init(
+        name: String,
+        kind: SettingKind,
+        defaultValue: String,
+        documentation: String,
+        rule: @escaping Rule,
+        apply: @escaping @Sendable (String, inout TopicSettings) -> Void = { _, _ in }
+    ) {
+        self.init(
+            name: name,
+            kind: kind,
+            defaultValue: defaultValue,
+            documentation: documentation,
+            rule: rule,
+            effect: Effect(apply: apply)
+        )
+    }
 
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    public static let all =
+    public static let all: [TopicSettingDefinition] =
         (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect
         + ofSchemaValidation)
         .sorted { $0.name < $1.name }
@@ -142,11 +128,11 @@ public struct TopicSettingDefinition: Sendable {
         TopicSettingDefinition(
             name: "cleanup.policy",
             kind: .list,
-            initial: "delete",
+            defaultValue: "delete",
             documentation:
                 "'delete' removes old records by age and size, 'compact' keeps "
                 + "the last record of each key, and 'compact,delete' does both.",
-            objection: { text in
+            rule: { text in
                 let policies = text.split(separator: ",", omittingEmptySubsequences: false)
                 return text.isEmpty || policies.allSatisfy { ["compact", "delete"].contains($0) }
                     ? nil : "expected compact, delete, both, or an empty list"
@@ -160,36 +146,36 @@ public struct TopicSettingDefinition: Sendable {
         TopicSettingDefinition(
             name: "delete.retention.ms",
             kind: .long,
-            initial: "86400000",
+            defaultValue: "86400000",
             documentation: "How long a compacted topic retains tombstones.",
-            objection: number(0...Int64.max),
+            rule: number(0...Int64.max),
             apply: { $1.compaction.tombstoneMilliseconds = Int64($0) ?? 0 }
         ),
         TopicSettingDefinition(
             name: "durability",
             kind: .string,
-            initial: "synced",
+            defaultValue: "synced",
             documentation:
                 "When records are acknowledged: 'synced' once a majority has them on "
                 + "disk, 'replicated' once a majority has them in memory.",
-            objection: oneOf("synced", "replicated"),
+            rule: oneOf("synced", "replicated"),
             apply: { $1.durability = $0 == "replicated" ? .replicated : .synced }
         ),
         TopicSettingDefinition(
             name: "max.compaction.lag.ms",
             kind: .long,
-            initial: "9223372036854775807",
+            defaultValue: "9223372036854775807",
             documentation: "The age at which records are compacted regardless of the dirty ratio.",
-            objection: number(1...Int64.max),
+            rule: number(1...Int64.max),
             apply: { $1.compaction.lagMillisecondsMax = Int64($0) ?? .max }
         ),
         TopicSettingDefinition(
             name: "max.message.bytes",
             kind: .int,
-            initial: "1048588",
+            defaultValue: "1048588",
             documentation:
                 "The largest batch, both as sent and after any recompression; never above 32 MiB.",
-            objection: number(0...Int64(Int32.max)),
+            rule: number(0...Int64(Int32.max)),
             apply: {
                 $1.batchBytesMax = min(Int($0) ?? $1.batchBytesMax, RecordLimits.batchBytesMax)
             }
@@ -197,45 +183,44 @@ public struct TopicSettingDefinition: Sendable {
         TopicSettingDefinition(
             name: "message.timestamp.after.max.ms",
             kind: .long,
-            initial: "3600000",
+            defaultValue: "3600000",
             documentation: "How far a record's timestamp may be ahead of the leader's clock.",
-            objection: number(0...Int64.max),
+            rule: number(0...Int64.max),
             apply: { $1.timestampAfterMax = Int64($0) ?? $1.timestampAfterMax }
         ),
         TopicSettingDefinition(
             name: "message.timestamp.before.max.ms",
             kind: .long,
-            initial: "9223372036854775807",
+            defaultValue: "9223372036854775807",
             documentation: "How far a record's timestamp may be behind the leader's clock.",
-            objection: number(0...Int64.max),
+            rule: number(0...Int64.max),
             apply: { $1.timestampBeforeMax = Int64($0) ?? $1.timestampBeforeMax }
         ),
         TopicSettingDefinition(
             name: TopicSettings.timestampDifference,
             kind: .long,
-            initial: "9223372036854775807",
+            defaultValue: "9223372036854775807",
             documentation:
                 "Deprecated. If set, the default for message.timestamp.before.max.ms and "
                 + "message.timestamp.after.max.ms.",
-            objection: number(0...Int64.max),
-            apply: { _, _ in }
+            rule: number(0...Int64.max)
         ),
         TopicSettingDefinition(
             name: "message.timestamp.type",
             kind: .string,
-            initial: "CreateTime",
+            defaultValue: "CreateTime",
             documentation:
                 "CreateTime keeps the producer's timestamp; LogAppendTime uses the leader's clock.",
-            objection: oneOf("CreateTime", "LogAppendTime"),
+            rule: oneOf("CreateTime", "LogAppendTime"),
             apply: { $1.stampsAppendTime = $0 == "LogAppendTime" }
         ),
         TopicSettingDefinition(
             name: "min.cleanable.dirty.ratio",
             kind: .double,
-            initial: "0.5",
+            defaultValue: "0.5",
             documentation:
                 "The fraction of a log that must be uncompacted before compaction starts.",
-            objection: { text in
+            rule: { text in
                 Double(text).map { (0...1).contains($0) } ?? false
                     ? nil : "expected a number from 0 to 1"
             },
@@ -244,55 +229,55 @@ public struct TopicSettingDefinition: Sendable {
         TopicSettingDefinition(
             name: "min.compaction.lag.ms",
             kind: .long,
-            initial: "0",
+            defaultValue: "0",
             documentation: "The minimum age of a record before it can be compacted.",
-            objection: number(0...Int64.max),
+            rule: number(0...Int64.max),
             apply: { $1.compaction.lagMillisecondsMin = Int64($0) ?? 0 }
         ),
         TopicSettingDefinition(
             name: "min.insync.replicas",
             kind: .int,
-            initial: "1",
+            defaultValue: "1",
             documentation:
                 "How many replicas must have a record before an acks=all write succeeds. A majority is "
                 + "always required, even if this is lower.",
-            objection: number(1...Int64(Int32.max)),
+            rule: number(1...Int64(Int32.max)),
             apply: { $1.minInSyncReplicas = Int($0) ?? 1 }
         ),
         TopicSettingDefinition(
             name: "retention.bytes",
             kind: .long,
-            initial: "-1",
+            defaultValue: "-1",
             documentation:
                 "The partition size above which the oldest records are deleted; -1 is no limit.",
-            objection: number(Int64.min...Int64.max),
+            rule: number(Int64.min...Int64.max),
             apply: { $1.retentionBytes = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),
         TopicSettingDefinition(
             name: "retention.ms",
             kind: .long,
-            initial: "604800000",
+            defaultValue: "604800000",
             documentation: "The age after which records are deleted; -1 is no limit.",
-            objection: number(-1...Int64.max),
+            rule: number(-1...Int64.max),
             apply: { $1.retentionMilliseconds = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),
         TopicSettingDefinition(
             name: "segment.bytes",
             kind: .int,
-            initial: "1073741824",
+            defaultValue: "1073741824",
             documentation:
                 "The size at which a segment closes, so that it can expire or be compacted.",
             // The minimum of Kafka 3.x; Kafka 4 requires 1 MiB.
-            objection: number(14...Int64(Int32.max)),
+            rule: number(14...Int64(Int32.max)),
             apply: { $1.segment.bytes = Int($0) ?? $1.segment.bytes }
         ),
         TopicSettingDefinition(
             name: "segment.ms",
             kind: .long,
-            initial: "604800000",
+            defaultValue: "604800000",
             documentation:
                 "The time span at which a segment closes, so that it can expire or be compacted.",
-            objection: number(1...Int64.max),
+            rule: number(1...Int64.max),
             apply: { $1.segment.milliseconds = Int64($0) ?? $1.segment.milliseconds }
         ),
     ]
@@ -305,44 +290,31 @@ public struct TopicSettingDefinition: Sendable {
         TopicSettingDefinition(
             name: "compression.type",
             kind: .string,
-            initial: "producer",
+            defaultValue: "producer",
             documentation:
                 "The codec in which batches are stored; 'producer' keeps the producer's.",
-            objection: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
+            rule: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
             apply: { $1.codec = codecs[$0] }
         ),
-        level(of: .gzip, 1...9, initial: "-1"),
-        level(of: .lz4, 1...17, initial: "9"),
-        level(of: .zstd, -131_072...22, initial: "3"),
+        level(of: .gzip, 1...9, defaultValue: "-1"),
+        level(of: .lz4, 1...17, defaultValue: "9"),
+        level(of: .zstd, -131_072...22, defaultValue: "3"),
     ]
 
     private static func level(
         of codec: CompressionCodec,
         _ range: ClosedRange<Int64>,
-        initial: String
+        defaultValue: String
     ) -> TopicSettingDefinition {
         TopicSettingDefinition(
             name: "compression.\(codec).level",
             kind: .int,
-            initial: initial,
+            defaultValue: defaultValue,
             documentation:
                 "The level at which batches are recompressed if compression.type is \(codec).",
-            objection: { $0 == initial ? nil : number(range)($0) },
+            rule: { $0 == defaultValue ? nil : number(range)($0) },
             apply: { $1.compressionLevels[codec] = Int32($0) }
         )
-    }
-
-    static func oneOf(_ values: String...) -> @Sendable (String) -> String? {
-        { values.contains($0) ? nil : "expected one of \(values.joined(separator: ", "))" }
-    }
-
-    public static func number(_ range: ClosedRange<Int64>) -> @Sendable (String) -> String? {
-        { text in
-            guard let number = Int64(text), range.contains(number) else {
-                return "expected a number from \(range.lowerBound) to \(range.upperBound)"
-            }
-            return nil
-        }
     }
 }
 
@@ -351,11 +323,11 @@ extension TopicSettingDefinition {
     public static let importSource = TopicSettingDefinition(
         name: "import.source",
         kind: .string,
-        initial: "",
+        defaultValue: "",
         documentation:
             "The source from which a mirror or a restore fills the topic. While it is set, producers "
             + "are rejected; 'martlet mirror promote' removes it.",
-        objection: { _ in nil },
+        rule: { _ in nil },
         apply: { $1.importSource = $0.isEmpty ? nil : $0 }
     )
 }

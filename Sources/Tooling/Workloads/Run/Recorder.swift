@@ -1,5 +1,4 @@
 internal import MartletBytes
-public import MartletClientCore
 internal import Synchronization
 
 /// The outcomes of one kind of operation or delivery.

@@ -1,5 +1,3 @@
-public import MartletClientCore
-
 /// What the load generator measured in a run.
 public struct WorkloadReport: Sendable {
     /// From the start of the schedule to its end or the last response, whichever is later.

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletCompression
 import MartletKafkaWire
 import MartletModel
 import MartletStreams
@@ -44,7 +45,7 @@ struct FetchedRecordsTests {
     @Test func recordsBeforeThePlaceAndACutBatchAreLeftOut() throws {
         let whole = Self.log([Self.batch("a", "b"), Self.batch("c", "d"), Self.batch("e", "f")])
         let cut = whole[0..<whole.count - 1]
-        let fetched = try FetchedRecords(Self.answer(cut), from: 1)
+        let fetched = try FetchedRecords(Self.answer(cut), from: 1, codecs: .system)
         #expect(fetched.records.map { $0.value?.text } == ["b", "c", "d"])
         #expect(fetched.records.map(\.offset.number) == [1, 2, 3])
         #expect(fetched.nextOffset == 4)
@@ -58,7 +59,11 @@ struct FetchedRecordsTests {
             Self.batch("kept", "by another", producer: 2),
             marker, Self.batch("committed", "later", producer: 1),
         ])
-        let fetched = try FetchedRecords(Self.answer(log, aborted: [(1, 0)]), from: 0)
+        let fetched = try FetchedRecords(
+            Self.answer(log, aborted: [(1, 0)]),
+            from: 0,
+            codecs: .system
+        )
         #expect(
             fetched.records.compactMap { $0.value?.text }
                 == ["kept", "by another", "committed", "later"]
@@ -70,7 +75,7 @@ struct FetchedRecordsTests {
         var bytes = Self.log([Self.batch("a", "b")]).array
         bytes[bytes.count - 1] ^= 1
         #expect(throws: KafkaClientError.self) {
-            try FetchedRecords(Self.answer(ByteSlice(bytes)), from: 0)
+            try FetchedRecords(Self.answer(ByteSlice(bytes)), from: 0, codecs: .system)
         }
     }
 }

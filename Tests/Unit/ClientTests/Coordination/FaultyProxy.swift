@@ -1,5 +1,6 @@
 import Logging
 import MartletClientCore
+internal import MartletResilience
 import NIOCore
 import NIOPosix
 import Synchronization
@@ -41,7 +42,7 @@ final class FaultyProxy: Sendable {
             firstEndpoint: 0
         )
         defer { client.shutdown() }
-        _ = try await client.channel.persistently { try await client.get("warm-up") }
+        _ = try await client.Retry.whileRetryable { try await client.get("warm-up") }
         try await body(client, proxy)
     }
 

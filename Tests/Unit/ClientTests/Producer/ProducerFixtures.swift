@@ -57,7 +57,8 @@ extension StreamsClient {
                 let described = try await core.topic(topic)
                 let fetched = try await core.fetchAvailable(
                     from: [partition: position],
-                    in: described
+                    in: described,
+                    codecs: .system
                 )
                 guard let more = fetched[partition], more.nextOffset > position else {
                     return false

@@ -1,7 +1,6 @@
 public import MartletKafkaWire
 public import MartletRecords
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
 
 /// The committed data batches that one fetch returned for a partition, ready for a ``PartitionImporter``.
@@ -25,7 +24,8 @@ public struct CommittedBatches: Sendable {
     public init(
         _ answer: FetchResponse.Partition,
         from position: Int64,
-        before end: Int64 = .max
+        before end: Int64 = .max,
+        codecs: any BatchCodecs
     ) throws(KafkaClientError) {
         nextOffset = position
         logStartOffset = answer.logStartOffset
@@ -42,7 +42,7 @@ public struct CommittedBatches: Sendable {
             }
             if !aborted.drops(batch), batch.header.recordCount > 0,
                 batch.endOffset.number > nextOffset,
-                let kept = try batch.importable(from: nextOffset)
+                let kept = try batch.importable(from: nextOffset, codecs: codecs)
             {
                 batches.append(kept)
             }
@@ -77,14 +77,22 @@ public struct CommittedBatches: Sendable {
 
 extension RecordBatch {
     /// This batch without its producer and without records before `start`; nil if none is left.
-    func importable(from start: Int64) throws(KafkaClientError) -> RecordBatch? {
+    func importable(
+        from start: Int64,
+        codecs: any BatchCodecs
+    ) throws(KafkaClientError) -> RecordBatch? {
         do {
             guard header.baseOffset.number < start else { return try withoutProducer() }
             let codec = header.attributes.codec ?? CompressionCodec.none
-            guard let rest = try suffix(from: Offset(start), of: try decompressedPayload()) else {
+            guard
+                let rest = try suffix(
+                    from: Offset(start),
+                    of: try codecs.decompressedPayload(of: self)
+                )
+            else {
                 return nil
             }
-            guard let payload = codec.compressed(rest.payload) else {
+            guard let payload = codecs.compressed(rest.payload, with: codec) else {
                 throw BatchError.compressionFailed(codec)
             }
             return try rest.withPayload(payload, codec: codec).withoutProducer()

@@ -34,6 +34,7 @@ public actor PartitionImporter {
     private static let writeOffsetsWanted = RecordLimits.importedOffsetsMax / 2
 
     private let target: ImportTarget
+    private let codecs: any BatchCodecs
     private var pending: Deque<Write> = []
     private var pendingBytes = 0
     private var pendingBytesMax = PartitionImporter.windowBytes
@@ -54,8 +55,10 @@ public actor PartitionImporter {
         _ cluster: any KafkaCluster,
         _ partition: TopicPartition,
         source: String,
-        logStart: Int64
+        logStart: Int64,
+        codecs: any BatchCodecs
     ) async throws(KafkaClientError) {
+        self.codecs = codecs
         target = ImportTarget(cluster: cluster, partition: partition, source: ByteSlice(source))
         let end = try await target.perform(.begin(logStart: Offset(logStart)))
         nextOffset = end
@@ -75,7 +78,9 @@ public actor PartitionImporter {
         var run: [RecordBatch] = []
         var byteCount = 0
         for whole in batches where whole.endOffset.number > nextOffset {
-            guard let batch = try whole.importable(from: nextOffset) else { continue }
+            guard let batch = try whole.importable(from: nextOffset, codecs: codecs) else {
+                continue
+            }
             if let last = run.last,
                 byteCount + batch.bytes.count > Self.writeBytesWanted
                     || run.count == RecordLimits.importedBatchesMax

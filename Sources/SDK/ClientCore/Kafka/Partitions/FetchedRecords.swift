@@ -1,7 +1,6 @@
 public import MartletKafkaWire
 public import MartletRecords
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
 
 /// The record batches that a fetch returned for one partition and that a consumer may see.
@@ -53,11 +52,12 @@ extension RecordBatch {
     @discardableResult
     public func decodeRecords(
         at offsets: Range<Int64>,
-        into records: inout [Record]
+        into records: inout [Record],
+        codecs: any BatchCodecs
     ) throws(KafkaClientError) -> Int {
         let payload: ByteSlice
-        do throws(CompressionError) {
-            payload = try decompressedPayload()
+        do {
+            payload = try codecs.decompressedPayload(of: self)
         } catch {
             throw .invalidResponse("the batch at \(header.baseOffset): \(error)")
         }
@@ -82,12 +82,13 @@ struct FetchedRecords: Equatable {
 
     init(
         _ answer: FetchResponse.Partition,
-        from position: Int64
+        from position: Int64,
+        codecs: any BatchCodecs
     ) throws(KafkaClientError) {
         let fetched = try FetchedBatches(answer, from: position)
         nextOffset = fetched.nextOffset
         for batch in fetched.batches {
-            try batch.decodeRecords(at: position..<Int64.max, into: &records)
+            try batch.decodeRecords(at: position..<Int64.max, into: &records, codecs: codecs)
         }
     }
 }

@@ -84,7 +84,8 @@ public struct KafkaPartitions: Sendable {
     /// - Throws: `KafkaClientError.refused` if the caller may not read the topic.
     public func fetchAvailable(
         from positions: [Int32: Int64],
-        in topic: MetadataResponse.Topic
+        in topic: MetadataResponse.Topic,
+        codecs: any BatchCodecs
     ) async throws(KafkaClientError) -> [Int32: FetchedPartition] {
         var wanted: [Int32: [FetchRequest.Partition]] = [:]
         for partition in topic.partitions {
@@ -116,7 +117,7 @@ public struct KafkaPartitions: Sendable {
                 answer.errorCode != .offsetOutOfRange
             else { continue }
             try answer.errorCode.check(about: "records of '\(name.text)'")
-            let read = try FetchedRecords(answer, from: position)
+            let read = try FetchedRecords(answer, from: position, codecs: codecs)
             fetched[answer.index] = FetchedPartition(
                 records: read.records,
                 nextOffset: read.nextOffset
@@ -157,7 +158,8 @@ public struct KafkaPartitions: Sendable {
         of partition: TopicPartition,
         from position: Int64,
         before end: Int64 = .max,
-        bytesMax: Int32 = 8 << 20
+        bytesMax: Int32 = 8 << 20,
+        codecs: any BatchCodecs
     ) async throws(KafkaClientError) -> CommittedBatches {
         let answer = try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
             let answer = try await fetchOnce(
@@ -170,7 +172,7 @@ public struct KafkaPartitions: Sendable {
             try answer.errorCode.check(about: partition.subject)
             return answer
         }
-        return try CommittedBatches(answer, from: position, before: end)
+        return try CommittedBatches(answer, from: position, before: end, codecs: codecs)
     }
 
     /// The offset after the batches that one fetch at `offset` returns.
