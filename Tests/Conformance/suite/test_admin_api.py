@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, Producer
+from kafka.partitioner import murmur2
 
 from harness import consume, create_topic, produce, run, wait_until
 from harness.admin import AdminAPI, APIError, basic, console_url, segment, with_admin_api
@@ -347,6 +348,16 @@ def test_produce_tail_and_large_records(tenants, acme, name):
         assert acme.get(f"topics/{topic}/partitions/{partition}/messages/0")["value"]["data"] == large
     assert acme.status("POST", path, {"value": {"data": large * 2}}) == 413
     assert acme.status("GET", f"topics/{topic}/partitions/0/messages/1") == 404
+
+
+def test_a_produced_key_selects_the_partition_of_kafkas_client(tenants, acme, name):
+    create_topic(tenants.acme, name, 4, 3)
+    path = f"topics/{name}/messages"
+    for key in ["", "a", "alice", "order-1234"]:
+        assert (
+            acme.post(path, {"key": {"data": key}})["partition"] == (murmur2(key.encode()) & 0x7FFFFFFF) % 4
+        )
+    assert acme.status("POST", path, {"value": {"data": "x"}, "partition": 4}) == 404
 
 
 def test_groups(tenants, root, acme, name):

@@ -10,7 +10,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from harness import MARTLET, run, wait_until
+from harness import MARTLET, create_topic, run, wait_until
+from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
 from released import FEATURE_LEVELS, FIRST, LAST, services, state, unpack
 
@@ -47,6 +48,31 @@ def test_the_first_release_rejects_an_encrypted_directory(make_cluster):
     assert done.returncode != 0
     assert "format 3" in done.stderr
     assert files() == before
+
+
+@pytest.mark.skipif(COMMIT == FIRST, reason="this release has no admin API")
+def test_old_and_new_nodes_serve_each_others_features(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False, binary=os.environ["RELEASED_MARTLET"])
+    acme = with_admin_api(cluster).create_tenant("acme")
+    create_topic(acme, "orders", 3, 1)
+    restart(cluster.nodes[0], MARTLET, [])
+    value = "x" * 900_000
+
+    def check(api, offset):
+        def leaders():
+            return {each["leader"] for each in api.get("topics/orders")["partitions"] if "end" in each}
+
+        wait_until(lambda: len(leaders()) == 3, "a leader on each node", ignore=APIError)
+        for partition in range(3):
+            message = {"value": {"data": value}, "partition": partition}
+            assert api.post("topics/orders/messages", message)["offset"] == offset
+            assert (
+                api.get(f"topics/orders/partitions/{partition}/messages/{offset}")["value"]["data"] == value
+            )
+        assert api.get("groups")["items"] == []
+
+    for offset, node in enumerate(cluster.nodes):
+        check(AdminAPI.of(acme, node), offset)
 
 
 @pytest.mark.timeout(1800)

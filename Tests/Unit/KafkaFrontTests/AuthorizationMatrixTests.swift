@@ -109,6 +109,30 @@ struct AuthorizationMatrixTests {
         }
     }
 
+    @Test(arguments: KafkaAPI.allCases) func typedRequestsNeedTheSamePermissions(
+        api: KafkaAPI
+    ) throws {
+        let world = try World()
+        let probe = try world.target.probe(api)
+        guard probe.kind != .open else { return }
+        let prefix = probe.kind == .nodes ? "" : "acme/"
+        try world.allow(prefix + "authorized", probe.needs)
+        func send(as user: String) throws -> any KafkaMessage {
+            let identity = try #require(
+                world.broker.shard.metadata?.identity(ofLogin: prefix + user)
+            )
+            let client = TypedClient(world.broker, as: identity)
+            return try #require(probe.sendTyped(client, api.versions.upperBound))
+        }
+        if let name = probe.needs.first?.1.name {
+            let before = try world.state()
+            let denied = try send(as: "nobody")
+            #expect(probe.kind == .list ? !"\(denied)".contains("\(name)") : denied.isDenial)
+            #expect(try world.state() == before)
+        }
+        #expect(try !send(as: "authorized").isDenial)
+    }
+
     @Test(arguments: KafkaAPI.allCases) func otherTenantsSeeAndChangeNothing(api: KafkaAPI) throws {
         let world = try World()
         let empty = Broker(tenants: ["acme", "rival"])

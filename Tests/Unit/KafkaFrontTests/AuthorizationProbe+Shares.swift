@@ -73,6 +73,9 @@ extension Probe {
         probe.send = { [send] client, version in
             try other.send(client, version) == nil ? nil : try send(client, version)
         }
+        probe.sendTyped = { [sendTyped] client, version in
+            other.sendTyped(client, version) == nil ? nil : sendTyped(client, version)
+        }
         return probe
     }
 }

@@ -1,6 +1,8 @@
 import MartletBytes
 import MartletController
 import MartletKafkaWire
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
 @testable import MartletKafkaFront
@@ -25,6 +27,7 @@ struct Probe {
 
     /// Sends the request in a version; the response is nil if the connection closed instead.
     var send: (Client, Int16) throws -> (any KafkaMessage)?
+    var sendTyped: (TypedClient, Int16) -> (any KafkaMessage)?
 
     init<Response: KafkaMessage>(
         _ request: some KafkaMessage,
@@ -39,6 +42,12 @@ struct Probe {
             try client.send(request, version: version)
             client.runWorkers()
             return try client.answerAfterElections(version: version) as Response?
+        }
+        sendTyped = { client, version in
+            let outcome = client.send(request, for: response, version: version)
+            client.broker.workers.runAll()
+            for _ in 0..<10 where outcome.response == nil { client.broker.passTick() }
+            return outcome.response
         }
     }
 }

@@ -24,7 +24,7 @@ final class BrokerLinks: RequestHandler {
     private struct Link {
         let scope: BrokerScope
         let node: NodeID
-        let calls: PendingCalls
+        let calls: LinkCalls
         let route: Route
     }
 
@@ -113,7 +113,7 @@ final class BrokerLinks: RequestHandler {
         let target = try node(ofBroker: request.broker)
         let open = links.last { $0.scope === scope && $0.node == target && !$0.calls.hasEnded }
         if let open { return open }
-        let calls = PendingCalls { [clock = context.environment.clock] in clock.now }
+        let calls = LinkCalls { [clock = context.environment.clock] in clock.now }
         let route: Route?
         if target == node {
             let session = KafkaSession(front, listener: listener, internalCaller: caller.identity)

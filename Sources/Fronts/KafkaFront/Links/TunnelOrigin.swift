@@ -8,7 +8,7 @@ internal import MartletNodeClient
 /// Requests wait for the response to ApiVersions. That selects versions which an older node knows. It also
 /// keeps them out of the segments that can open a tunnel, which a restarted node would accept a second time.
 final class TunnelOrigin: TunnelEnd {
-    private let calls: PendingCalls
+    private let calls: LinkCalls
     private let wake: () -> Void
 
     /// Nil until the broker has responded.
@@ -17,7 +17,7 @@ final class TunnelOrigin: TunnelEnd {
     private var opening: [ByteSlice]
     private var frames = RequestFrames()
 
-    init(_ header: TunnelHeader, calls: PendingCalls, wake: @escaping () -> Void) {
+    init(_ header: TunnelHeader, calls: LinkCalls, wake: @escaping () -> Void) {
         self.calls = calls
         self.wake = wake
         opening =

@@ -55,7 +55,7 @@ final class Tunnels {
     func open(
         to node: NodeID,
         _ header: TunnelHeader,
-        answering calls: PendingCalls
+        answering calls: LinkCalls
     ) -> TunnelOrigin? {
         guard context.host.isConnected(to: node), tunnels.count < Self.tunnelsMax else {
             return nil

@@ -42,7 +42,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private var channel: (any SessionChannel)?
 
     /// Takes the responses of a session that has typed requests instead of a channel.
-    private var typedCalls: PendingCalls?
+    private var typedCalls: LinkCalls?
     private var phase = Phase.serving
     var login = Login()
     private var gate = SessionGate()
@@ -108,7 +108,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     /// Opens the session for ``submit(_:)``; false if the node takes no more sessions.
-    func open(answering calls: PendingCalls, from peer: SessionPeer) -> Bool {
+    func open(answering calls: LinkCalls, from peer: SessionPeer) -> Bool {
         typedCalls = calls
         return register(peer)
     }
@@ -471,7 +471,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         }
     }
 
-    private func deliverReplies(to calls: PendingCalls) {
+    private func deliverReplies(to calls: LinkCalls) {
         repeat {
             replies.removeAnswered { reply in
                 if let typed = reply.typed {

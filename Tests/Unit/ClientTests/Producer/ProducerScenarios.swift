@@ -152,7 +152,7 @@ struct ProducerScenarios {
                 try await producer.send(ProducerRecord(topic: topic, value: "\(count)"))
                 count += 1
                 if connection?.isOpen != true {
-                    let leader = try await client.core.topic(topic).partitions[0].leaderID
+                    let leader = try await client.core.topics.describe(topic).partitions[0].leaderID
                     connection = try await client.core.open(toNode: leader)
                     opened = .now
                 }

@@ -5,7 +5,7 @@ internal import MartletModel
 internal import MartletNodeClient
 
 /// The unanswered requests of one link, oldest first; each is completed exactly once.
-final class PendingCalls {
+final class LinkCalls {
     private var calls: Deque<(id: Int32, request: BrokerRequest, sentAt: Instant)> = []
     private let now: () -> Instant
 
