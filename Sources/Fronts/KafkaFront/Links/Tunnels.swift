@@ -15,12 +15,14 @@ final class Tunnels {
     /// How long a tunnel may stall, unless the peer is known to be away.
     private static let stalledNanoseconds: UInt64 = 10_000_000_000
 
-    private struct Key: Hashable {
+    private struct Key: Hashable, Comparable {
         let peer: NodeID
         let id: UInt64
         let isOrigin: Bool
 
-        var order: (NodeID, UInt64, Int) { (peer, id, isOrigin ? 0 : 1) }
+        private var order: (NodeID, UInt64, Int) { (peer, id, isOrigin ? 0 : 1) }
+
+        static func < (left: Key, right: Key) -> Bool { left.order < right.order }
 
         func message(_ segment: ReliableStream.Segment?) -> TunnelMessage {
             TunnelMessage(isFromOrigin: isOrigin, id: id, segment: segment)
@@ -44,6 +46,7 @@ final class Tunnels {
     }
 
     func tick() {
+        guard !tunnels.isEmpty else { return }
         for (key, tunnel) in ordered
         where tunnel.stream.hasStalled(for: Self.stalledNanoseconds, isPeerAway: isAway(key.peer)) {
             close(key)
@@ -66,7 +69,7 @@ final class Tunnels {
     }
 
     private var ordered: [(key: Key, value: Tunnel)] {
-        tunnels.sorted { $0.key.order < $1.key.order }
+        tunnels.sorted { $0.key < $1.key }
     }
 
     private func isAway(_ node: NodeID) -> Bool {
