@@ -25,10 +25,10 @@ public struct ConnectionSlot {
 
     public var holder: BudgetHolder { lease.holder }
 
-    /// Moves the connection to a holder's share; false if that is used up and `isForced` is false.
-    public mutating func assign(to holder: BudgetHolder, isForced: Bool = false) -> Bool {
+    /// Moves the connection to a holder's share; false if that is used up.
+    public mutating func assign(to holder: BudgetHolder) -> Bool {
         guard holder != lease.holder else { return true }
-        if case .tenant = holder, !isForced {
+        if case .tenant = holder {
             // Connections that have not logged in are about to be closed, and take nothing from a tenant.
             let used = budget.used - budget.held(by: .unauthenticated)
             let held = budget.held(by: holder)

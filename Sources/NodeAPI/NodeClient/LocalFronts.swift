@@ -2,12 +2,9 @@ public import MartletAdministration
 public import MartletController
 public import MartletKeyspaceModel
 public import MartletNodeRuntime
-public import MartletSessions
 
 /// What in-process clients need from the fronts above them; the methods run on the home shard.
 public protocol LocalFronts: Sendable {
-    func etcdSession(for caller: InternalCaller, on home: ShardRuntime) -> any ProtocolSession
-
     /// Starts a request at this node's Kafka handlers, or at another node's.
     func submit(_ request: BrokerRequest, on home: ShardRuntime)
 

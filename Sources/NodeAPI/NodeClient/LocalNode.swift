@@ -7,7 +7,6 @@ public import MartletKeyspaceModel
 public import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
-public import NIOCore
 internal import Synchronization
 
 /// A running node, as asynchronous code in the same process sees it.
@@ -21,20 +20,6 @@ public struct LocalNode: Sendable {
     public init(fronts: any LocalFronts, execute: @escaping @Sendable (@escaping Job) -> Void) {
         self.fronts = fronts
         self.execute = execute
-    }
-
-    /// What `InternalTransport` needs.
-    var wire: (loop: any EventLoop, home: @Sendable () -> ShardRuntime)?
-    var loop: any EventLoop { wire.unsafelyUnwrapped.loop }
-    var home: @Sendable () -> ShardRuntime { wire.unsafelyUnwrapped.home }
-
-    public init(
-        loop: any EventLoop,
-        fronts: any LocalFronts,
-        home: @escaping @Sendable () -> ShardRuntime
-    ) {
-        self.init(fronts: fronts) { job in loop.execute { job(home()) } }
-        wire = (loop, home)
     }
 
     /// The metadata with every change that was acknowledged before the call.

@@ -49,7 +49,7 @@ final class NodeCall<Request: EtcdRequest> {
         case .idle: item = .idle
         case .end(let status):
             hasEnded = true
-            if let status { throw ClientError(status) }
+            if let status { throw .refused(status) }
             return nil
         case .timedOut:
             hasEnded = true

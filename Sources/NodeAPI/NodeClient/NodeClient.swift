@@ -9,12 +9,9 @@ internal import MartletSessions
 
 /// Uses the cluster from inside a node, on behalf of one caller.
 ///
-/// Administration is a typed operation. Keys and records go through a protocol client that is connected
-/// to the fronts in memory; cancelling the task closes its connections. Both are authorized, limited and
-/// audited as for a network client with that identity and address.
+/// Its operations are authorized, charged and audited like those of a network client with that identity
+/// and address (ADR 98).
 public struct NodeClient: Sendable {
-    private static let timeoutSeconds: Int64 = 10
-
     let node: LocalNode
     var caller: InternalCaller
 
@@ -63,74 +60,16 @@ public struct NodeClient: Sendable {
         return NodeKeyspace(client: self, name: name, timeout: timeout)
     }
 
-    func requireValidLogin() async throws {
-        if caller.identity.proof != nil,
-            let rejection = await node.metadata()?.rejection(of: caller.identity)
-        {
-            throw rejection
-        }
-    }
-
     /// The operations on members, tenants and diagnostics, which select no keyspace.
     public func cluster(timeout: Duration = .seconds(10)) async throws -> any KeyspaceAPI {
         try await keyspace(nil, timeout: timeout)
     }
 
-    /// Runs `body` with a connection to this node's etcd front; nil selects the caller's default keyspace.
-    public func withEtcd<Value>(
-        keyspace: String? = nil,
-        timeoutSeconds: Int64? = nil,
-        _ body: (EtcdClient) async throws -> Value
-    ) async throws -> Value {
-        try await withTransport(to: .etcd, timeoutSeconds: timeoutSeconds) { access in
-            try await EtcdClient.withConnection(
-                to: [InternalTransport.local],
-                keyspace: keyspace,
-                access,
-                body
-            )
-        }
-    }
-
-    /// Runs `body` with a function that opens connections to this node's etcd front.
-    public func withEtcdConnector<Value>(
-        timeoutSeconds: Int64? = nil,
-        _ body: (@escaping () async throws -> EtcdClient) async throws -> Value
-    ) async throws -> Value {
-        try await withTransport(to: .etcd, timeoutSeconds: timeoutSeconds) { access in
-            try await body { try await EtcdClient.connect(to: [InternalTransport.local], access) }
-        }
-    }
-
-    /// Runs `body` with the means to reach this node's fronts, for code that opens its own connections.
-    public func withAccess<Value>(
-        _ body: (Endpoint, _ etcd: ClientAccess, _ kafka: any KafkaCluster) async throws -> Value
-    ) async throws -> Value {
-        try await withTransport(to: .etcd, timeoutSeconds: nil) { etcd in
-            try await withStreams { kafka in
-                try await body(InternalTransport.local, etcd, kafka)
-            }
-        }
-    }
-
-    private func withTransport<Value>(
-        to service: InternalTransport.Service,
-        timeoutSeconds: Int64?,
-        _ body: (ClientAccess) async throws -> Value
-    ) async throws -> Value {
+    func requireValidLogin() async throws {
         if caller.identity.proof != nil,
             let rejection = await node.metadata()?.rejection(of: caller.identity)
         {
             throw rejection
-        }
-        let transport = InternalTransport(to: service, of: node, for: caller)
-        var access = ClientAccess(timeoutSeconds: timeoutSeconds ?? Self.timeoutSeconds)
-        access.transport = transport
-        defer { transport.close() }
-        return try await withTaskCancellationHandler {
-            try await body(access)
-        } onCancel: {
-            transport.close()
         }
     }
 }
@@ -139,9 +78,9 @@ extension ClientError {
     init(_ error: OperationError) {
         let isThrottled =
             error.refusal == .tooManyRequests || error.kafka.code == .throttlingQuotaExceeded
-        self = .refused(
-            code: error.kind.rawValue,
-            isThrottled ? "etcdserver: too many requests" : "martlet: \(error.message)"
-        )
+        let code = error.kind.rawValue
+        let message = isThrottled ? "etcdserver: too many requests" : "martlet: \(error.message)"
+        let reason = isThrottled ? .throttled : FailureReason(code: code)
+        self = .refused(EtcdStatus(reason, code: code, message: message))
     }
 }

@@ -14,9 +14,6 @@ public struct ClientAccess: Sendable {
     /// An OIDC token that is sent instead of a user's password.
     public var token: BearerToken?
 
-    /// Nil for TCP.
-    public var transport: (any ClientTransport)?
-
     public struct BearerToken: Sendable {
         public var text: String
 

@@ -23,7 +23,6 @@ extension Endpoint {
     package func open<Session: ChannelInboundHandler & SendableMetatype>(
         timeoutSeconds: Int64,
         tls: NIOSSLContext?,
-        transport: (any ClientTransport)? = nil,
         handshake: Handshake,
         on loop: any EventLoop = MultiThreadedEventLoopGroup.singleton.next(),
         _ makeSession: @escaping @Sendable () -> Session
@@ -38,7 +37,7 @@ extension Endpoint {
             let made = NIOLoopBoundBox<[ObjectIdentifier: (Session, HandshakeHandler)]?>
                 .makeEmptyBox(eventLoop: loop)
             let initialize: @Sendable (any Channel) throws -> Void = { channel in
-                if transport == nil { try Keepalive.enable(on: channel) }
+                try Keepalive.enable(on: channel)
                 let pipeline = channel.pipeline.syncOperations
                 if let tls {
                     try pipeline.addHandler(
@@ -52,9 +51,7 @@ extension Endpoint {
                 all[ObjectIdentifier(channel)] = (session, first)
                 made.value = all
             }
-            let connecting =
-                transport?.connect(to: self, on: loop, initializer: initialize)
-                ?? ClientBootstrap(group: loop)
+            let connecting = ClientBootstrap(group: loop)
                 .resolver(HostLookup(host: host, port: port, on: loop))
                 .connectTimeout(.seconds(timeoutSeconds))
                 .channelOption(.tcpOption(.tcp_nodelay), value: 1)

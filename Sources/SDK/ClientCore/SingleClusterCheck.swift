@@ -30,7 +30,7 @@ public final class SingleClusterCheck: Sendable {
         _ endpoints: [Endpoint],
         _ access: ClientAccess
     ) async throws(ConnectionFailure) {
-        guard Set(endpoints).count > 1, access.transport == nil,
+        guard Set(endpoints).count > 1,
             passedAt.withLock({ $0.map { $0 + Self.validity < .now } ?? true })
         else { return }
         let anonymous = ClientAccess(tls: access.tls.map(Self.withoutALPN))

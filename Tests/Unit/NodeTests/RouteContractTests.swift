@@ -4,7 +4,6 @@ import MartletJSON
 import MartletNodeClient
 import MartletNodeRuntime
 import MartletNodeSettings
-import NIOPosix
 import Testing
 
 @testable import MartletAdminAPI
@@ -25,11 +24,7 @@ import Testing
     }
 
     @Test func theRoutesAndTheirParametersAreThoseOfTheDocument() throws {
-        let node = LocalNode(
-            loop: MultiThreadedEventLoopGroup.singleton.next(),
-            fronts: HomeFronts(kafka: nil),
-            home: { preconditionFailure() }
-        )
+        let node = LocalNode(kafka: nil) { _ in preconditionFailure() }
         let configuration = try Settings(flags: ["--dev"]).nodeConfiguration()
         let runtime = NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in }
         let log = configuration.log.open(node: "n1")

@@ -108,7 +108,7 @@ struct BenchKV: AsyncParsableCommand {
                 let _: RangeResponse = try await client.call(.range, probe)
             } catch {
                 // Any other rejection is counted with the benchmark's own requests.
-                if ["user name is empty", "invalid auth token"].contains(where: error.isRejection) {
+                if error.reason == .loginRequired || error.reason == .unauthenticated {
                     throw error
                 }
             }

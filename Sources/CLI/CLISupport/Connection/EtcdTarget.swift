@@ -1,6 +1,7 @@
 import ArgumentParser
 package import MartletClientCore
 import MartletController
+import MartletEtcdWire
 import MartletUserInput
 
 /// A cluster's etcd port and a keyspace.
@@ -43,22 +44,22 @@ package struct EtcdTarget {
         case .connectionFailed(let failures):
             await ConnectionDiagnosis(connection: connection).explain(failures)
         case .unreachable(let reason): connection.unreachable(reason)
-        case .refused(let code, let message): rejection(code, message)
+        case .refused(let status): rejection(status)
         case .timedOut: connection.timedOut
         case .connectionLost, .cancelled: connection.connectionLost
         case .invalidResponse(let reason): connection.invalidResponse(reason)
         }
     }
 
-    private func rejection(_ code: Int, _ message: String) -> CommandFailure {
-        let error = ClientError.refused(code: code, message)
+    private func rejection(_ status: EtcdStatus) -> CommandFailure {
+        let (error, message) = (ClientError.refused(status), status.message)
         let user = connection.access.user?.name
-        if error.isRejection("user name is empty"), user == nil { return connection.loginRequired }
-        if error.isRejection("invalid user ID or password") { return connection.loginFailed }
-        if error.isRejection("invalid auth token"), connection.access.token != nil {
+        if error.reason == .loginRequired, user == nil { return connection.loginRequired }
+        if error.reason == .authenticationFailed { return connection.loginFailed }
+        if error.reason == .unauthenticated, connection.access.token != nil {
             return connection.loginFailed
         }
-        if error.isRejection("too many requests") { return connection.throttled(message) }
+        if error.reason == .throttled { return connection.throttled(message) }
         if let (tenant, local) = keyspace.flatMap(TenantName.split),
             message.hasPrefix("martlet: invalid keyspace name")
         {
@@ -94,28 +95,29 @@ package struct EtcdTarget {
         return CommandFailure(
             error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
             failure: parts[0],
-            cause: "the server rejected the request (gRPC status \(code))",
-            fix: parts.count == 2 ? parts[1] : advice(code, message)
+            cause: "the server rejected the request (gRPC status \(status.code))",
+            fix: parts.count == 2 ? parts[1] : advice(status)
         )
     }
 
-    private func advice(_ code: Int, _ message: String) -> String {
-        if ClientError.refused(code: code, message).isDenial {
+    private func advice(_ status: EtcdStatus) -> String {
+        let message = status.message
+        return if ClientError.refused(status).isDenial {
             "use another --user, or ask a cluster admin"
         } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
             "martlet keyspace list\(connection.settings.flags)"
-        } else if message.hasSuffix("database space exceeded") {
+        } else if status.reason == .noSpace {
             "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "
                 + "'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
         } else if message.hasSuffix("create the watch again") {
             "run the command again, which shows the reason if it is now denied"
-        } else if message.hasSuffix("requested lease not found") {
+        } else if status.reason == .leaseNotFound {
             "list the leases: martlet lease list"
         } else if message.contains("received message larger than max")
-            || message.hasSuffix("request is too large")
+            || status.reason == .requestTooLarge
         {
             "send less, or raise --max-request-bytes on every node"
-        } else if Self.permanentCodes.contains(code) {
+        } else if Self.permanentCodes.contains(status.code) {
             "correct the request; retrying it will not help"
         } else {
             connection.statusCommand
@@ -127,20 +129,9 @@ package struct EtcdTarget {
 }
 
 extension ClientError {
-    /// Whether the server's message ends with `text`, which is how etcd's clients match errors too.
-    package func isRejection(_ text: String) -> Bool {
-        guard case .refused(_, let message) = self else { return false }
-        return message.hasSuffix(text)
-    }
-
     /// Whether the request failed for lack of a login or a permission.
     package var isDenial: Bool {
-        // PermissionDenied and Unauthenticated.
-        if case .refused(let code, _) = self, code == 7 || code == 16 { return true }
-        let messages = [
-            "user name is empty", "invalid user ID or password", "permission denied",
-            "invalid auth token",
-        ]
-        return messages.contains(where: isRejection)
+        [.permissionDenied, .unauthenticated, .loginRequired, .authenticationFailed]
+            .contains(reason)
     }
 }

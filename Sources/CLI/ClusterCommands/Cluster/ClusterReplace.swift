@@ -127,7 +127,7 @@ extension Cluster {
                 )
                 return true
             } catch {
-                guard error.isRejection("which is in sync with leader") else { throw error }
+                guard error.reason == .learnerNotReady else { throw error }
                 return false
             }
         }

@@ -153,8 +153,8 @@ extension EtcdClient {
                 return
             } catch {
                 // The last group may have added the vote between two requests.
-                if isPromoted, error.isRejection("can only promote a learner member") { return }
-                guard error.isRejection("promote it again to wait on"), .now < deadline else {
+                if isPromoted, error.reason == .notLearner { return }
+                guard error.reason == .promotionIncomplete, .now < deadline else {
                     throw error
                 }
                 if !isPromoted {

@@ -57,7 +57,7 @@ struct NodeRemoval {
             )
             return true
         } catch {
-            guard case .refused(_, let message) = error else { throw error }
+            guard let message = error.status?.message else { throw error }
             if error.isUnimplemented {
                 Output.warn(Self.legacyWarning)
                 let _: MemberRemoveResponse = try await client.call(
@@ -66,7 +66,7 @@ struct NodeRemoval {
                 )
                 return false
             }
-            if message.hasSuffix("unhealthy cluster") {
+            if error.reason == .unhealthyCluster {
                 throw fail(
                     "was not removed",
                     cause: "the other running members would have no quorum (\(message))",
@@ -74,7 +74,8 @@ struct NodeRemoval {
                 )
             }
             let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
-            guard message.contains(" cluster remove "), parts.count == 2 else { throw error }
+            guard [.needsAcceptance, .removalLosesData].contains(error.reason), parts.count == 2
+            else { throw error }
             throw fail(
                 "was not removed",
                 cause: String(parts[0].trimmingPrefix("martlet: ")),

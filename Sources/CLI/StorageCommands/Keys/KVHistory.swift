@@ -81,7 +81,10 @@ struct HistoryListing: ParsableArguments {
         rows: (PastVersion, KeyValue) -> [[String]]
     ) async throws {
         try await etcd.withClient(.keyspace) { client, _ in
-            let found = try await client.versions(request, limit: limit == 0 ? .max : Int(limit))
+            let found = try await client.history.versions(
+                request,
+                limit: limit == 0 ? .max : Int(limit)
+            )
             let items = found.versions.map { ($0, $0.kv ?? KeyValue()) }
             let values = items.map { version, pair in
                 let times = [

@@ -80,7 +80,7 @@ extension KV {
                     to: to,
                     from: from,
                     dropsEndedLeases: dropEndedLeases,
-                    reading: client
+                    reading: client.history
                 )
             }
             if let time = revert.time {
@@ -114,7 +114,7 @@ extension KV {
             }
             do {
                 try await Progress.during("reverting") {
-                    try await run.run(in: client) {
+                    try await run.run(in: client.history) {
                         Progress.update("reverted \($0) of \(total) keys")
                     }
                 }

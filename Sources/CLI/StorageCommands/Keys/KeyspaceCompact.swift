@@ -20,7 +20,6 @@ extension Keyspaces {
 
         /// A replica frees old versions in steps; the command follows that for this many half seconds.
         private static let pollsMax = 60
-        private static let compactedText = "required revision has been compacted"
 
         @Argument(help: "The keyspace's name. (default: that of --keyspace or the context)")
         var name: String?
@@ -108,7 +107,7 @@ extension Keyspaces {
                 let probe = RangeRequest(key: "\0", revision: revision - 1, countOnly: true)
                 let _: RangeResponse = try await client.call(.range, probe)
             } catch {
-                if error.isRejection(Self.compactedText) { return false }
+                if error.reason == .compacted { return false }
                 // The right to compact does not include the right to read.
                 guard error.isDenial else { throw error }
             }
@@ -123,7 +122,7 @@ extension Keyspaces {
                     CompactionRequest(revision: revision)
                 )
             } catch {
-                guard error.isRejection(Self.compactedText) else { throw error }
+                guard error.reason == .compacted else { throw error }
             }
             var size = try await client.status().dbSizeInUse
             for _ in 0..<Self.pollsMax {

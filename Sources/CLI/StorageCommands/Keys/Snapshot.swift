@@ -62,7 +62,7 @@ struct Snapshot: AsyncParsableCommand {
             to writer: SnapshotWriter
         ) async throws -> Int {
             do {
-                try await client.stream(.snapshot, SnapshotRequest()) {
+                try await client.stream(SnapshotRequest()) {
                     (response: SnapshotResponse) in
                     try writer.append(response.blob)
                     Progress.update("saving \(file): \(writer.byteCount >> 20) MiB")

@@ -40,9 +40,6 @@ final class CallDispatcher {
     /// The control group does not authorize its commands, so this node must, by the current users and ACLs.
     private var managementRequests = SlotMap<(message: ByteSlice, reading: GroupID)>()
 
-    /// The calls of this node's own services.
-    private var inProcessCalls = SlotMap<Void>()
-
     init(_ calls: ActiveCalls, _ sender: NoteSender) {
         self.calls = calls
         context = calls.context
@@ -118,7 +115,6 @@ final class CallDispatcher {
             calls.end(origin, error.isDenial ? head.method.failure(error) : error)
             return nil
         }
-        if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
         guard head.method.right == .rootOfCluster || calls.authorize(call) else { return nil }
         if !context.hasLeader(head.group), metadata.requiresLeader, resumption == nil,
             !locator.expectsLeader(of: head.group)
@@ -362,8 +358,7 @@ final class CallDispatcher {
     /// Only the client's own node can tell a direct write to a system keyspace from a service's.
     private func needsValueCheck(_ call: Call, _ byteCount: Int) -> Bool {
         guard byteCount > SystemValueCheck.allowance, call.group != .defaultKeyspace,
-            call.role == .local || call.role == .forwarding,
-            !inProcessCalls.contains(call.id), !call.isDirect
+            call.role == .local || call.role == .forwarding, !call.isDirect
         else { return false }
         let name = context.shard.metadata?.keyspace(of: call.group)?.name
         return name.map { KeyspaceName.isSystem(TenantName.localName(of: $0)) } ?? true
@@ -411,7 +406,6 @@ final class CallDispatcher {
             let request = try requestContext(head, .anonymous)
             let call = calls.insert(head, .none, request, as: .forwarding, from: origin)
             timers.trackDeadline(of: call)
-            if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
             forwarder.begin(call, metadata, on: head.connection)
             return call.id
         } catch {
@@ -437,7 +431,6 @@ final class CallDispatcher {
     }
 
     private func release(_ call: Call) {
-        inProcessCalls.remove(call.id)
         timers.release(call)
         responses.release(call)
         managementRequests.remove(call.id)

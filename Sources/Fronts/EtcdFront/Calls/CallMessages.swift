@@ -74,19 +74,14 @@ protocol CallMetadata {
     /// Whether the node that forwards the call has seen its token in use; never set by a client.
     var isTokenInUse: Bool { get }
 
-    /// The identity of an in-process client, which the node has authenticated; never set by a client.
+    /// The identity of a direct call, which the node has authenticated; never set by a client.
     var assertedIdentity: Identity? { get }
-
-    /// Whether the client is a part of this node, even if it calls for an anonymous user.
-    var isInProcess: Bool { get }
 }
 
 extension CallMetadata {
     var isTokenInUse: Bool { false }
 
     var assertedIdentity: Identity? { nil }
-
-    var isInProcess: Bool { false }
 
     var hasCredentials: Bool {
         authorization != nil || certificateName != nil || assertedIdentity != nil
@@ -108,7 +103,6 @@ struct StoredCallMetadata: CallMetadata, Equatable, Sendable {
     var keyspaceAuthority: String?
     var isTokenInUse = false
     var assertedIdentity: Identity?
-    var isInProcess = false
 }
 
 extension StoredCallMetadata {
@@ -118,8 +112,7 @@ extension StoredCallMetadata {
             certificateName: metadata.certificateName,
             requiresLeader: metadata.requiresLeader,
             keyspaceAuthority: method.family == .cluster ? metadata.keyspaceAuthority : nil,
-            assertedIdentity: metadata.assertedIdentity,
-            isInProcess: metadata.isInProcess
+            assertedIdentity: metadata.assertedIdentity
         )
     }
 }

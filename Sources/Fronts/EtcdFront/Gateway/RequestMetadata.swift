@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletModel
 internal import MartletSessions
 internal import MartletTraceWire

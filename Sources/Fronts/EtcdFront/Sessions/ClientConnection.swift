@@ -9,34 +9,7 @@ internal import MartletSessions
 ///
 /// Every method does nothing for a call that has ended.
 final class ClientConnection: FlushableSession {
-    private enum Route {
-        /// The call's caller and keyspace are being resolved, so it has no executing half yet.
-        case resolving
-        case local(SlotID)
-        case remote(ShardID)
-    }
-
-    private struct Entry {
-        let stream: StreamID
-        let method: EtcdMethod
-        let begun: Instant
-        var route = Route.resolving
-
-        /// Who pays for the call; nil until it is routed.
-        var holder: BudgetHolder?
-
-        /// The tenant whose window a write enters once its request is complete.
-        ///
-        /// Any sooner, headers alone could fill the window, which would then hold back their bodies.
-        var writer: TenantID?
-        var write: WriteWindows.Ticket?
-
-        /// Whether a unary call has its request, or a stream its last one.
-        var isRequestComplete = false
-
-        /// Response bytes from another shard for which it has not been given credit.
-        var uncreditedBytes = 0
-    }
+    private typealias Route = SessionCall.Route
 
     /// Nil before `open` and after `close`.
     private(set) var id: ConnectionID?
@@ -48,7 +21,7 @@ final class ClientConnection: FlushableSession {
     private let dispatcher: CallDispatcher
     private let registry: ConnectionRegistry
     private var transport: (any CallTransport)?
-    private var entries = SlotTable<Entry>()
+    private var entries = SlotTable<SessionCall>()
     private var recipeCount = 0
     var permits = ConnectionPermits()
     var affinity = ShardAffinity()
@@ -81,10 +54,10 @@ final class ClientConnection: FlushableSession {
     /// Whether this carries one call of the node itself, for a `DirectSession`.
     let isDirect: Bool
 
-    init(_ front: EtcdFront, isUnmetered: Bool = false, directCallOf identity: Identity? = nil) {
+    init(_ front: EtcdFront, directCallOf identity: Identity? = nil) {
         isDirect = identity != nil
         messageBytesMax =
-            isUnmetered || identity?.has(.restore) == true
+            identity?.has(.restore) == true
             ? RequestLimits.restoredMessageBytes : front.context.settings.limits.messageBytes
         self.front = front
         context = front.context
@@ -105,7 +78,7 @@ final class ClientConnection: FlushableSession {
             return false
         }
         self.transport = transport
-        charges.open()
+        if isDirect { charges.openDirect() } else { charges.open() }
         return true
     }
 
@@ -188,7 +161,9 @@ extension ClientConnection {
         }
         context.counters.noteStart(method)
         if method.runsRecipe { recipeCount += 1 }
-        let call = entries.insert(Entry(stream: stream, method: method, begun: context.moment))
+        let call = entries.insert(
+            SessionCall(stream: stream, method: method, begun: context.moment)
+        )
         tracer.begin(call, trace, keyspace: keyspace)
         if let target {
             route(call, to: target, query, metadata)
@@ -353,7 +328,7 @@ extension ClientConnection {
             return end(call, ErrorMapping.kafkaUsersInKeyspace)
         }
         // Administration needs no permit, so that an admin can always raise the quota.
-        if entry.method.policy.selectsKeyspace, !metadata.isInProcess, !isDirect,
+        if entry.method.policy.selectsKeyspace, !isDirect,
             !permits.acquire(for: caller.identity, by: call, from: context.pipeline)
         {
             return end(call, ErrorMapping.throttled)
@@ -364,11 +339,11 @@ extension ClientConnection {
                 of: caller,
                 entry.method.policy,
                 openCalls: entries.count,
-                isInProcess: metadata.isInProcess || isDirect
+                isDirect: isDirect
             )
         else { return end(call, ErrorMapping.tooManyRequests) }
         entries[call]?.holder = holder
-        if case .tenant(let tenant) = holder, !metadata.isInProcess, !isDirect,
+        if case .tenant(let tenant) = holder, !isDirect,
             entry.method == .put || entry.method == .txn || entry.method == .deleteRange
         {
             entries[call]?.writer = tenant
@@ -596,7 +571,7 @@ extension ClientConnection {
         scheduleFlush()
     }
 
-    private func remove(_ call: SlotID, _ code: GRPCStatusCode) -> Entry? {
+    private func remove(_ call: SlotID, _ code: GRPCStatusCode) -> SessionCall? {
         guard let entry = entries.remove(call) else { return nil }
         let nanoseconds = context.moment.number - entry.begun.number
         context.counters.noteEnd(entry.method, code, after: nanoseconds)

@@ -1,5 +1,5 @@
 internal import MartletBytes
-public import MartletController
+internal import MartletController
 internal import MartletEtcdWire
 public import MartletHTTP2Wire
 public import MartletModel
@@ -55,26 +55,16 @@ public final class EtcdSession: ProtocolSession {
     /// The name in the client's certificate, read once the handshake is known to be complete.
     private lazy var certificateName = channel?.certificateName
 
-    private let assertedIdentity: Identity?
-    private let isInProcess: Bool
-
     /// Asks for a later ``detach()`` and a move to a shard; nil if the channel cannot move.
     public var requestMove: ((ShardID) -> Void)?
     private var isPausedForMove = false
     private var formerSlot: ConnectionSlot?
 
-    /// `identity` is for an in-process client whose caller is anonymous or already authenticated.
-    public init(
-        _ front: EtcdFront,
-        authenticatedAs identity: Identity? = nil,
-        resuming former: Detached? = nil
-    ) {
-        assertedIdentity = identity?.isAnonymous == false ? identity : nil
-        isInProcess = identity != nil
+    public init(_ front: EtcdFront, resuming former: Detached? = nil) {
         self.front = front
         context = front.context
         registry = front.connections
-        connection = ClientConnection(front, isUnmetered: identity?.has(.unmetered) == true)
+        connection = ClientConnection(front)
         http =
             former?.http
             ?? HTTP2Connection(
@@ -370,9 +360,6 @@ extension EtcdSession: HTTP2EventSink {
         var authorization: ByteSlice? { header("token") ?? header("authorization") }
 
         var certificateName: String? { session.certificateName }
-
-        var assertedIdentity: Identity? { session.assertedIdentity }
-        var isInProcess: Bool { session.isInProcess }
 
         var requiresLeader: Bool { header("hasleader") == "true" }
 

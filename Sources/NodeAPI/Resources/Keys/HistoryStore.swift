@@ -56,16 +56,6 @@ extension KeyspaceAPI {
     public var history: KeyspaceHistory { KeyspaceHistory(keyspace: self) }
 }
 
-extension EtcdClient: HistoryStore {
-    public func read(_ request: HistoryRequest) async throws -> HistoryResponse {
-        try await history.read(request)
-    }
-
-    public func commit(_ request: TxnRequest) async throws -> CommitOutcome {
-        try await history.commit(request)
-    }
-}
-
 /// Reads and reverts a keyspace's history, and waits while a quota throttles its caller.
 public struct KeyspaceHistory: HistoryStore, Sendable {
     /// How often, and after how long, a request is repeated that a quota has rejected.

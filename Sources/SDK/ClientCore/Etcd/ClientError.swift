@@ -8,8 +8,8 @@ public enum ClientError: Error, Sendable, Equatable {
     /// The request was not sent.
     case unreachable(String)
 
-    /// The server rejected the request with this gRPC status code and message.
-    case refused(code: Int, String)
+    /// The server rejected the request with this status.
+    case refused(EtcdStatus)
 
     /// No response arrived in time. A write may or may not have been applied.
     case timedOut
@@ -26,20 +26,22 @@ public enum ClientError: Error, Sendable, Equatable {
 extension ClientError {
     /// An error that reads as if a server had sent it.
     public init(_ reason: FailureReason, _ message: String) {
-        self.init(EtcdStatus(reason, code: reason.code, message: message))
+        self = .refused(EtcdStatus(reason, code: reason.code, message: message))
     }
 
-    public init(_ status: EtcdStatus) { self = .refused(code: status.code, status.message) }
+    /// A rejection that has arrived over the network, with its gRPC status code.
+    public static func refused(code: Int, _ message: String) -> ClientError {
+        .refused(EtcdStatus(code: code, message: message))
+    }
 
     /// Nil unless the server answered.
     public var status: EtcdStatus? {
-        guard case .refused(let code, let message) = self else { return nil }
-        return EtcdStatus(code: code, message: message)
+        if case .refused(let status) = self { status } else { nil }
     }
 
     public var reason: FailureReason {
         switch self {
-        case .refused(let code, let message): EtcdStatus(code: code, message: message).reason
+        case .refused(let status): status.reason
         case .connectionFailed, .unreachable: .unavailable
         case .connectionLost, .invalidResponse: .outcomeUnknown
         case .timedOut: .timedOut
@@ -55,7 +57,7 @@ extension ClientError {
         switch self {
         case .connectionFailed, .unreachable, .timedOut, .connectionLost: true
         // DeadlineExceeded and Unavailable.
-        case .refused(let code, _): code == 4 || code == 14
+        case .refused(let status): status.code == 4 || status.code == 14
         case .cancelled, .invalidResponse: false
         }
     }
@@ -66,7 +68,7 @@ extension ClientError: CustomStringConvertible {
         switch self {
         case .connectionFailed(let failures): failures.map(\.description).joined(separator: "; ")
         case .unreachable(let reason): reason
-        case .refused(_, let message): message
+        case .refused(let status): status.message
         case .timedOut: "the request timed out"
         case .connectionLost: "the connection was lost"
         case .cancelled: "the request was cancelled"

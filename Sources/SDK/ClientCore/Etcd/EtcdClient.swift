@@ -78,7 +78,6 @@ public struct EtcdClient: KeyspaceAPI {
         let opened = try await endpoint.open(
             timeoutSeconds: access.timeoutSeconds,
             tls: access.tls,
-            transport: access.transport,
             handshake: .http2
         ) {
             ClientSession(authority: authority, keyspace: keyspace, bearer: access.token)
@@ -168,22 +167,8 @@ public struct EtcdClient: KeyspaceAPI {
         followedBy second: Request?,
         _ receive: (Request.Response) async throws -> Void
     ) async throws {
-        try await stream(Request.method, request, followedBy: second, receive)
-    }
-
-    /// One request, and answers until `receive` throws or the server ends the stream.
-    ///
-    /// A method that takes a stream of requests has no end of them; any other has one. What
-    /// `receive` has not taken is bounded: a slow one slows the server down. `second` is sent right
-    /// after the request, for a method that takes a stream of them.
-    public func stream<Request: WireMessage, Response: WireMessage>(
-        _ method: EtcdMethod,
-        _ request: Request,
-        followedBy second: Request? = nil,
-        _ receive: (Response) async throws -> Void
-    ) async throws {
         let answers = start(
-            method,
+            Request.method,
             request.encoded,
             followedBy: second?.encoded,
             .blockingStream,
@@ -193,8 +178,7 @@ public struct EtcdClient: KeyspaceAPI {
         for await answer in answers {
             switch answer {
             case .message(let bytes, let stream):
-                let response: Response = try Self.decode(bytes)
-                try await receive(response)
+                try await receive(Self.decode(bytes))
                 channel.eventLoop.execute { session.value.taken(bytes.count, of: stream) }
             case .failed(let error): throw error
             case .idle, .overflow: continue

@@ -124,7 +124,7 @@ extension WatchResponse {
         guard let match = cancelReason.wholeMatch(of: /rpc error: code = (\w+) desc = (.*)/) else {
             let reason = EtcdStatus(code: 9, message: cancelReason).reason
             let message = "the server cancelled the watch: \(cancelReason)"
-            return ClientError(EtcdStatus(reason, code: 9, message: message))
+            return .refused(EtcdStatus(reason, code: 9, message: message))
         }
         let codes: [Substring: Int] = [
             "InvalidArgument": 3, "PermissionDenied": 7, "ResourceExhausted": 8, "Unavailable": 14,

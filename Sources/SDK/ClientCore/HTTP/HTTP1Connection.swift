@@ -69,7 +69,6 @@ public final class HTTP1Connection: Sendable {
         let opened = try await endpoint.open(
             timeoutSeconds: access.timeoutSeconds,
             tls: access.tls,
-            transport: access.transport,
             handshake: Endpoint.Handshake(accepts: { $0.starts(with: "HTTP/1.".utf8) })
         ) { HTTP1Session(authority: authority, probe: probe, timeout: timeout) }
         let connection = HTTP1Connection(endpoint, opened.channel, opened.session)

@@ -15,10 +15,6 @@ struct HomeFronts: LocalFronts {
     /// The listener whose brokers and authentication mode Kafka clients get; nil if the node has none.
     let kafka: KafkaListener?
 
-    func etcdSession(for caller: InternalCaller, on home: ShardRuntime) -> any ProtocolSession {
-        EtcdSession(home.front(EtcdFront.self), authenticatedAs: caller.identity)
-    }
-
     func submit(_ request: BrokerRequest, on home: ShardRuntime) {
         home.front(KafkaFront.self).submit(request, on: listener(on: home.shard))
     }
