@@ -22,6 +22,10 @@ struct Tidy {
             "a Lua state, which calls a caller's closure while the engine's lock is held"
         ),
         (
+            "Sources/NodeAPI/NodeClient/NodeCall.swift", "@unchecked Sendable",
+            "a task keeps a call that only the home shard uses"
+        ),
+        (
             "Sources/Fronts/CacheFront/StripedLock.swift", "@unchecked Sendable",
             "state under several locks, whereas a Mutex owns all that it guards"
         ),

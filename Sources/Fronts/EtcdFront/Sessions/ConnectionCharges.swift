@@ -58,6 +58,9 @@ final class ConnectionCharges {
         move(to: opened.holder)
     }
 
+    /// A direct call has no socket, and so takes no slot.
+    func openDirect() { move(to: context.access.tenancy.holder(for: .anonymous)) }
+
     func close() {
         setQueuedBytes(0)
         slot = nil
@@ -69,11 +72,11 @@ final class ConnectionCharges {
         of caller: Caller,
         _ policy: CallPolicy,
         openCalls: Int,
-        isInProcess: Bool
+        isDirect: Bool
     ) -> BudgetHolder? {
         let payer = context.holder(of: caller, policy)
         if payer != holder, replacesHolder(payer) {
-            guard slot?.assign(to: payer, isForced: isInProcess) == true else {
+            guard isDirect || slot?.assign(to: payer) == true else {
                 if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
                 return nil
             }

@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletEtcdWire
 
 extension MartletError.Code {
     /// The revision is no longer available; read the keys again and continue from that revision.
@@ -30,8 +31,9 @@ extension MartletError {
         case .invalidResponse:
             self.init(.invalidResponse, error.description, isRetryable: true)
             isOutcomeUnknown = isWrite
-        case .refused(let status, let message):
-            self.init(Self.code(of: error, status: status), message, serverCode: status)
+        case .refused(let status):
+            let code = Self.code(of: error, status: status.code)
+            self.init(code, status.message, serverCode: status.code)
             isRetryable = error.isNodeUnavailable || error.isThrottled
             isOutcomeUnknown = isWrite && error.mayHaveBeenApplied
             // `LeaderlessGate` paces these retries instead of the retry budget.
@@ -68,15 +70,14 @@ extension MartletError {
 
 extension ClientError {
     func isRejection(endingWith text: String) -> Bool {
-        guard case .refused(_, let message) = self else { return false }
-        return message.hasSuffix(text)
+        status?.message.hasSuffix(text) == true
     }
 
     var isNoLeader: Bool { isRejection(endingWith: "etcdserver: no leader") }
 
     /// Whether the node rejected a request that another node might serve.
     var isNodeUnavailable: Bool {
-        guard case .refused(let status, _) = self else { return false }
+        guard let status = status?.code else { return false }
         // Cancelled (by a stopping server), DeadlineExceeded and Unavailable.
         return [1, 4, 14].contains(status) || isLearner
             || isRejection(endingWith: "context deadline exceeded")
@@ -85,7 +86,7 @@ extension ClientError {
 
     /// Whether a new login or token may be accepted.
     var isStaleCredential: Bool {
-        if case .refused(16, _) = self { return true }
+        if status?.code == 16 { return true }
         return isRejection(endingWith: "user name is empty")
             || isRejection(endingWith: "revision of auth store is old")
     }
@@ -96,7 +97,7 @@ extension ClientError {
 
     /// Whether a write that was rejected like this may nevertheless take effect.
     fileprivate var mayHaveBeenApplied: Bool {
-        guard case .refused(let status, let message) = self else { return true }
+        guard let message = status?.message, let status = status?.code else { return true }
         let refusals = [
             "etcdserver: the keyspace is halted", "martlet: no node with a replica",
             "martlet: the cluster's authentication requirement",

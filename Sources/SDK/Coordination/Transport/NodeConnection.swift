@@ -79,7 +79,7 @@ final class NodeConnection: Sendable {
                     )
                 }
             } catch {
-                guard case .refused(let code, _) = error else {
+                guard let code = error.status?.code else {
                     // The other watches that wait for this lock need not time out one by one.
                     if error == .timedOut { client.drain() }
                     throw error

@@ -4,6 +4,7 @@ internal import MartletHTTPFront
 internal import MartletKafkaFront
 internal import MartletNodeClient
 internal import MartletNodeSettings
+internal import NIOCore
 
 extension NodeConfiguration {
     /// The node as its in-process clients see it.
@@ -16,7 +17,7 @@ extension NodeConfiguration {
                 requiresPassword: kafka.allSatisfy(\.requiresPassword)
             )
         }
-        return LocalNode(loop: home.loop, fronts: HomeFronts(kafka: listener)) { home.runtime }
+        return LocalNode(kafka: listener) { job in home.loop.execute { job(home.runtime) } }
     }
 
     /// What the HTTP ports serve besides health checks and metrics.
