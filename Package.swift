@@ -591,7 +591,7 @@ modules[.features] = [
         uses: [
             "Bytes", "ClientCore", "Compression", "Controller", "Cryptography", "Environment",
             "EtcdWire", "Files", "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model",
-            "ObjectStorage", "Resilience", "Resources", "Streams",
+            "ObjectStorage", "Resilience", "Resources", "Streams", "UserInput",
         ],
         products: [.crypto],
         tests: Tests()
@@ -679,8 +679,8 @@ modules[.fronts] = [
             "APIKit", "Administration", "Backup", "BackupService", "Bytes", "ClientCore",
             "Compression", "Controller", "Cryptography", "DiagnosticReports", "Doctor", "EtcdWire",
             "HTTPFront", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient",
-            "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams", "WebAssets",
-            "YAML",
+            "Resources", "SchemaRegistry", "Sessions", "SessionsNIO", "Streams", "UserInput",
+            "WebAssets", "YAML",
         ],
         products: [.httpTypes, .hummingbird, .nioCore, .nioSSL],
         excludes: ["openapi.yaml"],
@@ -781,7 +781,7 @@ modules[.verification] = [
             "KafkaWire", "Keyspace", "KeyspaceModel", "KeyspaceWire", "Model", "Node", "NodeClient",
             "NodeRuntime", "NodeSettings", "ObjectStorage", "PeerWire", "RESPWire", "RaftCore",
             "SchemaRegistry", "Segments", "Sessions", "Streams", "SystemEnvironment",
-            "SystemKeyspaces", "Telemetry", "Tiering", "Transport",
+            "SystemKeyspaces", "Telemetry", "Tiering", "Transport", "UserInput",
         ],
         products: [.dequeModule, .httpTypes, .heapModule, .hummingbird, .nioCore],
         tests: Tests()
@@ -793,6 +793,7 @@ modules[.tooling] = [
         name: "AdminClient",
         uses: [
             "Backup", "ClientCore", "JSON", "ObjectStorage", "Resilience", "Resources", "Sockets",
+            "UserInput",
         ],
         products: [.asyncHTTPClient, .nioCore, .nioHTTP1, .nioPosix, .nioSSL],
         tests: Tests()
