@@ -1,4 +1,5 @@
 public import MartletResources
+public import MartletUserInput
 
 /// The state of a backup or restore that runs in a node, as the admin API shows it.
 public struct BackupJob: Codable, Sendable {
@@ -58,7 +59,7 @@ public struct BackupJob: Codable, Sendable {
     /// The size of a finished backup, and of the part that no earlier one had.
     public var totalBytes: Int?
     public var uploadedBytes: Int?
-    public var error: BackupError?
+    public var error: CLIError?
 
     public init(id: String, phase: String, backup: String) {
         self.id = id
@@ -67,7 +68,7 @@ public struct BackupJob: Codable, Sendable {
     }
 
     /// This job after it has failed with `error`, or succeeded.
-    public func ended(_ error: BackupError?) -> BackupJob {
+    public func ended(_ error: CLIError?) -> BackupJob {
         var job = self
         (job.state, job.error) = (error == nil ? .succeeded : .failed, error)
         return job
@@ -85,10 +86,10 @@ public struct BackupJob: Codable, Sendable {
 
     /// The part of this job that names no tenant or resource, and so needs no encryption.
     public var withoutNames: BackupJob {
-        guard let error, error != .cancelled else { return withoutLists }
+        guard let error, error != .jobCancelled else { return withoutLists }
         let cause = "the log of node \(node ?? "") has the reason"
         return withoutLists.ended(
-            BackupError(failure: "the job failed", cause: cause, fix: "ask that node")
+            CLIError(failure: "the job failed", cause: cause, fix: "ask that node")
         )
     }
 }

@@ -9,7 +9,7 @@ internal import MartletResilience
 public import MartletResources
 internal import MartletSessions
 public import MartletTelemetry
-internal import MartletUserInput
+public import MartletUserInput
 
 /// Runs a node's backups and restores, which read and write only the node's own backup store.
 ///
@@ -156,7 +156,7 @@ public actor BackupJobs {
     }
 
     /// Starts a backup for a cluster admin at `host`.
-    public func create(isFull: Bool, from host: String) async throws(BackupError) -> BackupJob {
+    public func create(isFull: Bool, from host: String) async throws(CLIError) -> BackupJob {
         try await startBackup(isScheduled: false, isFull: isFull, from: host).progress.job
     }
 
@@ -214,7 +214,7 @@ public actor BackupJobs {
         isScheduled: Bool,
         isFull: Bool = false,
         from host: String = ""
-    ) async throws(BackupError) -> (progress: JobProgress, task: Task<Void, Never>) {
+    ) async throws(CLIError) -> (progress: JobProgress, task: Task<Void, Never>) {
         try await checkReady()
         let owner = try await owner()
         let store = JobStore(options.repository, of: owner)
@@ -240,12 +240,15 @@ public actor BackupJobs {
                     for note in notes { job.note(note) }
                     job.record(finished)
                     if let lacking = job.job.failures, !lacking.isEmpty {
-                        throw BackupError.incomplete(summary.id, "it lacks \(lacking.abridged())")
+                        throw CLIError.incompleteBackup(
+                            summary.id,
+                            "it lacks \(lacking.abridged())"
+                        )
                     }
                     metrics.noteCompleted(finished)
                 }
             } catch {
-                metrics.noteFailure(job.isCancelled ? nil : BackupError(error))
+                metrics.noteFailure(job.isCancelled ? nil : CLIError(ofJob: error))
                 throw error
             }
             guard !options.isShared else { return }
@@ -287,16 +290,16 @@ public actor BackupJobs {
     }
 
     /// This cluster, once it has the identity that its feature level promises.
-    nonisolated func owner() async throws(BackupError) -> BackupOwner {
+    nonisolated func owner() async throws(CLIError) -> BackupOwner {
         try await Retry.run(
             for: Self.identityTimeout,
             backoff: .constant(Self.identityPoll),
-            while: { (_: BackupError) in true }
-        ) { () async throws(BackupError) in
+            while: { (_: CLIError) in true }
+        ) { () async throws(CLIError) in
             guard let image = await cluster.node.metadata(), let level = image.level,
                 image.identity != nil || level < .recovery
             else {
-                throw BackupError(
+                throw CLIError(
                     failure: "this node does not know the cluster's identity yet",
                     cause: "the cluster is starting, or has no quorum",
                     fix: "check the cluster, and try again: martlet cluster health"
@@ -309,22 +312,22 @@ public actor BackupJobs {
         }
     }
 
-    nonisolated func jobStore() async throws(BackupError) -> JobStore {
+    nonisolated func jobStore() async throws(CLIError) -> JobStore {
         JobStore(options.repository, of: try await owner())
     }
 
     /// Throws unless the cluster can run jobs.
-    nonisolated func checkReady() async throws(BackupError) {
+    nonisolated func checkReady() async throws(CLIError) {
         let image = await cluster.node.metadata()
         guard let image, let level = image.level, level >= .dataMovement else {
-            throw BackupError(
+            throw CLIError(
                 failure: "the cluster cannot take or restore backups yet",
                 cause: "they need feature level \(FeatureLevel.dataMovement), on every node",
                 fix: "finish the upgrade: martlet cluster upgrade finalize"
             )
         }
         guard options.isShared || image.members.count <= 1 else {
-            throw BackupError(
+            throw CLIError(
                 failure: "the cluster has no object store for backups",
                 cause: "the default store is inside one node's data directory",
                 fix: "start every node with the same --backup-store"
@@ -340,7 +343,7 @@ public actor BackupJobs {
         _ body: (ClusterAccess) async throws -> Void
     ) async throws {
         let id = job.job.backup
-        func record(_ error: BackupError?) async {
+        func record(_ error: CLIError?) async {
             let fields: [LogRecord.Field] = [.text("job", action), .text("backup", id)]
             log.tell(
                 error.map {

@@ -1,4 +1,5 @@
 internal import MartletBackup
+internal import MartletUserInput
 
 /// A page of the backups in a node's store, newest first.
 public struct BackupListing: Encodable, Sendable {
@@ -7,7 +8,7 @@ public struct BackupListing: Encodable, Sendable {
 
         /// Exactly one of these is set.
         var details: Details?
-        var error: BackupError?
+        var error: CLIError?
     }
 
     /// A summary without its wrapped key.
@@ -40,7 +41,7 @@ public struct BackupListing: Encodable, Sendable {
     let location: String
 
     /// Why the cluster cannot take backups; nil if it can.
-    var problem: BackupError?
+    var problem: CLIError?
 
     /// Reads the manifests of up to `limit` backups whose IDs are below `cursor`.
     public init(_ jobs: BackupJobs, cursor: String?, limit: Int) async throws {

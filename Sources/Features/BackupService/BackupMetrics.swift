@@ -5,6 +5,7 @@ internal import MartletGroups
 internal import MartletModel
 public import MartletSessions
 internal import MartletTelemetry
+internal import MartletUserInput
 internal import Synchronization
 
 /// The counters and the health of a node's backups.
@@ -14,7 +15,7 @@ public final class BackupMetrics: Sendable {
         var completed: UInt64 = 0
         var failed: UInt64 = 0
         var uploadedBytes: UInt64 = 0
-        var failure: (error: BackupError, at: Runtime.Instant, isOfPoll: Bool)?
+        var failure: (error: CLIError, at: Runtime.Instant, isOfPoll: Bool)?
 
         /// Since when a scheduled backup may be due, and how long it may take.
         var due: (since: Runtime.Instant, limit: Duration)?
@@ -50,7 +51,7 @@ public final class BackupMetrics: Sendable {
     }
 
     /// `error` is nil for a job that was cancelled; the failure of a poll ends once no backup is due.
-    func noteFailure(_ error: BackupError?, isOfPoll: Bool = false) {
+    func noteFailure(_ error: CLIError?, isOfPoll: Bool = false) {
         values.withLock {
             $0.failed += 1
             if let error { $0.failure = (error, .now, isOfPoll) }

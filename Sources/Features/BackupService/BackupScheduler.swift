@@ -5,6 +5,7 @@ internal import MartletEnvironment
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletTelemetry
+internal import MartletUserInput
 
 /// Takes scheduled backups while its node leads the control group, and deletes the expired ones.
 ///
@@ -64,8 +65,8 @@ struct BackupScheduler {
                 try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }
-                jobs.metrics.noteFailure(BackupError(error), isOfPoll: isPolling)
-                let reason = LogRecord.Field.text("reason", "\(BackupError(error))")
+                jobs.metrics.noteFailure(CLIError(ofJob: error), isOfPoll: isPolling)
+                let reason = LogRecord.Field.text("reason", "\(CLIError(ofJob: error))")
                 jobs.log.tell(LogRecord(.error, "the backup schedule failed", [reason]))
                 pause = min(interval, Self.pollRetryMax)
             }

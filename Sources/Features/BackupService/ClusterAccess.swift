@@ -12,6 +12,7 @@ internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletResilience
 internal import MartletSessions
+internal import MartletUserInput
 
 /// The cluster as a node's backup and restore jobs reach it.
 struct ClusterAccess: Sendable {
@@ -108,7 +109,7 @@ struct ClusterAccess: Sendable {
 
     /// Proposes the idempotent records that the metadata still lacks, until there are none.
     func commit(_ name: String, _ lacking: (MetadataImage) throws -> [ClusterRecord]) async throws {
-        let pending = BackupError(
+        let pending = CLIError(
             failure: "the cluster did not record \(name)",
             cause: "it cannot change its metadata",
             fix: "check the cluster, and try again: martlet cluster health"
@@ -120,7 +121,7 @@ struct ClusterAccess: Sendable {
                 maximum: .milliseconds(500),
                 jitter: 0
             ),
-            while: { (error: any Error) in error as? BackupError == pending }
+            while: { (error: any Error) in error as? CLIError == pending }
         ) {
             let records = try lacking(await metadata())
             if records.isEmpty { return }

@@ -81,7 +81,7 @@ enum KeySetSource: Sendable {
             )
         } catch {
             throw KeySetError(
-                (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
+                "\(error)"
             )
         }
         if response.status == 200 { return TextFile.decode(response.body.array) }

@@ -1,11 +1,15 @@
-/// An error for the user, printed as three lines: what failed, the likely cause, and what to do.
-public struct CLIError: Error, CustomStringConvertible {
+/// An error for the user: what failed, the likely cause, and what to do; its text contains no secret.
+///
+/// Backup jobs store it, and the admin API returns it, as JSON without `kind`.
+public struct CLIError: Error, Codable, Equatable, CustomStringConvertible {
     public var failure: String
     public var cause: String
     public var fix: String
 
     /// Lets a command choose its exit code or replace the fix.
-    public var kind: Kind
+    public var kind = Kind.other
+
+    private enum CodingKeys: CodingKey { case failure, cause, fix }
 
     public init(failure: String, cause: String, fix: String, kind: Kind = .other) {
         self.failure = failure
@@ -25,7 +29,11 @@ public struct CLIError: Error, CustomStringConvertible {
         case other
     }
 
-    public var description: String {
+    /// One line, for logs and for other messages.
+    public var description: String { "\(failure): \(cause)" }
+
+    /// The three lines that a command prints.
+    public var report: String {
         """
         error: \(failure)
         cause: \(cause)

@@ -1,4 +1,5 @@
-public import MartletBackup
+internal import MartletBackup
+public import MartletUserInput
 internal import NIOHTTP1
 
 /// A backup in a cluster's store; exactly one of `details` and `error` is set.
@@ -22,7 +23,7 @@ public struct ListedBackup: Decodable, Sendable {
 
     public let id: String
     public let details: Details?
-    public let error: BackupError?
+    public let error: CLIError?
 }
 
 extension AdminClient {

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletObjectStorage
+import MartletUserInput
 import Synchronization
 
 @testable import MartletBackup
@@ -102,7 +103,7 @@ struct NamedWrapper: KeyWrapper {
 
     func unwrap(_ key: WrappedKey, of backup: String) throws -> [UInt8] {
         guard key.wrappingKey == name, let secret = Base64.decode(Array(key.wrapped.utf8)) else {
-            throw BackupError(failure: "wrong key", cause: key.wrappingKey, fix: "")
+            throw CLIError(failure: "wrong key", cause: key.wrappingKey, fix: "")
         }
         return secret
     }

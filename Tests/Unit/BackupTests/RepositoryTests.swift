@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletObjectStorage
+import MartletUserInput
 import Synchronization
 import Testing
 
@@ -50,7 +51,7 @@ import Testing
             for damage in damages {
                 store[key] = damage
                 // Checksums need no key.
-                await #expect(throws: BackupError.self) {
+                await #expect(throws: CLIError.self) {
                     try await BackupReader(id, in: repository, wrapper: nil).verify()
                 }
             }
@@ -118,7 +119,7 @@ import Testing
     @Test func anUnreadableManifestStopsTheCollection() async throws {
         let first = try await backUp(["old"], at: 1)
         store[BackupRepository.manifests + first.id] = "damaged"
-        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        await #expect(throws: CLIError.self) { try await repository.delete([]) }
         #expect(dataKeys.count == 2)
         try await repository.delete([first.id])
         #expect(store.keys == [BackupRepository.indexKey])
@@ -158,8 +159,8 @@ import Testing
         let ids = try await repository.recordedIDs()
         let listing = try await repository.summaries(of: ids, reportsMissing: true)
         #expect(listing.unreadable.map { $0.error } == [.manifestMissing(lost.id)])
-        await #expect(throws: BackupError.self) { try await repository.delete([]) }
-        await #expect(throws: BackupError.self) { try await repository.discardUploads(of: lost.id) }
+        await #expect(throws: CLIError.self) { try await repository.delete([]) }
+        await #expect(throws: CLIError.self) { try await repository.discardUploads(of: lost.id) }
         #expect(dataKeys.count == 2)
         try await repository.delete([lost.id])
         #expect(dataKeys == [])
@@ -180,7 +181,7 @@ import Testing
         store[BackupRepository.indexKey] = "damaged"
         let second = try await backUp(["new"], at: 2)
         let third = try await backUp(["newest"], at: 3)
-        let error = await #expect(throws: BackupError.self) {
+        let error = await #expect(throws: CLIError.self) {
             try await repository.delete([third.id])
         }
         #expect(error?.failure.hasPrefix("deleted backup \(third.id), but cannot tell") == true)
@@ -192,10 +193,10 @@ import Testing
     @Test func interruptedFirstBackupsAreFreedOnceEachIsDeleted() async throws {
         #expect(try await repository.expectedIDs() == [])
         for id in ["1-a", "2-b", "3-c"] { store["\(BackupRepository.data)\(id)/1"] = "uploaded" }
-        await #expect(throws: BackupError.self) { try await repository.expectedIDs() }
-        await #expect(throws: BackupError.self) { try await repository.discardUploads(of: "1-a") }
+        await #expect(throws: CLIError.self) { try await repository.expectedIDs() }
+        await #expect(throws: CLIError.self) { try await repository.discardUploads(of: "1-a") }
         #expect(try await repository.recordedIDs() == ["2-b", "3-c"])
-        await #expect(throws: BackupError.self) { try await repository.delete(["2-b"]) }
+        await #expect(throws: CLIError.self) { try await repository.delete(["2-b"]) }
         #expect(dataKeys.count == 3)
         try await repository.delete(["3-c"])
         #expect(dataKeys == [])
@@ -227,9 +228,9 @@ import Testing
         #expect(second.uploadedBytes < second.bytes)
         let third = try await backUp(["a secret value"], at: 4, wrapper: two)
         #expect(try await texts(of: third.id, wrapper: two) == ["a secret value"])
-        await #expect(throws: BackupError.self) { try await texts(of: second.id, wrapper: two) }
-        await #expect(throws: BackupError.self) { try await texts(of: second.id) }
-        await #expect(throws: BackupError.self) { try await backUp(["plain"], at: 5) }
+        await #expect(throws: CLIError.self) { try await texts(of: second.id, wrapper: two) }
+        await #expect(throws: CLIError.self) { try await texts(of: second.id) }
+        await #expect(throws: CLIError.self) { try await backUp(["plain"], at: 5) }
     }
 
     @Test func anEncryptedObjectOpensOnlyUnderItsName() throws {
@@ -267,7 +268,7 @@ import Testing
         var attempts = CutAttempts(tenant: "acme")
         let slow = Duration.seconds(25)
         for _ in 0..<2 { try attempts.fail("commits", wasted: slow, cut: slow) }
-        let error = #expect(throws: BackupError.self) {
+        let error = #expect(throws: CLIError.self) {
             try attempts.fail("commits", wasted: slow, cut: slow)
         }
         #expect(attempts.pauseSeconds == 10 && error?.cause.contains("took 25 s") == true)
@@ -279,7 +280,7 @@ import Testing
         )
         manifest.summary.format = 2
         let bytes = try manifest.encoded()
-        let error = #expect(throws: BackupError.self) {
+        let error = #expect(throws: CLIError.self) {
             try BackupManifest(decoding: bytes, id: manifest.summary.id)
         }
         #expect(error?.failure.hasSuffix("has format 2") == true)

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import MartletUserInput
 import Testing
 
 @testable import MartletBackup
@@ -97,6 +98,6 @@ import Testing
         #expect(plan.catalog.tenants[0].topics.map(\.name) == ["copy"])
         #expect(plan.catalog.tenants[0].groups[0].offsets.map(\.topic) == ["copy"])
         request.topic = "orders"
-        #expect(throws: BackupError.self) { try RestorePlan(request, from: catalog, nodeCount: 3) }
+        #expect(throws: CLIError.self) { try RestorePlan(request, from: catalog, nodeCount: 3) }
     }
 }

@@ -32,7 +32,7 @@ func expectError(
     let error = #expect(throws: CLIError.self, sourceLocation: sourceLocation) {
         try node(flags, environment: environment, file: file)
     }
-    let text = error?.description ?? ""
+    let text = error?.report ?? ""
     #expect(text.contains(fragment), "\(text)", sourceLocation: sourceLocation)
 }
 

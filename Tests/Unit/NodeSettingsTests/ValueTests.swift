@@ -91,6 +91,8 @@ import Testing
     func invalidAddressesAreRejected(text: String) { #expect(Address(text) == nil) }
 
     @Test func anErrorHasThreeLines() {
-        #expect("\(CLIError(failure: "a", cause: "b", fix: "c"))" == "error: a\ncause: b\nfix:   c")
+        #expect(
+            CLIError(failure: "a", cause: "b", fix: "c").report == "error: a\ncause: b\nfix:   c"
+        )
     }
 }

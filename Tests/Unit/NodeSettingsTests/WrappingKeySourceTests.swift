@@ -32,6 +32,6 @@ struct WrappingKeySourceTests {
     ])
     func anInvalidAddressIsRejectedWithoutBeingQuoted(address: String) {
         let error = #expect(throws: CLIError.self) { try source(address: address, key: "martlet") }
-        #expect(error?.description.contains("vault.invalid") == false)
+        #expect(error?.report.contains("vault.invalid") == false)
     }
 }

@@ -97,7 +97,7 @@ import Testing
         let error = #expect(throws: CLIError.self) {
             try CredentialsFile(path: "f", profile: "default").parse(text)
         }
-        #expect(error?.description.contains("hunter2") == false)
+        #expect(error?.report.contains("hunter2") == false)
     }
 
     @Test func amazonsHostsAreDerivedFromTheRegion() throws {

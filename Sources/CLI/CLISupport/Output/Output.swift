@@ -38,7 +38,7 @@ package enum Output {
             cause: TerminalText.escape(error.cause),
             fix: TerminalText.escape(Hints.completed(error.fix))
         )
-        writeError("\(escaped)\n")
+        writeError(escaped.report + "\n")
     }
 
     /// Runs `body`, and reports its error as a usage error.

@@ -85,7 +85,7 @@ extension AdminClient {
 extension BackupJob {
     func check() throws {
         guard let error else { return }
-        throw CommandFailure(failure: error.failure, cause: error.cause, fix: error.fix)
+        throw CommandFailure(error)
     }
 
     fileprivate var progress: String {

@@ -4,6 +4,7 @@ import MartletBackup
 import MartletCLISupport
 import MartletClientCore
 import MartletResources
+import MartletUserInput
 
 extension BackupCommand {
     struct Restore: AsyncParsableCommand {

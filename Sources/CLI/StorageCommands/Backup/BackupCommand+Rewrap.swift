@@ -37,7 +37,7 @@ extension BackupCommand {
                         guard try await repository.manifest(id).summary.key != nil else { continue }
                         try await repository.rewrap(id, from: old, to: new)
                         rewrapped.append(id)
-                    } catch let error as BackupError {
+                    } catch let error as CLIError {
                         Output.warn("\(error)")
                         failures.append(id)
                     }

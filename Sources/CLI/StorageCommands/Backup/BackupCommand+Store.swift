@@ -265,13 +265,7 @@ extension ObjectStoreOptions {
             let kind = (error as? ObjectStoreError)?.kind
             let code: ExitCode =
                 kind == .unavailable ? .unavailable : kind == .accessDenied ? .denied : .failure
-            let explained = BackupError(error)
-            throw CommandFailure(
-                code,
-                failure: explained.failure,
-                cause: explained.cause,
-                fix: explained.fix
-            )
+            throw CommandFailure(CLIError(ofJob: error), code)
         }
     }
 }

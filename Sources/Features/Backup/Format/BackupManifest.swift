@@ -3,6 +3,7 @@ internal import FoundationEssentials
 internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletJSON
+public import MartletUserInput
 
 /// What can be known about a backup without its key.
 public struct BackupSummary: Codable, Sendable, Equatable {
@@ -91,23 +92,23 @@ public struct BackupManifest: Sendable, Equatable {
 
 extension BackupManifest {
     /// Checks and decodes the manifest that is stored under `id`.
-    public init(decoding bytes: ByteSlice, id: String) throws(BackupError) {
+    public init(decoding bytes: ByteSlice, id: String) throws(CLIError) {
         struct Version: Decodable { var format: Int }
         guard let body = bytes.withoutChecksumLine else {
-            throw .damaged(id, "its manifest is truncated or modified")
+            throw .damagedBackup(id, "its manifest is truncated or modified")
         }
         let lines = body.array.split(separator: Self.newline)
         let head = ByteSlice(Array(lines.first ?? []))
         if let format = BackupJSON.decode(Version.self, from: head)?.format,
             format > BackupSummary.newestFormat
         {
-            throw BackupError(
+            throw CLIError(
                 failure: "backup \(id) has format \(format)",
                 cause: "this version reads formats up to \(BackupSummary.newestFormat)",
                 fix: "use the version of Martlet that took it, or a later one"
             )
         }
-        let invalid = BackupError.damaged(id, "its manifest is invalid, or is another backup's")
+        let invalid = CLIError.damagedBackup(id, "its manifest is invalid, or is another backup's")
         guard let summary = BackupJSON.decode(BackupSummary.self, from: head), summary.id == id,
             lines.count <= BackupLimits.objectsMax + 1
         else { throw invalid }

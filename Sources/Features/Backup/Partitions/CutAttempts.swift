@@ -1,3 +1,5 @@
+public import MartletUserInput
+
 /// Decides how long each attempt at a tenant's cut pauses its commits, and when to give up.
 public struct CutAttempts: Sendable {
     /// Coordinators enforce the same limit.
@@ -24,7 +26,7 @@ public struct CutAttempts: Sendable {
         wasted: Duration,
         cut: Duration?,
         isInOutage: Bool = false
-    ) throws(BackupError) {
+    ) throws(CLIError) {
         count += 1
         self.wasted += wasted
         let cutSeconds = cut?.components.seconds ?? 0
@@ -34,7 +36,7 @@ public struct CutAttempts: Sendable {
         let timeout = isInOutage ? Self.timeoutInOutage : Self.timeout
         let countMax = self.wasted < timeout ? Self.counts.upperBound : Self.counts.lowerBound
         guard count >= countMax else { return }
-        var error = BackupError(
+        var error = CLIError(
             failure:
                 "no consistent copy of the topics of tenant \(tenant) could be taken in \(count) attempts",
             cause: cause,

@@ -4,6 +4,7 @@ internal import MartletCompression
 public import MartletKafkaWire
 internal import MartletModel
 public import MartletStreams
+internal import MartletUserInput
 
 /// The log of one partition.
 public protocol PartitionSource: Sendable {
@@ -123,7 +124,7 @@ public struct PartitionCopier: Sendable {
         end: Int64
     ) async throws -> BackupCatalog.Partition? {
         guard position <= end else {
-            throw BackupError(
+            throw CLIError(
                 failure: "a partition ends at offset \(end), before the \(position) already copied",
                 cause: "its log was truncated, or replaced by an older copy",
                 fix: "take the backup again"

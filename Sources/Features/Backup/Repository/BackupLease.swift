@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletObjectStorage
+internal import MartletUserInput
 internal import Synchronization
 
 /// An object that tells the garbage collector that a job is using chunks which no manifest may list.
@@ -24,9 +25,9 @@ public final class BackupLease: Sendable {
     }
 
     /// Throws if the collector may have taken this job for failed.
-    func check() throws(BackupError) {
+    func check() throws(CLIError) {
         guard !isIntact else { return }
-        throw BackupError(
+        throw CLIError(
             failure: "the backup's lease in \(store.location) has expired",
             cause: "the store was unreachable or the node was paused for several minutes",
             fix: "take the backup again"

@@ -2,6 +2,7 @@ internal import MartletClientCore
 public import MartletBytes
 internal import MartletEnvironment
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 /// Reads one backup, and checks every object against the manifest.
 public struct BackupReader: Sendable {
@@ -31,7 +32,7 @@ public struct BackupReader: Sendable {
         let bytes = try await read(manifest.summary.catalog)
         guard let catalog = BackupJSON.decode(BackupCatalog.self, from: bytes),
             catalog.chunks.allSatisfy({ manifest.objects[$0.object] != nil })
-        else { throw BackupError.damaged(id, "its catalog is invalid") }
+        else { throw CLIError.damagedBackup(id, "its catalog is invalid") }
         return catalog
     }
 
@@ -42,7 +43,7 @@ public struct BackupReader: Sendable {
 
     /// Downloads and checks the objects of `chunks`, or all objects, and reports each one's size.
     ///
-    /// - Throws: `BackupError`, which names the first damaged objects and counts the rest.
+    /// - Throws: `CLIError`, which names the first damaged objects and counts the rest.
     public func verify(
         _ chunks: [BackupCatalog.Chunk]? = nil,
         progress: @escaping @Sendable (Int) -> Void = { _ in }
@@ -53,7 +54,7 @@ public struct BackupReader: Sendable {
             do {
                 progress(try await (isUnlocked ? read(name) : stored(name)).count)
                 return []
-            } catch let error as BackupError {
+            } catch let error as CLIError {
                 return [error.cause]
             }
         }
@@ -107,24 +108,24 @@ public struct BackupReader: Sendable {
         }
     }
 
-    private func report(_ problems: [String]) throws(BackupError) {
+    private func report(_ problems: [String]) throws(CLIError) {
         guard !problems.isEmpty else { return }
         let more = problems.count - BackupLimits.reportedObjectsMax
         let named = problems.prefix(BackupLimits.reportedObjectsMax).joined(separator: "; ")
-        throw .damaged(id, named + (more > 0 ? "; and \(more) more objects" : ""))
+        throw .damagedBackup(id, named + (more > 0 ? "; and \(more) more objects" : ""))
     }
 
     private func read(_ name: String) async throws -> ByteSlice {
         guard let wrapped = manifest.summary.key else { return try await stored(name) }
         guard let key else {
-            throw BackupError(
+            throw CLIError(
                 failure: "backup \(id) is encrypted, but no key is configured",
                 cause: "its data key is wrapped by \(wrapped.wrapper) \(wrapped.wrappingKey)",
                 fix: "start the nodes with the --encryption-* settings of the node that took it"
             )
         }
         guard let plaintext = key.open(try await stored(name), as: name) else {
-            throw BackupError.damaged(id, "\(BackupRepository.data)\(name) fails authentication")
+            throw CLIError.damagedBackup(id, "\(BackupRepository.data)\(name) fails authentication")
         }
         return plaintext
     }
@@ -133,16 +134,16 @@ public struct BackupReader: Sendable {
         let path = BackupRepository.data + name
         guard let object = manifest.objects[name], let bytes = try await repository.read(path)
         else {
-            throw BackupError.damaged(id, "\(path) is missing")
+            throw CLIError.damagedBackup(id, "\(path) is missing")
         }
         guard bytes.count == object.size else {
-            throw BackupError.damaged(
+            throw CLIError.damagedBackup(
                 id,
                 "\(path) has \(bytes.count) bytes instead of \(object.size)"
             )
         }
         guard bytes.sha256Text == object.sha256 else {
-            throw BackupError.damaged(id, "\(path) has the wrong checksum")
+            throw CLIError.damagedBackup(id, "\(path) has the wrong checksum")
         }
         return bytes
     }

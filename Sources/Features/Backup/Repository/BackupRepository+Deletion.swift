@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletObjectStorage
 public import MartletResources
+internal import MartletUserInput
 
 extension BackupRepository {
     /// What deleting a backup would lose, as far as the store can tell.
@@ -32,7 +33,7 @@ extension BackupRepository {
     /// to a backup that is being copied into the store.
     ///
     /// - Returns: The bytes freed, or nil if another job is running; a later call then frees them.
-    /// - Throws: `BackupError` if a backup is unknown, or if a remaining one cannot be accounted for.
+    /// - Throws: `CLIError` if a backup is unknown, or if a remaining one cannot be accounted for.
     ///   In the second case `ids` are deleted, and the error says so.
     @discardableResult
     public func delete(_ ids: [String], grace: Duration = .zero) async throws -> Int? {
@@ -57,7 +58,7 @@ extension BackupRepository {
                     try? await store.put(Self.tombstone(of: id), .empty)
                 }
                 return freed
-            } catch var error as BackupError where !ids.isEmpty {
+            } catch var error as CLIError where !ids.isEmpty {
                 error.failure =
                     "deleted backup \(ids.joined(separator: ", ")), but \(error.failure)"
                 throw error
@@ -83,7 +84,7 @@ extension BackupRepository {
     private func objects(of id: String) async throws -> [String] {
         do {
             return Array(try await manifest(id).objects.keys)
-        } catch is BackupError {
+        } catch is CLIError {
             return []
         }
     }

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 extension BackupRepository {
     /// The IDs of the finished backups, oldest first to the second.
@@ -12,7 +13,7 @@ extension BackupRepository {
         try await recordedIDs(in: readableIndex()).sorted()
     }
 
-    /// Like `recordedIDs()`, but throws `BackupError` if the store may have further backups.
+    /// Like `recordedIDs()`, but throws `CLIError` if the store may have further backups.
     ///
     /// It also lists the data, and so finds backups that neither the index nor the listing has.
     public func expectedIDs() async throws -> [String] {
@@ -23,7 +24,7 @@ extension BackupRepository {
             expected.insert(id)
         }
         guard expected.isEmpty, !folders.isEmpty else { return expected.sorted() }
-        throw BackupError(
+        throw CLIError(
             failure: "cannot tell which backups \(location) must have",
             cause: "it has objects in \(Self.data), but no manifest",
             fix: "check the store's mounts; for an interrupted backup: martlet backup delete ID"
@@ -78,11 +79,11 @@ extension BackupRepository {
         String(object.key.dropFirst(data.count).prefix { $0 != "/" })
     }
 
-    /// Returns nil if the store has no index, and throws `BackupError` if it is damaged.
+    /// Returns nil if the store has no index, and throws `CLIError` if it is damaged.
     func index() async throws -> BackupIndex? {
         guard let bytes = try await read(Self.indexKey) else { return nil }
         if let index = BackupIndex(decoding: bytes) { return index }
-        throw BackupError(
+        throw CLIError(
             failure: "cannot tell which backups \(location) must have",
             cause: "\(Self.indexKey) is damaged",
             fix: "check that 'martlet backup list' shows every backup, then delete that object"
@@ -94,7 +95,7 @@ extension BackupRepository {
         let known: BackupIndex?
         do {
             known = try await index()
-        } catch is BackupError {
+        } catch is CLIError {
             // A replacement would let collections resume without the backups that it named.
             return
         }

@@ -1,9 +1,10 @@
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 extension BackupRepository {
     /// Wraps an encrypted backup's data key with `new`, by replacing only its manifest.
     ///
-    /// - Throws: `BackupError` if neither key opens the backup, which is then unchanged.
+    /// - Throws: `CLIError` if neither key opens the backup, which is then unchanged.
     public func rewrap(
         _ id: String,
         from old: any KeyUnwrapper,

@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletUserInput
 
 extension BackupRepository {
     /// The ID that a request names; `latest` is the newest backup that has what the request selects.
@@ -35,8 +36,8 @@ extension BackupRepository {
         throw noLatest("\(location) has no readable backup\(whose)\(what)")
     }
 
-    private func noLatest(_ cause: String) -> BackupError {
-        BackupError(
+    private func noLatest(_ cause: String) -> CLIError {
+        CLIError(
             failure: "cannot choose the latest backup",
             cause: cause,
             fix: "name one by its ID: martlet backup list"

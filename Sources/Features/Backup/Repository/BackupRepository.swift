@@ -1,5 +1,6 @@
 internal import MartletBytes
 public import MartletObjectStorage
+public import MartletUserInput
 
 /// The backups in an object store; none of its operations needs a cluster or a key.
 ///
@@ -31,7 +32,7 @@ public struct BackupRepository: Sendable {
 
     /// Reads and checks a manifest.
     ///
-    /// - Throws: `BackupError` if it is missing or damaged, and `ObjectStoreError` if the store fails.
+    /// - Throws: `CLIError` if it is missing or damaged, and `ObjectStoreError` if the store fails.
     public func manifest(_ id: String) async throws -> BackupManifest {
         guard let manifest = try await manifestIfPresent(id) else { throw missing(id) }
         return manifest
@@ -50,8 +51,8 @@ public struct BackupRepository: Sendable {
     public func summaries(
         of ids: [String],
         reportsMissing: Bool = false
-    ) async throws -> (readable: [BackupSummary], unreadable: [(id: String, error: BackupError)]) {
-        var (readable, unreadable) = ([BackupSummary](), [(id: String, error: BackupError)]())
+    ) async throws -> (readable: [BackupSummary], unreadable: [(id: String, error: CLIError)]) {
+        var (readable, unreadable) = ([BackupSummary](), [(id: String, error: CLIError)]())
         for id in ids {
             do {
                 if let manifest = try await manifestIfPresent(id) {
@@ -59,7 +60,7 @@ public struct BackupRepository: Sendable {
                 } else if reportsMissing, try await contains(id) {
                     unreadable.append((id, .manifestMissing(id)))
                 }
-            } catch let error as BackupError {
+            } catch let error as CLIError {
                 unreadable.append((id, error))
             }
         }
@@ -108,8 +109,8 @@ public struct BackupRepository: Sendable {
         return absent
     }
 
-    func missing(_ id: String) -> BackupError {
-        BackupError(
+    func missing(_ id: String) -> CLIError {
+        CLIError(
             failure: "there is no backup '\(id)' in \(location)",
             cause: "it was interrupted before it finished, was deleted, or is in another store",
             fix: "list the finished backups: martlet backup list"

@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 /// Uploads the objects of one backup, and then its manifest.
 public actor BackupWriter {
@@ -46,7 +47,7 @@ public actor BackupWriter {
         var summary = summary
         let latest = try await repository.latest(of: summary.owner)
         if let latest, latest.key != nil, wrapper == nil, !isFull {
-            throw BackupError(
+            throw CLIError(
                 failure: "the backup would not be encrypted, unlike \(latest.id)",
                 cause: "this node has no encryption key",
                 fix: "use a node that has one, or pass --full to take an unencrypted backup"
@@ -132,7 +133,7 @@ public actor BackupWriter {
         }
         guard objects.count <= BackupLimits.objectsMax else { throw Self.tooLarge }
         if let name = try await repository.absent(among: objects).min() {
-            throw BackupError(
+            throw CLIError(
                 failure: "\(BackupRepository.data)\(name) disappeared during the backup",
                 cause: "something else deletes objects from \(repository.location)",
                 fix: "exclude backups/ from the store's lifecycle rules, and take the backup again"
@@ -191,13 +192,13 @@ public actor BackupWriter {
         uploaded[name] = object
     }
 
-    private static let noRoom = BackupError(
+    private static let noRoom = CLIError(
         failure: "the backup does not fit in the node's data directory",
         cause: "it would use the disk reserve, and producers would be rejected",
         fix: "set --backup-store to another disk or a bucket, or delete older backups"
     )
 
-    private static let tooLarge = BackupError(
+    private static let tooLarge = CLIError(
         failure: "the backup is too large",
         cause: "a backup holds \(BackupLimits.objectsMax) objects, and a catalog of 256 MiB",
         fix: "reduce the topics' retention, or mirror the cluster instead"

@@ -1,4 +1,5 @@
 internal import MartletObjectStorage
+internal import MartletUserInput
 
 /// Deletes the objects that no backup uses (ADR 85).
 ///
@@ -94,7 +95,7 @@ struct ChunkCollector {
                 continue
             }
             guard try await repository.index()?.catalogs[id] != nil else { return false }
-            var error = BackupError.manifestMissing(id)
+            var error = CLIError.manifestMissing(id)
             error.failure = "no space was freed, because " + error.failure
             throw error
         }
@@ -104,7 +105,7 @@ struct ChunkCollector {
     /// Indexes the folders of a store without manifests, so that they can be given up one by one.
     ///
     /// - Returns: The error that tells the operator to do so.
-    private func indexFolders(count: Int) async throws -> BackupError {
+    private func indexFolders(count: Int) async throws -> CLIError {
         let others = try await repository.objectOfEachFolder().filter { $0.key != interrupted }
         var remedy = "run 'martlet backup delete ID' for each that 'martlet backup list' reports"
         do {
@@ -113,7 +114,7 @@ struct ChunkCollector {
             // The store may be full.
             remedy = "delete \(BackupRepository.data) from the store"
         }
-        return BackupError(
+        return CLIError(
             failure: "no space was freed, because \(repository.location) has no manifest",
             cause: "it has the data of \(count) backups, which may share it",
             fix: "check the store's mounts; if none of them was finished, \(remedy)"
@@ -127,8 +128,8 @@ struct ChunkCollector {
             found.catalogs[id] = manifest.summary.catalog
             for name in manifest.objects.keys { unused[name] = nil }
             return true
-        } catch let error as BackupError {
-            throw BackupError(
+        } catch let error as CLIError {
+            throw CLIError(
                 failure: "no space was freed, because backup \(id) cannot be read",
                 cause: error.cause,
                 fix: "if it is of no use: martlet backup delete \(id)"
@@ -152,7 +153,7 @@ struct ChunkCollector {
             }
         }
         guard mustBeListed, !isOwnListed else { return isAlone }
-        throw BackupError(
+        throw CLIError(
             failure:
                 "no space was freed, because a listing of \(repository.location) is incomplete",
             cause: "it lacks \(lease.key), which was just written",

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletModel
+public import MartletUserInput
 
 /// The part of a catalog that a request selects, with its new names and adapted to the target cluster.
 public struct RestorePlan: Sendable {
@@ -20,7 +21,7 @@ public struct RestorePlan: Sendable {
         nodeCount: Int,
         clusterSettings: [String: String] = [:],
         hasTopics: Bool = false
-    ) throws(BackupError) {
+    ) throws(CLIError) {
         catalog = all
         self.clusterSettings = clusterSettings
         includesAccess = request.topic == nil && request.keyspace == nil
@@ -113,9 +114,9 @@ public struct RestorePlan: Sendable {
         _ name: String,
         _ request: RestoreRequest,
         from all: BackupCatalog
-    ) throws(BackupError) -> BackupCatalog.Tenant {
+    ) throws(CLIError) -> BackupCatalog.Tenant {
         let kind = request.tenant != nil ? "tenant" : request.topic != nil ? "topic" : "keyspace"
-        let missing = BackupError(
+        let missing = CLIError(
             failure: "backup \(request.backup) has no \(kind) '\(name)'",
             cause: "it did not exist when the backup was taken",
             fix: "see what it has: martlet backup show \(request.backup)"
@@ -130,7 +131,7 @@ public struct RestorePlan: Sendable {
         }
         let item = "\(kind) \(whole.qualify(local))"
         guard whole.omitted?.contains(item) != true else {
-            throw BackupError(
+            throw CLIError(
                 failure: missing.failure,
                 cause: "it was left out, because \(whole.reason(forOmitting: item))",
                 fix: "choose another backup: martlet backup list"

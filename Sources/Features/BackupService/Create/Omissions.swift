@@ -6,6 +6,7 @@ internal import MartletEtcdWire
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletResilience
+internal import MartletUserInput
 internal import Synchronization
 
 /// The topics and keyspaces that a backup has given up on, so that it can save the others.
@@ -40,7 +41,7 @@ final class Omissions: Sendable {
             guard error is ClientError || error is KafkaClientError else { return false }
             let since = firstFailure ?? .now
             firstFailure = since
-            if since + timeout(after: error) < .now { add(group, BackupError(error).cause) }
+            if since + timeout(after: error) < .now { add(group, CLIError(ofJob: error).cause) }
             return true
         }
         return try await Retry.run(backoff: ClusterAccess.backoff, while: { shouldRetry($0) }) {

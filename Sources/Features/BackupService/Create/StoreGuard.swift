@@ -3,6 +3,7 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletModel
 internal import MartletTelemetry
+internal import MartletUserInput
 
 /// Tells the cluster's backup store from whatever else is at its location, such as an empty mount point.
 ///
@@ -57,7 +58,7 @@ struct StoreGuard {
                 "\(repository.location) is on the node's root file system: check whether a mount is missing"
             ]
         case .missing(let point):
-            throw BackupError(
+            throw CLIError(
                 failure: "the volume of \(repository.location) is not mounted",
                 cause: "/etc/fstab lists \(point), but nothing is mounted there",
                 fix: "mount it on every node, or mark an unused entry as noauto"
@@ -65,8 +66,8 @@ struct StoreGuard {
         }
     }
 
-    private func wrongStore(_ id: String) -> BackupError {
-        BackupError(
+    private func wrongStore(_ id: String) -> CLIError {
+        CLIError(
             failure: "\(repository.location) is not the store of this cluster's earlier backups",
             cause: "it lacks the identity \(id): a mount is missing, or the store was emptied",
             fix: "mount it on every node; if it is lost for good, run 'martlet backup adopt \(id)' "

@@ -6,6 +6,7 @@ internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletResilience
+internal import MartletUserInput
 
 /// Copies one tenant's topics and group offsets: the bulk, then a cut, then the records up to the cut.
 ///
@@ -29,7 +30,7 @@ struct TopicsCopier {
 
     /// Thrown when `CutAttempts` allows no more.
     private struct Exhausted: Error {
-        let error: BackupError
+        let error: CLIError
 
         var reason: String { "\(error); \(error.fix)" }
     }
@@ -134,7 +135,7 @@ struct TopicsCopier {
             } catch let interference as Interference {
                 cause = interference.cause
             } catch let error as KafkaClientError {
-                cause = BackupError(error).cause
+                cause = CLIError(ofJob: error).cause
             }
             try Task.checkCancellation()
             let (wasted, cut): (Duration, Duration?) =
@@ -143,7 +144,7 @@ struct TopicsCopier {
                 case .cut(let start): (start.duration(to: .now), start.duration(to: .now))
                 case .rest(let start): (start.duration(to: .now), nil)
                 }
-            do throws(BackupError) {
+            do throws(CLIError) {
                 try attempts.fail(cause, wasted: wasted, cut: cut, isInOutage: !omissions.isEmpty)
             } catch {
                 throw Exhausted(error: error)
@@ -184,7 +185,7 @@ struct TopicsCopier {
                     if let partition = try await item.copier.finish(from: item.source, end: end) {
                         return partition
                     }
-                } catch let error as BackupError {
+                } catch let error as CLIError {
                     try await Self.checkUnchanged(topics, cluster)
                     throw error
                 }
@@ -264,7 +265,7 @@ struct TopicsCopier {
                 } catch let error as KafkaClientError {
                     try Task.checkCancellation()
                     // The fetch succeeded, so the records are damaged.
-                    omissions.add(item.source.topic, BackupError(error).cause)
+                    omissions.add(item.source.topic, CLIError(ofJob: error).cause)
                     return (item, nil)
                 }
             }

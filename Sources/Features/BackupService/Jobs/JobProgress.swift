@@ -1,9 +1,10 @@
-public import MartletBackup
+internal import MartletBackup
 internal import MartletClientCore
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletModel
 internal import MartletObjectStorage
+public import MartletUserInput
 internal import Synchronization
 
 /// A job's state, which its tasks update and the admin API reads.
@@ -64,18 +65,19 @@ final class JobProgress: Sendable {
     }
 
     /// Explains an error in the job's task, where a cancellation can surface as any error.
-    func explain(_ error: any Error) -> BackupError {
-        isCancelled ? .cancelled : BackupError(Task.isCancelled ? CancellationError() : error)
+    func explain(_ error: any Error) -> CLIError {
+        isCancelled
+            ? .jobCancelled : CLIError(ofJob: Task.isCancelled ? CancellationError() : error)
     }
 }
 
-extension BackupError {
+extension CLIError {
     /// Explains any error of a job.
-    public init(_ error: any Error) {
+    public init(ofJob error: any Error) {
         let retry =
             "check the cluster with 'martlet cluster health'"
         switch error {
-        case let error as BackupError: self = error
+        case let error as CLIError: self = error
         case let error as ObjectStoreError:
             let fix = error.fix ?? "check the store: martlet object-store check"
             self.init(failure: "the object store failed", cause: error.message, fix: fix)

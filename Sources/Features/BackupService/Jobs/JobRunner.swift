@@ -1,6 +1,7 @@
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletEnvironment
+internal import MartletUserInput
 
 /// Runs a node's jobs, and shares their state with the other nodes through a `JobStore`.
 ///
@@ -45,12 +46,12 @@ actor JobRunner {
         isScheduled: Bool,
         in store: JobStore,
         _ body: @escaping @Sendable () async throws -> Void
-    ) async throws(BackupError) -> Task<Void, Never> {
-        guard !isStopping else { throw BackupError(CancellationError()) }
+    ) async throws(CLIError) -> Task<Void, Never> {
+        guard !isStopping else { throw CLIError(ofJob: CancellationError()) }
         if let running = entries.first(where: { $0.isWorking && $0.isScheduled == isScheduled })?
             .progress.job
         {
-            throw BackupError(
+            throw CLIError(
                 failure: "this node is still \(running.phase) backup \(running.backup)",
                 cause: "a node runs one job at a time, which continues without its client",
                 fix:
@@ -139,7 +140,7 @@ actor JobRunner {
         if job.kind == .backup,
             let summary = try await options.repository.summaries(of: [job.backup]).readable.first
         {
-            let lack = BackupError.incomplete(job.backup, "some resources could not be read")
+            let lack = CLIError.incompleteBackup(job.backup, "some resources could not be read")
             var finished = job.ended(summary.unavailable == nil ? nil : lack)
             (finished.totalBytes, finished.uploadedBytes) = (summary.bytes, summary.uploadedBytes)
             return finished
@@ -154,7 +155,7 @@ actor JobRunner {
     ) async {
         // Not a child task, because a cancelled job is alive until it has cleaned up.
         let reporter = Runtime.task { await self.report(progress, to: store) }
-        var failure: BackupError?
+        var failure: CLIError?
         do {
             try await body()
         } catch {
@@ -198,7 +199,7 @@ extension BackupJob {
     /// This job after its node has failed.
     var lost: BackupJob {
         ended(
-            BackupError(
+            CLIError(
                 failure: "the job was lost",
                 cause:
                     "node \(node ?? "") was restarted, is down, or cannot reach the backup store",

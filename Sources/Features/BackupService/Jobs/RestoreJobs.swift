@@ -2,6 +2,7 @@ public import MartletBackup
 internal import MartletController
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletUserInput
 
 /// Starts and resumes restores, and keeps their `RestoreRecord`s.
 public struct RestoreJobs: Sendable {
@@ -142,7 +143,7 @@ public struct RestoreJobs: Sendable {
     private func admit(_ record: RestoreRecord) async throws {
         let value = try record.settingValue()
         guard value.utf8.count <= Self.recordBytesMax else {
-            throw BackupError(
+            throw CLIError(
                 failure: "the request is too large",
                 cause: "its names and settings exceed \(Self.recordBytesMax) bytes",
                 fix: "change the settings after the restore"
@@ -158,7 +159,7 @@ public struct RestoreJobs: Sendable {
                     $0.request.replace != true && failed.contains($0.job)
                 })
             else {
-                throw BackupError(
+                throw CLIError(
                     failure: "nothing was restored",
                     cause: "\(others.count) other restores are unfinished",
                     fix: "resume or cancel one of them: martlet backup jobs"
@@ -170,7 +171,7 @@ public struct RestoreJobs: Sendable {
             // Of two nodes that resume a job at once, the later one keeps it.
             guard let other = $0.restore(record.job) else { return }
             if (other.started, other.node) > (record.started, record.node) {
-                throw BackupError.superseded
+                throw CLIError.restoreSuperseded
             }
         }
     }

@@ -1,5 +1,6 @@
 internal import MartletBackup
 internal import MartletBytes
+internal import MartletUserInput
 
 /// A group of a backup whose offsets the cluster rejects, because of the group that has its ID now.
 struct GroupConflict: Sendable {
@@ -9,16 +10,16 @@ struct GroupConflict: Sendable {
         /// `isShared` describes the backup's group.
         case otherType(isShared: Bool)
 
-        func error(failure: String = "its offsets cannot be restored") -> BackupError {
+        func error(failure: String = "its offsets cannot be restored") -> CLIError {
             switch self {
             case .members:
-                BackupError(
+                CLIError(
                     failure: failure,
                     cause: "the group has members",
                     fix: "stop its consumers"
                 )
             case .otherType(let isShared):
-                BackupError(
+                CLIError(
                     failure: failure,
                     cause: "a \(isShared ? "consumer" : "share") group has its ID",
                     fix: "delete that with 'martlet \(isShared ? "group" : "queue") delete'"

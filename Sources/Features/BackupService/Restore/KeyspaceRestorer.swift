@@ -10,6 +10,7 @@ internal import MartletModel
 internal import MartletNodeClient
 internal import MartletServiceModel
 internal import MartletSessions
+internal import MartletUserInput
 
 /// Restores one keyspace; one that is replaced keeps serving its contents until the copy is complete.
 struct KeyspaceRestorer: Sendable {
@@ -153,7 +154,7 @@ struct KeyspaceRestorer: Sendable {
             return try await !api.call(RangeRequest(key: Self.mirrorCheckpoint)).kvs.isEmpty
         }
         guard isMirrored else { return }
-        throw BackupError(
+        throw CLIError(
             failure: "it was left as it is",
             cause: "it is a mirror's target",
             fix: "run 'martlet mirror promote' first"

@@ -7,6 +7,7 @@ internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletUserInput
 
 /// Puts a keyspace's contents in the trash, because a restore replaces them without deleting it.
 struct ReplacedKeyspaceCopy: Sendable {
@@ -39,7 +40,7 @@ struct ReplacedKeyspaceCopy: Sendable {
         } catch {
             await restorer.cleanUp("keyspace \(name)") { try await discard() }
             try Task.checkCancellation()
-            throw BackupError(
+            throw CLIError(
                 failure: "it was left as it is",
                 cause: "its contents could not be copied to the trash: \(error)",
                 fix: "remove the cause, or set \(Trash.retentionSetting) to 0 during the restore"

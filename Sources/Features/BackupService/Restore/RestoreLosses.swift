@@ -16,7 +16,7 @@ struct RestoreLosses {
     func approve(
         replacing existing: Set<String>,
         keeping kept: [String: [String]]
-    ) throws(BackupError) {
+    ) throws(CLIError) {
         let replaced = plan.catalog.tenants.flatMap(\.items).filter(existing.contains)
         var losses = LossPlan(
             "restore backup \(request.backup)",
@@ -30,14 +30,14 @@ struct RestoreLosses {
         guard !restorer.isDryRun else { return }
         guard losses.unaccepted.isEmpty else {
             let flags = losses.namesToAccept.map { "--accept \($0)" }.joined(separator: " ")
-            throw BackupError(
+            throw CLIError(
                 failure: "refusing to \(losses.action)",
                 cause: losses.refusalCause,
                 fix: "\(losses.refusalFix); or add \(flags)"
             )
         }
         guard request.planDigest ?? digest == digest else {
-            throw BackupError(
+            throw CLIError(
                 failure: "nothing was restored",
                 cause:
                     "the latest backup, or what it would replace, has changed since the plan was shown",

@@ -61,9 +61,9 @@ struct RestorePreflight {
         }
     }
 
-    private func checkCluster() throws(BackupError) {
+    private func checkCluster() throws(CLIError) {
         guard image.tenancy.requiresAuthentication || !plan.catalog.requiresAuthentication else {
-            throw BackupError(
+            throw CLIError(
                 failure: "backup \(request.backup) is of a cluster that requires authentication",
                 cause: "this cluster does not, so everybody could read the restored data",
                 fix:
@@ -71,7 +71,7 @@ struct RestorePreflight {
             )
         }
         guard request.replace != true || image.level ?? .first >= .recovery else {
-            throw BackupError(
+            throw CLIError(
                 failure: "the cluster cannot restore in place yet",
                 cause: "that needs feature level \(FeatureLevel.recovery), on every node",
                 fix: "finish the upgrade: martlet cluster upgrade finalize"
@@ -120,7 +120,7 @@ struct RestorePreflight {
             remove(all)
             plan.notes += existing.map { "\($0) exists, and was kept" }
         } else if !existing.isEmpty {
-            throw BackupError(
+            throw CLIError(
                 failure: "nothing was restored, because some of the resources exist",
                 cause: existing.abridged(),
                 fix:

@@ -1,6 +1,7 @@
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletUserInput
 internal import Synchronization
 
 /// The outcome of each item of a restore, such as a topic, a user or a group's offsets.
@@ -42,8 +43,8 @@ final class RestoreReport: Sendable {
             return true
         } catch {
             try Task.checkCancellation()
-            let fix = (error as? BackupError).map { "; \($0.fix)" } ?? ""
-            fail(item, "\(BackupError(error))\(fix)")
+            let fix = (error as? CLIError).map { "; \($0.fix)" } ?? ""
+            fail(item, "\(CLIError(ofJob: error))\(fix)")
             guard !Self.isPermanent(error) else { return false }
             let outages = state.withLock {
                 $0.outages += 1
@@ -59,7 +60,7 @@ final class RestoreReport: Sendable {
         switch error {
         case let error as ClientError: !error.isTransient
         case KafkaClientError.refused(let code, _): !code.isRetriable
-        default: error is BackupError
+        default: error is CLIError
         }
     }
 
@@ -88,11 +89,11 @@ final class RestoreReport: Sendable {
     }
 
     /// Throws if any item has failed.
-    func check(_ request: RestoreRequest) throws(BackupError) {
+    func check(_ request: RestoreRequest) throws(CLIError) {
         let failures = state.withLock { $0.failures }
         guard let first = failures.first else { return }
         let count = failures.count == 1 ? "1 item" : "\(failures.count) items"
-        throw BackupError(
+        throw CLIError(
             failure: "\(count) of backup \(request.backup) cannot be restored",
             cause: first + (failures.count > 1 ? "; and \(failures.count - 1) more" : ""),
             fix: request.dryRun == true

@@ -4,6 +4,7 @@ internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletModel
+internal import MartletUserInput
 
 /// Restores a backup into the running cluster; an item that fails is reported and does not stop the others.
 ///
@@ -60,11 +61,11 @@ struct Restorer: Sendable {
     }
 
     /// Stops an attempt whose node only seemed lost, before it deletes what its successor has restored.
-    func checkOwnership(in image: MetadataImage) throws(BackupError) {
+    func checkOwnership(in image: MetadataImage) throws(CLIError) {
         guard isRecorded else { return }
         let current = image.restore(record.job)
         guard current?.started == record.started, current?.node == record.node else {
-            throw .superseded
+            throw .restoreSuperseded
         }
     }
 
@@ -123,7 +124,7 @@ struct Restorer: Sendable {
                 }
             }.value
         } catch {
-            report.fail(item, "the cleanup failed: \(BackupError(error))")
+            report.fail(item, "the cleanup failed: \(CLIError(ofJob: error))")
         }
     }
 
@@ -174,9 +175,9 @@ struct Restorer: Sendable {
 
 extension MetadataImage {
     /// The tenant that a restore fills.
-    func tenant(for contents: BackupCatalog.Tenant) throws(BackupError) -> TenantRecord {
+    func tenant(for contents: BackupCatalog.Tenant) throws(CLIError) -> TenantRecord {
         if let record = tenancy[name: contents.name] { return record }
-        throw BackupError(
+        throw CLIError(
             failure: "this cluster has no tenant '\(contents.name)'",
             cause: "a topic or keyspace is restored into the tenant that it belonged to",
             fix: "restore the whole tenant with --tenant, or create it: "

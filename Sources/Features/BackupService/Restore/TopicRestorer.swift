@@ -7,6 +7,7 @@ internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
+internal import MartletUserInput
 internal import Synchronization
 
 /// Restores one tenant's topics at their original offsets, with their groups' offsets.
@@ -203,7 +204,7 @@ struct TopicRestorer: Sendable {
         _ topic: Topic,
         _ conflicts: [GroupConflict],
         _ image: MetadataImage
-    ) throws(BackupError) {
+    ) throws(CLIError) {
         let failure = "it was left as it is"
         if let conflict = conflicts.first(where: { $0.topics.contains(topic.name) }) {
             throw conflict.reason.error(failure: "\(failure) because of group \(conflict.id)")
@@ -212,7 +213,7 @@ struct TopicRestorer: Sendable {
             PartitionImporter.sourceSetting
         )
         guard let source, !source.isEmpty, !source.hasPrefix("backup:") else { return }
-        throw BackupError(
+        throw CLIError(
             failure: failure,
             cause: "it is a mirror's target",
             fix: "promote or delete it"
@@ -241,7 +242,7 @@ struct TopicRestorer: Sendable {
     private func createOrResume(_ topic: Topic, _ kafka: any KafkaCluster) async throws {
         if try await create(topic, kafka) { return }
         guard isUnfinished(topic, in: try await cluster.metadata()) else {
-            throw BackupError(
+            throw CLIError(
                 failure: "its name is taken",
                 cause: "a client created the topic during the restore",
                 fix: "stop its producers, and use --replace"
@@ -290,7 +291,7 @@ struct TopicRestorer: Sendable {
             return true
         } catch KafkaClientError.refused(let code, let message) where !code.isRetriable {
             guard code != .topicAlreadyExists, code != tolerated else { return false }
-            throw BackupError(
+            throw CLIError(
                 failure: "it cannot be created",
                 cause: message,
                 fix: "change a setting with --set, or drop regions and replica counts with "

@@ -8,6 +8,7 @@ internal import MartletController
 internal import MartletNodeClient
 internal import MartletResources
 internal import MartletSessions
+internal import MartletUserInput
 
 /// Lists backups, starts backups and restores on this node, and shows and cancels the jobs of any node.
 ///
@@ -118,7 +119,7 @@ enum BackupRoutes {
         do {
             if let value = try await body() { return value }
         } catch {
-            throw APIError(.unavailable, "\(BackupError(error))")
+            throw APIError(.unavailable, "\(CLIError(ofJob: error))")
         }
         throw APIError(.notFound, "neither this node nor its backup store has such a job")
     }
@@ -132,7 +133,7 @@ enum BackupRoutes {
         do {
             return try await body()
         } catch  where !(error is APIError || error is ClientError) {
-            let explained = BackupError(error)
+            let explained = CLIError(ofJob: error)
             throw APIError(.conflict, "\(explained); \(explained.fix)")
         }
     }

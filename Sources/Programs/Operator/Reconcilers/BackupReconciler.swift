@@ -3,6 +3,7 @@ import MartletBackup
 import MartletClientCore
 import MartletKubernetes
 import MartletOperatorCore
+import MartletUserInput
 
 /// Starts a backup job on a node, follows it, and starts another if it is lost.
 struct BackupReconciler: Reconciler {

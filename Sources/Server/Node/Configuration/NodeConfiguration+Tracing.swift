@@ -32,7 +32,7 @@ extension NodeConfiguration {
                 log: log
             )
         } catch {
-            let reason = (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
+            let reason = "\(error)"
             let message = "tracing is off because its TLS files or its proxy cannot be used"
             log.tell(LogRecord(.warn, message, [.text("reason", reason)]))
             return nil

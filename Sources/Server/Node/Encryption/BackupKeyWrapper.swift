@@ -7,12 +7,8 @@ internal import MartletSystemEnvironment
 public struct BackupKeyWrapper: KeyWrapper {
     private let key: WrappingKey
 
-    public init(_ source: WrappingKeySource) throws(BackupError) {
-        do throws(CLIError) {
-            key = try WrappingKey(source, dataDirectory: nil)
-        } catch {
-            throw BackupError(explaining: error)
-        }
+    public init(_ source: WrappingKeySource) throws(CLIError) {
+        key = try WrappingKey(source, dataDirectory: nil)
     }
 
     public func makeSecret() -> [UInt8] { Keyring(random: SystemRandomSource()).encoded }
@@ -21,16 +17,12 @@ public struct BackupKeyWrapper: KeyWrapper {
         guard let keyring = Keyring(decoding: secret) else {
             preconditionFailure("every secret is an encoded keyring")
         }
-        do throws(CLIError) {
-            let file = try await key.wrap(keyring, listed: [])
-            return WrappedKey(
-                wrapper: file.wrapper.rawValue,
-                wrappingKey: file.wrappingKey,
-                wrapped: file.wrapped
-            )
-        } catch {
-            throw BackupError(explaining: error)
-        }
+        let file = try await key.wrap(keyring, listed: [])
+        return WrappedKey(
+            wrapper: file.wrapper.rawValue,
+            wrappingKey: file.wrappingKey,
+            wrapped: file.wrapped
+        )
     }
 
     public func unwrap(_ wrapped: WrappedKey, of backup: String) async throws -> [UInt8] {
@@ -44,9 +36,9 @@ public struct BackupKeyWrapper: KeyWrapper {
             return try await key.unwrap(file, of: "backup \(backup)").encoded
         } catch {
             if case .vault = key.location, file.wrapper == .vault {
-                throw BackupError(explaining: error)
+                throw error
             }
-            throw BackupError(
+            throw CLIError(
                 failure: "this is the wrong key for backup \(backup)",
                 cause: "its data key is wrapped by \(file.wrappingKeyDescription)",
                 fix:
@@ -54,11 +46,5 @@ public struct BackupKeyWrapper: KeyWrapper {
                     + "backup's key with 'martlet backup rewrap'"
             )
         }
-    }
-}
-
-extension BackupError {
-    init(explaining error: CLIError) {
-        self.init(failure: error.failure, cause: error.cause, fix: error.fix)
     }
 }

@@ -85,7 +85,7 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
     /// Returns nil if the same problem was the last to be reported.
     private mutating func reject(_ error: CLIError) -> Outcome? {
         defer { rejection = error }
-        return rejection?.description == error.description ? nil : .rejected(error)
+        return rejection == error ? nil : .rejected(error)
     }
 
     private mutating func reload(now: time_t) -> Outcome? {

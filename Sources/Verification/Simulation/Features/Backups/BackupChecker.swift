@@ -2,6 +2,7 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletCheckers
 internal import MartletJSON
+internal import MartletUserInput
 
 /// Follows the backups through the store's requests: checks the contents of each that is reported
 /// complete (B1), and that no deletion damages one that must be kept (B2).
