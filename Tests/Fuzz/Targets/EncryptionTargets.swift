@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletEncryption
 import MartletEnvironment
+import MartletTestSupport
 
 /// The frames of encrypted files, and keyrings.
 extension FuzzTarget {
@@ -20,7 +21,7 @@ extension FuzzTarget {
 
     /// Overwrites parts of a file of three pages; a read may then end early, but is never wrong.
     private static func encryptedFile(_ input: ByteSlice, _ run: FuzzRun) {
-        let raw = FuzzDisk()
+        let raw = MemoryDisk()
         let cipher = DataCipher(Keyring(random: FixedRandom()), random: FixedRandom())
         let disk = EncryptedDisk(raw, cipher: cipher, journalFolder: "journal")
         do throws(DiskError) {
@@ -31,8 +32,8 @@ extension FuzzTarget {
             let start = choices.number(below: .max) * 3
             while !choices.isAtEnd {
                 // Frame headers are near the start of a page.
-                let place = Int(choices.byte() % 3) * 64_000 + Int(choices.byte())
-                raw.overwrite(at: place, with: choices.shortSlice())
+                let offset = Int(choices.byte() % 3) * 64_000 + Int(choices.byte())
+                raw.overwrite("f", at: offset, with: choices.shortSlice())
             }
             let file = try disk.open("f", .readWrite)
             let read = ByteSlice(try disk.read(file, at: start, count: 70_000))

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 
 /// Journals as the real code writes them, damaged as the input says, and opened again.
 extension FuzzTarget {
@@ -15,7 +16,7 @@ extension FuzzTarget {
     }
 
     static func journalImage(_ input: ByteSlice, _ run: FuzzRun) {
-        let disk = FuzzDisk()
+        let disk = MemoryDisk()
         var choices = Choices(input)
         var settings = JournalSettings()
         settings.fileBytes = 2_048
@@ -27,7 +28,6 @@ extension FuzzTarget {
         } catch {
             return run.expect(false, "a healthy disk, and \(error)")
         }
-        disk.closeAll()
         let first = reopened(disk, settings)
         let second = reopened(disk, settings)
         // A journal that opened is one that opens, with the same content.
@@ -35,21 +35,23 @@ extension FuzzTarget {
     }
 
     private static func reopened(
-        _ disk: FuzzDisk,
+        _ disk: MemoryDisk,
         _ settings: JournalSettings
     ) -> [RecoveredGroup]? {
-        defer { disk.closeAll() }
-        return try? Journal.open(on: disk, in: "j", settings: settings).recovered
+        try? Journal.open(on: disk, in: "j", settings: settings).recovered
     }
 }
 
 /// What is written, and how it is damaged, choice by choice.
 private struct JournalStory {
-    let journal: Journal<FuzzDisk>
-    let disk: FuzzDisk
+    let journal: Journal<MemoryDisk>
+    let disk: MemoryDisk
     private var index: UInt64 = 0
 
-    init(journal: Journal<FuzzDisk>, disk: FuzzDisk) {
+    /// Selects the file that is damaged next.
+    private var chosen = 0
+
+    init(journal: Journal<MemoryDisk>, disk: MemoryDisk) {
         self.journal = journal
         self.disk = disk
     }
@@ -58,13 +60,16 @@ private struct JournalStory {
     private static let indexMax: UInt64 = 64
 
     mutating func go(on choices: inout Choices) throws(StorageError) {
+        let path = disk.files.keys.sorted()[chosen % disk.files.count]
         switch choices.byte() % 6 {
         case 0: try write(&choices)
-        case 1: disk.change(choices.number(below: .max), choices.byte())
+        case 1:
+            let (offset, mask) = (choices.number(below: .max), choices.byte())
+            disk.change(path) { if !$0.isEmpty { $0[offset % $0.count] ^= mask } }
         case 2: try journal.release(GroupID(1), upTo: LogIndex(UInt64(choices.byte())))
-        case 3: disk.overwrite(at: choices.number(below: .max), with: choices.shortSlice())
-        case 4: disk.cut(to: choices.number(below: .max))
-        default: disk.choose(Int(choices.byte()))
+        case 3: disk.overwrite(path, at: choices.number(below: .max), with: choices.shortSlice())
+        case 4: disk.change(path) { $0 = Array($0.prefix(choices.number(below: .max))) }
+        default: chosen = Int(choices.byte())
         }
     }
 
@@ -96,121 +101,13 @@ private struct JournalStory {
     }
 }
 
-/// Files in memory whose bytes the input may change.
-final class FuzzDisk: Disk {
-    private final class File {
-        var path: String
-        var bytes: [UInt8] = []
-
-        init(_ path: String) { self.path = path }
-    }
-
-    private var files: [File] = []
-    private var open: [Int: File] = [:]
-    private var lastNumber = 0
-
-    /// The file that is damaged next.
-    private var chosen = 0
-
-    func closeAll() { open = [:] }
-
-    func choose(_ number: Int) { chosen = number }
-
-    private var damaged: File? { files.isEmpty ? nil : files[chosen % files.count] }
-
-    func change(_ place: Int, _ byte: UInt8) {
-        guard let file = damaged, !file.bytes.isEmpty else { return }
-        file.bytes[place % file.bytes.count] ^= byte
-    }
-
-    func overwrite(at place: Int, with bytes: ByteSlice) {
-        guard let file = damaged else { return }
-        for (offset, byte) in bytes.array.enumerated() where place + offset < file.bytes.count {
-            file.bytes[place + offset] = byte
+extension MemoryDisk {
+    /// Overwrites as much of a range as the file has.
+    func overwrite(_ path: String, at start: Int, with bytes: ByteSlice) {
+        change(path) {
+            for (offset, byte) in zip($0.indices.dropFirst(start), bytes.array) {
+                $0[offset] = byte
+            }
         }
-    }
-
-    func cut(to count: Int) {
-        guard let file = damaged else { return }
-        file.bytes = Array(file.bytes.prefix(count))
-    }
-
-    func list(_ directory: String) throws(DiskError) -> [String] {
-        files.map(\.path).filter { $0.hasPrefix(directory + "/") }
-            .map { String($0.dropFirst(directory.count + 1)) }.sorted()
-    }
-
-    func makeDirectory(_ path: String) throws(DiskError) {}
-
-    func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
-        let found = files.first { $0.path == path }
-        let file: File
-        switch (mode, found) {
-        case (.create, nil):
-            file = File(path)
-            files.append(file)
-        case (.create, .some): throw .alreadyExists(path: path)
-        case (.read, nil), (.readWrite, nil), (.reopen, nil): throw .notFound(path: path)
-        case (.read, let found?), (.readWrite, let found?), (.reopen, let found?): file = found
-        }
-        lastNumber += 1
-        open[lastNumber] = file
-        return FileID(lastNumber)
-    }
-
-    func close(_ file: FileID) { open[file.number] = nil }
-
-    func size(of file: FileID) throws(DiskError) -> Int { try opened(file).bytes.count }
-
-    func read(_ file: FileID, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
-        let bytes = try opened(file).bytes
-        let start = min(offset, bytes.count)
-        return Array(bytes[start..<min(start + count, bytes.count)])
-    }
-
-    func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
-        let file = try opened(file)
-        let bytes = ByteSlice.joined(slices).array
-        grow(file, to: offset + bytes.count)
-        file.bytes.replaceSubrange(offset..<offset + bytes.count, with: bytes)
-    }
-
-    func zeroFill(_ file: FileID, to size: Int) throws(DiskError) {
-        grow(try opened(file), to: size)
-    }
-
-    func truncate(_ file: FileID, to size: Int) throws(DiskError) {
-        let file = try opened(file)
-        file.bytes = Array(file.bytes.prefix(size))
-    }
-
-    func sync(_ file: FileID) throws(DiskError) {}
-    func syncDirectory(_ path: String) throws(DiskError) {}
-
-    func rename(_ source: String, to target: String) throws(DiskError) {
-        guard let file = files.first(where: { $0.path == source }) else {
-            throw .notFound(path: source)
-        }
-        files.removeAll { $0.path == target }
-        file.path = target
-    }
-
-    func delete(_ path: String) throws(DiskError) {
-        guard let place = files.firstIndex(where: { $0.path == path }) else {
-            throw .notFound(path: path)
-        }
-        files.remove(at: place)
-    }
-
-    private func opened(_ file: FileID) throws(DiskError) -> File {
-        guard let file = open[file.number] else {
-            throw .failed(path: "a closed file", reason: "it is not open")
-        }
-        return file
-    }
-
-    private func grow(_ file: File, to size: Int) {
-        let missing = size - file.bytes.count
-        if missing > 0 { file.bytes += [UInt8](repeating: 0, count: missing) }
     }
 }

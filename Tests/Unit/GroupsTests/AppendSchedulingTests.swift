@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct AppendSchedulingTests {
     @Test func aPutAndAQuietPartitionOvertakeABacklog() throws {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         cluster.createTopic(partitions: 2, replicas: 1, at: 1)
         let node = cluster[1]
         let groups = node.shard.engine.replicas.map(\.id).sorted().suffix(2)

@@ -19,8 +19,8 @@ import Testing
         path: "compaction-\(UUID().uuidString)"
     )
     private let storage: SnapshotThread<SystemDisk>
-    private let cluster: TestCluster
-    private var member: TestCluster.Member { cluster[1] }
+    private let cluster: ShardCluster
+    private var member: ShardCluster.Member { cluster[1] }
 
     init() throws {
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
@@ -36,7 +36,7 @@ import Testing
                 configuration: configuration
             )
         }
-        cluster = TestCluster(
+        cluster = ShardCluster(
             nodes: 1,
             seeds: GroupSeed.ofNewCluster(configuration) + seeds
         )

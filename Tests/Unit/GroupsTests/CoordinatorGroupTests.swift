@@ -9,20 +9,20 @@ import Testing
 @Suite struct CoordinatorGroupTests {
     private static let group = GroupID(2_000)
 
-    private func cluster() -> TestCluster {
+    private func cluster() -> ShardCluster {
         let configuration = GroupConfiguration(voters: (1...3).map { ReplicaID($0) })
         let coordinator = GroupSeed(
             id: Self.group,
             source: .coordinator(CoordinatorState()),
             configuration: configuration
         )
-        return TestCluster(
+        return ShardCluster(
             nodes: 3,
             seeds: GroupSeed.ofNewCluster(configuration) + [coordinator]
         )
     }
 
-    private func leader(_ cluster: TestCluster) -> UInt64? {
+    private func leader(_ cluster: ShardCluster) -> UInt64? {
         for _ in 0..<200 {
             cluster.tick()
             let found = (1...3 as ClosedRange<UInt64>).first {
@@ -37,7 +37,7 @@ import Testing
         _ offset: Int64,
         at node: UInt64,
         as request: UInt64,
-        in cluster: TestCluster
+        in cluster: ShardCluster
     ) {
         let commit = OffsetCommit(
             place: TopicPartition(topic: "t", partition: 0),
@@ -51,7 +51,7 @@ import Testing
         )
     }
 
-    private func committed(at node: UInt64, in cluster: TestCluster) -> Int64? {
+    private func committed(at node: UInt64, in cluster: ShardCluster) -> Int64? {
         let state = cluster[node].shard.coordinator(Self.group)
         let place = TopicPartition(topic: "t", partition: 0)
         return state?.group("g")?.offsets.offset(of: place)?.offset.number

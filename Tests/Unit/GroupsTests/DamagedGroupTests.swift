@@ -7,7 +7,7 @@ import Testing
 
 /// What no replica has any more stops its group, with a word, and no other.
 @Suite struct DamagedGroupTests {
-    private let cluster = TestCluster(nodes: 3, damaged: [.defaultKeyspace])
+    private let cluster = ShardCluster(nodes: 3, damaged: [.defaultKeyspace])
 
     private func tickUntilHalted() { cluster.tick(RaftSettings().electionTicks * 5) }
 
@@ -35,7 +35,7 @@ import Testing
 
     /// The leader hears that it is whole once that state is durable, and may count on its vote from then on.
     @Test func theEndOfARepairIsWrittenWithTheStateThatRaftWaitsFor() throws {
-        let sound = TestCluster(nodes: 3)
+        let sound = ShardCluster(nodes: 3)
         let follower = sound.follower(of: sound.electLeader())
         sound.restart(follower, watermark: .unknown, damaged: [.defaultKeyspace])
         sound.tick(RaftSettings().electionTicks * 5)
@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test func aSoundGroupWithoutALeaderIsNotCalledDamaged() {
-        let sound = TestCluster(nodes: 3)
+        let sound = ShardCluster(nodes: 3)
         for node: UInt64 in 2...3 { sound[node].isCutOff = true }
         sound.put("k", "v", at: 1, as: 1)
         sound.tick(ShardSettings().requestTimeoutTicks + 1)

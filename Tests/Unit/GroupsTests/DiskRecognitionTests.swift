@@ -13,7 +13,7 @@ import Testing
     private static let watermarks = (1...3).map {
         DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5)
     }
-    private let cluster = TestCluster(nodes: 3, watermarks: watermarks)
+    private let cluster = ShardCluster(nodes: 3, watermarks: watermarks)
     private let patience = RaftSettings().electionTicks
 
     /// What a node has said of groups.
@@ -124,7 +124,7 @@ import Testing
     @Test(arguments: [FeatureLevel.newest, .recovery])
     func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters(level: FeatureLevel) {
         let watermarks = (1...8).map { DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5) }
-        let cluster = TestCluster(nodes: 3, spares: 5, watermarks: watermarks)
+        let cluster = ShardCluster(nodes: 3, spares: 5, watermarks: watermarks)
         for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
         cluster.tick(4 * patience)
         let members = (1...4).map { MemberRecord(id: NodeID($0), peerURLs: ["http://n\($0):1"]) }
@@ -261,7 +261,7 @@ import Testing
         let voters = GroupConfiguration(voters: (1...3).map { ReplicaID($0) })
         var seeds = GroupSeed.ofNewCluster(voters)
         seeds[0].source = .control(MetadataImage(nodes: nodes))
-        let cluster = TestCluster(nodes: 3, seeds: seeds, watermarks: Self.watermarks)
+        let cluster = ShardCluster(nodes: 3, seeds: seeds, watermarks: Self.watermarks)
         cluster.tick(3)
         #expect((1...3).map { cluster[$0].shard.isJournalConfirmed } == [true, true, false])
         #expect(cluster[3].shard.isStopped)

@@ -36,7 +36,7 @@ import Testing
 
     /// Three nodes with one partition and a reserve of one megabyte.
     private struct Fixture {
-        let cluster: TestCluster
+        let cluster: ShardCluster
         let partition: GroupID
         let leader: UInt64
         let followers: [UInt64]
@@ -44,7 +44,7 @@ import Testing
         init() throws {
             var settings = ShardSettings()
             settings.diskReserveBytes = 1_000_000
-            let cluster = TestCluster(nodes: 3, settings: settings)
+            let cluster = ShardCluster(nodes: 3, settings: settings)
             cluster.createTopic(replicas: 3, at: 1)
             cluster.tick(100)
             let partition = try #require(cluster[1].shard.groupIDs.max())

@@ -9,7 +9,7 @@ import Testing
 
 /// Producers that do not wait for the disks.
 @Suite struct DurabilityTests {
-    private let cluster = TestCluster(nodes: 3)
+    private let cluster = ShardCluster(nodes: 3)
     private let partition = GroupID(1024)
     private let leader: UInt64
 

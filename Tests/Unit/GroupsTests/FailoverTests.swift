@@ -7,19 +7,19 @@ import Testing
 
 /// Elections that a refused connection starts.
 @Suite struct FailoverTests {
-    private func refuse(_ leader: UInt64, to nodes: [UInt64], in cluster: TestCluster) {
+    private func refuse(_ leader: UInt64, to nodes: [UInt64], in cluster: ShardCluster) {
         for node in nodes { cluster[node].shard.engine.failOver(from: NodeID(leader)) }
         cluster.settle()
     }
 
-    private func term(at node: UInt64, in cluster: TestCluster) -> Term? {
+    private func term(at node: UInt64, in cluster: ShardCluster) -> Term? {
         cluster[node].shard.status(.defaultKeyspace)?.term
     }
 
     /// The survivors of an idle group notice together, or one after the other in either order.
     @Test(arguments: [3, 5] as [UInt64], 0..<3)
     func oneElectionReplacesADeadLeaderWithoutATick(size: UInt64, order: Int) {
-        let cluster = TestCluster(nodes: size)
+        let cluster = ShardCluster(nodes: size)
         let leader = cluster.electLeader()
         cluster.tick(60)
         let others = (1...size).filter { $0 != leader }
@@ -34,7 +34,7 @@ import Testing
 
     @Test(arguments: 0..<2)
     func requestsThatTheDeadLeaderWasSentAreRepeated(lagging: Int) throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let others = (1...3).filter { $0 != leader }
         let node = others[lagging]
@@ -54,7 +54,7 @@ import Testing
 
     /// The idle leader must wake, or the third node would soon take its silence for a failure.
     @Test func aFirewallInFrontOfOneFollowerDeposesNobody() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(60)
         let (node, before) = (cluster.follower(of: leader), term(at: leader, in: cluster))
@@ -66,7 +66,7 @@ import Testing
     }
 
     @Test func aLeaseKeepsItsTimeWhenALiveLeaderIsDeposed() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.grant(7, ttl: 5, at: leader, as: 1)
         cluster.put("lock", "held", lease: 7, at: leader, as: 2)

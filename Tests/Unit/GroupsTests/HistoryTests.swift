@@ -6,13 +6,13 @@ import MartletRaftCore
 import Testing
 
 @Suite struct HistoryTests {
-    private static func cluster(_ retention: HistoryRetention, nodes: UInt64 = 3) -> TestCluster {
+    private static func cluster(_ retention: HistoryRetention, nodes: UInt64 = 3) -> ShardCluster {
         var settings = ShardSettings()
         settings.historyRetention = retention
-        return TestCluster(nodes: nodes, settings: settings)
+        return ShardCluster(nodes: nodes, settings: settings)
     }
 
-    private static func compactRevision(_ cluster: TestCluster, _ node: UInt64) -> Int64? {
+    private static func compactRevision(_ cluster: ShardCluster, _ node: UInt64) -> Int64? {
         cluster[node].shard.keyspace(.defaultKeyspace)?.keyspace.compactRevision.number
     }
 
@@ -20,7 +20,7 @@ import Testing
         _ count: UInt64,
         from first: UInt64,
         at node: UInt64,
-        _ cluster: TestCluster
+        _ cluster: ShardCluster
     ) {
         for number in first..<first + count { cluster.put("k", "new", at: node, as: number) }
         cluster.settle()

@@ -5,7 +5,7 @@ import Testing
 
 /// A partition on nodes 1 to 3, led by node 1; node 4 has no replica.
 @Suite struct InSyncReplicaTests {
-    private let cluster = TestCluster(nodes: 4)
+    private let cluster = ShardCluster(nodes: 4)
     private let partition = GroupID(1024)
 
     init() { cluster.createTopic(replicas: 3, at: 1) }

@@ -21,7 +21,7 @@ import Testing
         on: DiskCondition(hasPeers: true, isJournalDamaged: true)
     )
 
-    private func foundedCluster(_ cluster: TestCluster = TestCluster(nodes: 3)) -> TestCluster {
+    private func foundedCluster(_ cluster: ShardCluster = ShardCluster(nodes: 3)) -> ShardCluster {
         let leader = cluster.electLeader()
         let members = cluster.nodes.map {
             MemberRecord(id: $0, peerURLs: ["http://127.0.0.1:\(2380 + $0.number)"])
@@ -31,12 +31,12 @@ import Testing
         return cluster
     }
 
-    private func propose(_ record: ClusterRecord, to cluster: TestCluster, as request: UInt64) {
+    private func propose(_ record: ClusterRecord, to cluster: ShardCluster, as request: UInt64) {
         cluster[1].shard.propose(record, for: Waiter(client: 1, request: request))
         cluster.tick(5)
     }
 
-    private func put(_ value: ByteSlice, in group: GroupID, of cluster: TestCluster, as id: UInt64)
+    private func put(_ value: ByteSlice, in group: GroupID, of cluster: ShardCluster, as id: UInt64)
     {
         cluster[2].shard.propose(
             .put,
@@ -47,7 +47,7 @@ import Testing
         cluster.tick(30)
     }
 
-    private func value(in group: GroupID, _ member: TestCluster.Member) -> ByteSlice? {
+    private func value(in group: GroupID, _ member: ShardCluster.Member) -> ByteSlice? {
         let keyspace = member.shard.keyspace(group)?.keyspace
         return try? keyspace?.range(RangeRequest(key: "k")).kvs.first?.value
     }
@@ -158,7 +158,7 @@ import Testing
 
     /// Its journal would take it for lost with the next start.
     @Test func aKeyspaceThatBeginsBehindDamageIsSaidToBeWhole() throws {
-        let cluster = foundedCluster(TestCluster(nodes: 3, held: lossy))
+        let cluster = foundedCluster(ShardCluster(nodes: 3, held: lossy))
         propose(.keyspaceCreated("orders"), to: cluster, as: 1)
         put("a", in: orders, of: cluster, as: 2)
         #expect(cluster.answer(at: 2, to: 2) == "revision 2")

@@ -238,7 +238,7 @@ import Testing
     func anImportContinuesWithOtherLeaders(seed: UInt64) throws {
         var random = Random(state: seed)
         let source = Self.source(&random)
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         var leader = cluster.electLeader()
         let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
         cluster[leader].shard.propose(.membersFounded(members))

@@ -7,12 +7,12 @@ import Testing
 
 /// Leases expire at their TTL, whatever the load.
 @Suite struct LeaseTimingTests {
-    private func leaseCount(_ cluster: TestCluster) -> Int? {
+    private func leaseCount(_ cluster: ShardCluster) -> Int? {
         cluster[1].shard.keyspace(.defaultKeyspace)?.keyspace.leases.count
     }
 
     @Test func slowCommitsDoNotExtendALease() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         _ = cluster.electLeader()
         cluster.grant(1, ttl: 5, at: 1, as: 1)
         cluster.settle()
@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func manyBatchesOfLeasesExpireWithinOneTick() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         _ = cluster.electLeader()
         for lease in 1...3_500 { cluster.grant(Int64(lease), ttl: 5, at: 1, as: UInt64(lease)) }
         cluster.tick(99)
@@ -44,7 +44,7 @@ import Testing
     @Test func anExpiryRejectedUnderOverloadIsRetriedAtTheNextTick() {
         var settings = ShardSettings()
         settings.raft.uncommittedBytesMax = 100
-        let cluster = TestCluster(nodes: 1, settings: settings)
+        let cluster = ShardCluster(nodes: 1, settings: settings)
         _ = cluster.electLeader()
         cluster.grant(1, ttl: 2, at: 1, as: 1)
         cluster.tick(39)

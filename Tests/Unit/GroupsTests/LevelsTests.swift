@@ -19,8 +19,8 @@ import Testing
         )
     )
 
-    private func foundedCluster() -> TestCluster {
-        let cluster = TestCluster(nodes: 3, older: [3])
+    private func foundedCluster() -> ShardCluster {
+        let cluster = ShardCluster(nodes: 3, older: [3])
         let leader = cluster.electLeader()
         let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
         cluster[leader].shard.propose(.membersFounded(members))
@@ -34,7 +34,7 @@ import Testing
         return cluster
     }
 
-    private func register(_ node: UInt64, _ level: FeatureLevel, in cluster: TestCluster) {
+    private func register(_ node: UInt64, _ level: FeatureLevel, in cluster: ShardCluster) {
         let record = NodeRecord(
             id: NodeID(node),
             name: "n\(node)",
@@ -46,8 +46,11 @@ import Testing
         cluster.tick(5)
     }
 
-    private func ask(_ cluster: TestCluster, _ record: ClusterRecord, as request: UInt64) -> String?
-    {
+    private func ask(
+        _ cluster: ShardCluster,
+        _ record: ClusterRecord,
+        as request: UInt64
+    ) -> String? {
         cluster[1].shard.propose(record, for: Waiter(client: 1, request: request))
         cluster.tick(5)
         return cluster.answer(at: 1, to: request)
@@ -67,7 +70,7 @@ import Testing
     /// A level 5 node would fail such a transaction while the others apply it.
     @Test(arguments: [1, 2] as [UInt64])
     func aLargeTransactionWaitsForTheLastUpgrade(origin: UInt64) {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
         cluster[cluster.electLeader()].shard.propose(.membersFounded(members))
         cluster.tick(20)

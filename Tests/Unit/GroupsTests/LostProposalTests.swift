@@ -7,7 +7,7 @@ import Testing
 @Suite struct LostProposalTests {
     /// One write each at a follower and at the leader, and the leader is gone before it hears of the
     /// one or tells of the other.
-    private func loseLeader(_ cluster: TestCluster) -> (old: UInt64, origin: UInt64) {
+    private func loseLeader(_ cluster: ShardCluster) -> (old: UInt64, origin: UInt64) {
         let old = cluster.electLeader()
         cluster.tick(2)
         let origin = cluster.follower(of: old)
@@ -19,7 +19,7 @@ import Testing
     }
 
     @Test func whatADeadLeaderTookWithItGoesToTheNextOne() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let (_, origin) = loseLeader(cluster)
         #expect(cluster.answer(at: origin, to: 1) == nil)
         _ = cluster.electLeader()
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test func aLeaderThatComesBackProposesItsOwnAgainOnceEach() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let (old, origin) = loseLeader(cluster)
         _ = cluster.electLeader()
         cluster.tick(3)
@@ -47,7 +47,7 @@ import Testing
             voters: (1...3).map { ReplicaID($0) },
             learners: [ReplicaID(4)]
         )
-        let cluster = TestCluster(nodes: 4, seeds: GroupSeed.ofNewCluster(configuration))
+        let cluster = ShardCluster(nodes: 4, seeds: GroupSeed.ofNewCluster(configuration))
         let old = cluster.electLeader()
         cluster.tick(2)
         cluster[4].isDeafTo = Set((1...3).filter { $0 != old }.map { NodeID($0) })
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func whatTheOldLeaderHadCommittedIsNotProposedAgain() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let origin = cluster.follower(of: old)

@@ -159,8 +159,8 @@ import Testing
 }
 
 /// A cluster whose control group knows its members.
-private func founded(nodes: UInt64, spares: UInt64 = 0) -> TestCluster {
-    let cluster = TestCluster(nodes: nodes, spares: spares)
+private func founded(nodes: UInt64, spares: UInt64 = 0) -> ShardCluster {
+    let cluster = ShardCluster(nodes: nodes, spares: spares)
     let leader = cluster.electLeader()
     let founders = (1...nodes).map { member($0) }
     #expect(cluster.change(.membersFounded(founders), at: leader) == "members")
@@ -185,7 +185,7 @@ private struct Roster: Equatable {
     }
 }
 
-extension TestCluster {
+extension ShardCluster {
     /// Proposes the record and lets time pass until it is answered, as words.
     fileprivate func change(_ record: ClusterRecord, at node: UInt64) -> String {
         let request = UInt64(1_000 + self[node].completions.count)

@@ -8,7 +8,7 @@ import Testing
 
 /// Partitions that go from some nodes to others.
 @Suite struct MoveTests {
-    private let cluster = TestCluster(nodes: 3)
+    private let cluster = ShardCluster(nodes: 3)
     private let partition = GroupID(1024)
 
     init() {
@@ -174,7 +174,7 @@ import Testing
 
     /// Between three voters and three there are never two.
     @Test func itBearsTheLossOfANodeWhileItMoves() {
-        let cluster = TestCluster(nodes: 5)
+        let cluster = ShardCluster(nodes: 5)
         cluster.createTopic(replicas: 3, at: 1)
         cluster[5].isCutOff = true
         cluster.tick(100)
@@ -190,7 +190,7 @@ import Testing
 
     /// It would come back without a voice, and nothing but the two others could give it one.
     @Test func aFounderThatHasNeverHeldItIsWaitedFor() {
-        let cluster = TestCluster(nodes: 5)
+        let cluster = ShardCluster(nodes: 5)
         cluster[5].isCutOff = true
         cluster.createTopic(replicas: 5, at: 1)
         cluster.tick(100)
@@ -209,7 +209,7 @@ import Testing
 
     /// Their nodes need it to answer clients and to deliver transaction markers.
     @Test func removedReplicasKnowTheLeaderWhileTheMoveWaits() throws {
-        let cluster = TestCluster(nodes: 5)
+        let cluster = ShardCluster(nodes: 5)
         cluster[5].isCutOff = true
         cluster.createTopic(replicas: 5, at: 1)
         cluster.tick(100)

@@ -6,7 +6,7 @@ import Testing
 
 /// A partition's folders are made by a snapshot, before it has records.
 @Suite struct NewPartitionTests {
-    private let cluster = TestCluster(nodes: 3)
+    private let cluster = ShardCluster(nodes: 3)
 
     init() {
         cluster.createTopic(partitions: 2, replicas: 3, at: 1)

@@ -15,14 +15,14 @@ import Testing
 
 /// A partition that is sent to a follower that lacks it, while producers go on.
 @Suite struct PartitionTransferTests {
-    private let cluster: TestCluster
+    private let cluster: ShardCluster
     private let partition = GroupID(1024)
 
     init() {
         var settings = ShardSettings()
         settings.snapshotEntries = 10
         settings.recordMemoryBytes = 4_000
-        cluster = TestCluster(nodes: 3, settings: settings)
+        cluster = ShardCluster(nodes: 3, settings: settings)
         cluster.createTopic(replicas: 3, at: 1)
         for node: UInt64 in 1...3 { cluster.finishSaves(at: node) }
     }

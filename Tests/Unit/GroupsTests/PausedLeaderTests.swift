@@ -5,7 +5,7 @@ import Testing
 
 /// A leader that was paused, and does not know that it was replaced.
 @Suite struct PausedLeaderTests {
-    private let cluster = TestCluster(nodes: 5)
+    private let cluster = ShardCluster(nodes: 5)
     private let partition = GroupID(1024)
 
     private func move(to nodes: [UInt64]) {

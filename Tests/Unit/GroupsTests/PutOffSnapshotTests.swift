@@ -12,7 +12,7 @@ import Testing
 
 /// Flushes without snapshots, and what makes a partition take the one that it owes.
 @Suite struct PutOffSnapshotTests {
-    private let cluster: TestCluster
+    private let cluster: ShardCluster
     private let partition = GroupID(1024)
     private static let memoryBytes = 40_000
 
@@ -24,7 +24,7 @@ import Testing
     init() {
         var settings = ShardSettings()
         settings.recordMemoryBytes = Self.memoryBytes
-        cluster = TestCluster(nodes: 3, settings: settings)
+        cluster = ShardCluster(nodes: 3, settings: settings)
         cluster.createTopic(replicas: 3, at: 1)
         for node: UInt64 in 1...3 {
             cluster.finishSaves(at: node)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct QuiescenceTests {
     /// Until every group rests on every node that is not cut off, and some time for good measure.
-    private func rest(_ cluster: TestCluster) {
+    private func rest(_ cluster: ShardCluster) {
         for _ in 0..<300 {
             cluster.tick()
             let isResting = cluster.members.allSatisfy {
@@ -16,7 +16,7 @@ import Testing
         }
     }
 
-    private func awake(_ cluster: TestCluster) -> [Int] {
+    private func awake(_ cluster: ShardCluster) -> [Int] {
         cluster.members.map { $0.shard.awakeGroupCount }
     }
 
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func groupsAtRestAreSilentButTheirNodesGreetEachOther() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         #expect(awake(cluster) == [0, 0, 0])
@@ -49,7 +49,7 @@ import Testing
 
     /// A leader that gets too little time finds that out by counting them.
     @Test func aNodeWithLittleWorkGreetsWithEveryHeartbeat() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(30)
         let follower = cluster.follower(of: leader)
@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test func whoIsAloneRestsAsWell() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         _ = cluster.electLeader()
         rest(cluster)
         #expect(awake(cluster) == [0])
@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(arguments: [true, false]) func aWriteWakesTheGroup(atTheLeader isLeader: Bool) {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         let node = isLeader ? leader : cluster.follower(of: leader)
@@ -87,7 +87,7 @@ import Testing
     }
 
     @Test(arguments: [true, false]) func aReadWakesTheGroup(atTheLeader isLeader: Bool) {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         let node = isLeader ? leader : cluster.follower(of: leader)
@@ -97,7 +97,7 @@ import Testing
     }
 
     @Test func theLossOfTheLeadersNodeWakesItsGroups() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         rest(cluster)
         cluster[old].isCutOff = true
@@ -112,7 +112,7 @@ import Testing
     }
 
     @Test func aNodeThatIsAwayKeepsNobodyAwakeAndCatchesUpWhenItIsBack() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         let away = cluster.follower(of: leader)
@@ -129,7 +129,7 @@ import Testing
     }
 
     @Test func aLeadersNodeThatStartsAnewLeadsNoMore() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         let node = cluster.follower(of: leader)
@@ -150,7 +150,7 @@ import Testing
     }
 
     @Test func leasesKeepTheirLeaderAwakeUntilTheyEnd() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.grant(7, ttl: 10, at: leader, as: 1)
         cluster.settle()
@@ -165,7 +165,7 @@ import Testing
     }
 
     @Test func aHandoverOfGroupsAtRestGoesToALivingNode() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         rest(cluster)
         let away = cluster.follower(of: leader)

@@ -14,13 +14,13 @@ import Testing
         return settings
     }
 
-    private static func alarms(_ cluster: TestCluster, _ node: UInt64) -> [AlarmMember] {
+    private static func alarms(_ cluster: ShardCluster, _ node: UInt64) -> [AlarmMember] {
         cluster[node].shard.keyspace(.defaultKeyspace)?.keyspace.alarms.members ?? []
     }
 
     private static func alarm(
         _ request: AlarmRequest,
-        _ cluster: TestCluster,
+        _ cluster: ShardCluster,
         at node: UInt64,
         as number: UInt64
     ) {
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func aWriteBeyondTheQuotaRaisesTheAlarmOnEveryNode() {
-        let cluster = TestCluster(nodes: 3, settings: Self.settings(quotaBytes: 2_000))
+        let cluster = ShardCluster(nodes: 3, settings: Self.settings(quotaBytes: 2_000))
         let leader = cluster.electLeader()
         cluster.put("a", "small", at: leader, as: 1)
         cluster.tick(5)
@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func aDisarmedAlarmIsRaisedAgainByTheNextWriteAndNotBefore() {
-        let cluster = TestCluster(nodes: 1, settings: Self.settings(quotaBytes: 2_000))
+        let cluster = ShardCluster(nodes: 1, settings: Self.settings(quotaBytes: 2_000))
         let leader = cluster.electLeader()
         cluster.put("b", ByteSlice([UInt8](repeating: 1, count: 3_000)), at: leader, as: 1)
         cluster.settle()
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test func leasesOfACorruptClusterWaitAndFillNoLog() throws {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         cluster.grant(7, ttl: 2, at: leader, as: 1)
         cluster.settle()
@@ -99,7 +99,7 @@ import Testing
             source: .keyspace(keyspace),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])
         )
-        let cluster = TestCluster(nodes: 1, seeds: [seed])
+        let cluster = ShardCluster(nodes: 1, seeds: [seed])
         let leader = cluster.electLeader()
         let shard = cluster[leader].shard
         #expect((3_600_000...3_615_000).contains(shard.groupTime(.defaultKeyspace).number))

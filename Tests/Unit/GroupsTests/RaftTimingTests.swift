@@ -8,17 +8,17 @@ import Testing
     /// 10 ticks between heartbeats, and an election timeout of 100.
     private let slow = RaftTiming(heartbeatMilliseconds: 500, electionMilliseconds: 5_000)
 
-    private func cluster(_ timing: RaftTiming) -> TestCluster {
+    private func cluster(_ timing: RaftTiming) -> ShardCluster {
         var settings = ShardSettings()
         settings.apply(timing)
-        return TestCluster(nodes: 3, settings: settings)
+        return ShardCluster(nodes: 3, settings: settings)
     }
 
-    private func terms(_ cluster: TestCluster) -> [Term?] {
+    private func terms(_ cluster: ShardCluster) -> [Term?] {
         cluster.members.map { $0.shard.status(.defaultKeyspace)?.term }
     }
 
-    private func leaders(_ cluster: TestCluster) -> Int {
+    private func leaders(_ cluster: ShardCluster) -> Int {
         cluster.members.count {
             !$0.isCutOff && $0.shard.status(.defaultKeyspace)?.isLeader == true
         }
@@ -96,7 +96,7 @@ import Testing
     /// As during a rolling restart that raises the election timeout.
     @Test func anIdleLeaderWithALongerTimeoutKeepsItsFollowers() {
         let patient = RaftTiming(heartbeatMilliseconds: 100, electionMilliseconds: 5_000)
-        let cluster = TestCluster(nodes: 3, timings: [1: patient])
+        let cluster = ShardCluster(nodes: 3, timings: [1: patient])
         let leader = cluster.electLeader()
         let waiter = Waiter(client: 1, request: 1)
         cluster[leader].shard.transferLeadership(of: .defaultKeyspace, to: NodeID(1), for: waiter)

@@ -6,12 +6,12 @@ import MartletRaftCore
 import Testing
 
 @Suite struct ReadinessTests {
-    private func readiness(of node: UInt64, in cluster: TestCluster) -> [Readiness?] {
+    private func readiness(of node: UInt64, in cluster: ShardCluster) -> [Readiness?] {
         [cluster[node].shard.readiness, cluster[node].shard.readiness(of: .defaultKeyspace)]
     }
 
     /// Returns a node that leads neither the keyspace nor the control group.
-    private func settle(_ cluster: TestCluster) throws -> UInt64 {
+    private func settle(_ cluster: ShardCluster) throws -> UInt64 {
         let leader = cluster.electLeader()
         cluster.put("key", "value", at: leader, as: 1)
         cluster.tick(45)
@@ -20,7 +20,7 @@ import Testing
     }
 
     @Test func aRestartedReplicaAnswersOnlyOnceALeaderHasConfirmedIt() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let node = try settle(cluster)
         #expect(readiness(of: node, in: cluster) == [.current, .current])
         try cluster.reboot(node)
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func aCompleteReplicaAnswersAfterARestartWithoutAQuorum() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let node = try settle(cluster)
         for member in cluster.members { member.isCutOff = true }
         for _ in 0..<2 {
@@ -51,7 +51,7 @@ import Testing
 
     /// The founder receives and applies entries, but no read index ever reaches it.
     @Test func aReplicaThatWasNeverCompleteDoesNotAnswerAfterARestart() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster[3].isCutOff = true
         _ = try settle(cluster)
         let leader = cluster.electLeader()
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test func aReplicaThatRejoinsCatchesUpAgain() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let node = try settle(cluster)
         cluster[node].isCutOff = true
         cluster.tick(120)
@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test func aLeaderThatWasPausedConfirmsItsLeadership() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         _ = try settle(cluster)
         let shard = cluster[cluster.electLeader()].shard
         shard.noteTime(shard.engine.context.now + 4_000_000_000)
@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test func aSnapshotInterruptsAnswers() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let node = try settle(cluster)
         let leader = NodeID(cluster.electLeader())
         let raft = try #require(cluster[node].shard.engine.replicas[.defaultKeyspace]).raft

@@ -12,7 +12,7 @@ import Testing
     private func eighthsAtFlush(partitions count: Int) throws -> Int {
         var settings = ShardSettings()
         settings.recordMemoryBytes = Self.memoryBytes
-        let cluster = TestCluster(nodes: 1, settings: settings)
+        let cluster = ShardCluster(nodes: 1, settings: settings)
         cluster.createTopic(partitions: count, replicas: 1, at: 1)
         cluster.tick(100)
         cluster.finishSaves(at: 1)

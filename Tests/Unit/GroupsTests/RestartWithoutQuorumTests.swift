@@ -6,7 +6,7 @@ import MartletModel
 import Testing
 
 @Suite struct RestartWithoutQuorumTests {
-    private func isolateAndReboot(_ node: UInt64, in cluster: TestCluster) throws {
+    private func isolateAndReboot(_ node: UInt64, in cluster: ShardCluster) throws {
         for other in cluster.members { other.isCutOff = true }
         try cluster.reboot(node)
         cluster.tick(2)
@@ -14,7 +14,7 @@ import Testing
 
     @Test(arguments: [true, false])
     func theLastWriteIsAppliedAgain(onLeader: Bool) throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.put("key", "last", at: leader, as: 1)
         cluster.settle()
@@ -25,7 +25,7 @@ import Testing
     }
 
     @Test func anUncommittedWriteIsNotApplied() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(2)
         cluster[leader].isCutOff = true
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test func aStreamOfWritesGetsNoExtraAppends() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(40)
         let before = cluster[leader].appended.count
@@ -51,7 +51,7 @@ import Testing
     }
 
     @Test func partitionsOpenAlthoughTheControlLogHasAnUncommittedTail() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster.createTopic(replicas: 3, at: 1)
         let topic = try #require(cluster[1].shard.metadata?.topic(named: "orders"))
         let partition = topic.partitions[0].group

@@ -6,7 +6,7 @@ import Testing
 
 /// Leaderships go back to whom they were planned for.
 @Suite struct ReturnTests {
-    private let cluster = TestCluster(nodes: 3)
+    private let cluster = ShardCluster(nodes: 3)
     private let groups = (0..<6).map { GroupID(1024 + $0) }
 
     init() {

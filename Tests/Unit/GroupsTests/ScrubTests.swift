@@ -7,7 +7,7 @@ import Testing
 
 /// A shard reads its cold data again, and writes anew what has rotted.
 @Suite struct ScrubTests {
-    private let cluster = TestCluster(nodes: 1)
+    private let cluster = ShardCluster(nodes: 1)
     private let damage = StorageError.damaged(path: "journal/journal-1", offset: 64, reason: "rot")
 
     private var steps: Int {

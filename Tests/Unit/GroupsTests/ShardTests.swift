@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct ShardTests {
     @Test func aNodeAloneLeadsAndAnswers() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         cluster.put("a", "1", at: leader, as: 1)
         cluster.settle()
@@ -17,7 +17,7 @@ import Testing
 
     /// Followers would never get it, nor anything behind it.
     @Test func aCommandThatFitsNoFrameIsRefused() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         let value = ByteSlice([UInt8](repeating: 0, count: MartletGroups.Limits.commandBytesMax))
         cluster.put("a", value, at: leader, as: 1)
@@ -26,7 +26,7 @@ import Testing
     }
 
     @Test func aFollowersClientIsAnsweredByItsOwnNode() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let follower = cluster.follower(of: leader)
         cluster.put("a", "1", at: follower, as: 1)
@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test func aFollowersReadIsServedOnceTheLeaderHasConfirmedIt() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let follower = cluster.follower(of: leader)
         cluster.tick(2)
@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test func aNodeCutOffFromTheMajorityServesNoLinearizableRead() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(2)
         cluster[leader].isCutOff = true
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test func aWriteThatFindsNoLeaderIsHeldBackUntilThereIsOne() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster.put("a", "1", at: 2, as: 1)
         cluster.settle()
         #expect(cluster.answer(at: 2, to: 1) == nil)
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test func aWriteThatNeverFindsALeaderIsCertainlyNotApplied() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster[1].isCutOff = true
         cluster[2].isCutOff = true
         cluster.put("a", "1", at: 3, as: 1)
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test func aForwardThatTheNetworkReplaysIsProposedOnce() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let follower = cluster.follower(of: leader)
         cluster.tick(2)
@@ -96,7 +96,7 @@ import Testing
     }
 
     @Test func aFullDiskRefusesWritesServesReadsAndRecovers() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         cluster[leader].isDiskFull = true
         cluster.put("a", "1", at: leader, as: 1)
@@ -117,14 +117,14 @@ import Testing
     }
 
     @Test func aFailedSyncStopsTheShard() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         cluster[leader].shard.completed(.failed("input/output error"))
         #expect(cluster[leader].shard.isStopped)
     }
 
     @Test func aLeaseExpiresByTheGroupsTimeAlsoUnderANewLeader() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(2)
         cluster.grant(7, ttl: 30, at: leader, as: 1)
@@ -141,7 +141,7 @@ import Testing
     }
 
     @Test func theClustersMetadataIsOnEveryNode() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         _ = cluster.electLeader()
         var record = NodeRecord(
             id: NodeID(2),
@@ -158,7 +158,7 @@ import Testing
     }
 
     @Test func aFrameOfAnotherNodeIsDroppedAndTold() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster[1].shard.receive(ByteSlice([1, 2, 3]), from: NodeID(2))
         cluster.tick()
         let told = cluster[1].facts.contains {

@@ -9,19 +9,19 @@ import Testing
 
 /// A node that comes back and lacks the snapshots of many partitions.
 @Suite struct SnapshotQueueTests {
-    private let cluster: TestCluster
+    private let cluster: ShardCluster
 
     /// Those that node 1 leads, whose snapshots node 3 lacks.
     private let partitions: [GroupID]
 
     private static let places = ReplicationLimits.bulkTransfersPerNodeMax
 
-    private static func away(bytesPerSecond: Int) -> TestCluster {
+    private static func away(bytesPerSecond: Int) -> ShardCluster {
         var settings = ShardSettings()
         settings.snapshotEntries = 10
         settings.raft.catchUpEntries = 0
         settings.snapshotBytesPerSecond = bytesPerSecond
-        let cluster = TestCluster(nodes: 3, settings: settings)
+        let cluster = ShardCluster(nodes: 3, settings: settings)
         cluster.createTopic(partitions: 6 * places, replicas: 3, at: 1)
         cluster[3].isCutOff = true
         cluster.tick(100)
@@ -137,7 +137,7 @@ import Testing
     @Test func groupsTakeTurnsAtTheThrottle() throws {
         var settings = ShardSettings()
         settings.snapshotBytesPerSecond = Limits.snapshotChunkBytes
-        let cluster = TestCluster(nodes: 3, settings: settings)
+        let cluster = ShardCluster(nodes: 3, settings: settings)
         cluster.tick()
         let (node, engine) = (cluster[1], cluster[1].shard.engine)
         var served: [GroupID] = []

@@ -7,14 +7,14 @@ import MartletRaftCore
 import Testing
 
 @Suite struct SnapshotTests {
-    private func saves(_ member: TestCluster.Member, _ group: GroupID) -> Int {
+    private func saves(_ member: ShardCluster.Member, _ group: GroupID) -> Int {
         member.snapshotJobs.count {
             if case .save(group, _, _) = $0 { true } else { false }
         }
     }
 
     @Test func aGroupThatKeepsTheJournalTakesASnapshot() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         #expect(saves(cluster[leader], .control) == 0)
         cluster[leader].shard.completed(.pinned([.control], bytes: 1 << 20))
@@ -24,7 +24,7 @@ import Testing
 
     /// A group without a majority must not keep all that the others write meanwhile.
     @Test func whatNoSnapshotCanCoverIsWrittenAgain() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let number = cluster.electLeader()
         let leader = cluster[number]
         cluster.tick(2)
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test func aSnapshotLargerThanWhatItFreesIsNotTaken() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         cluster[leader].shard.completed(saved(2 << 20))
         cluster.put("a", "1", at: leader, as: 1)
@@ -75,7 +75,7 @@ import Testing
     @Test func aLargeStateIsSavedOnceAPartOfItsSizeWasLogged() {
         var settings = ShardSettings()
         settings.snapshotEntries = 5
-        let cluster = TestCluster(nodes: 1, settings: settings)
+        let cluster = ShardCluster(nodes: 1, settings: settings)
         let leader = cluster.electLeader()
         cluster[leader].shard.completed(saved(40_000))
         for request: UInt64 in 1...20 { cluster.put("b", "2", at: leader, as: request) }
@@ -89,7 +89,7 @@ import Testing
     @Test func aTransferThatItsLeaderLeftDoesNotKeepANodeFromItsOwnSnapshots() {
         var settings = ShardSettings()
         settings.snapshotEntries = 5
-        let cluster = TestCluster(nodes: 3, settings: settings)
+        let cluster = ShardCluster(nodes: 3, settings: settings)
         let leader = cluster.electLeader()
         let follower = cluster.follower(of: leader)
         cluster.tick(2)
@@ -108,7 +108,7 @@ import Testing
 
     /// It would begin anew, and be as late at the same chunk.
     @Test func aLeaderThatIsThrottledIsWaitedFor() throws {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let follower = cluster[cluster.follower(of: leader)]
         cluster.tick(2)
@@ -152,9 +152,17 @@ import Testing
         return writer.finish().joined
     }
 
+    @Test(arguments: [Term.zero, Term(.max)])
+    func aSnapshotThatRaftWouldIgnoreIsNotReceived(term: Term) {
+        let cluster = ShardCluster(nodes: 3)
+        cluster[1].shard.receive(frame(of: [chunk(2, term: term)], from: 2), from: NodeID(2))
+        cluster.settle()
+        #expect(cluster[1].snapshotJobs.isEmpty)
+    }
+
     /// What a peer repeats must not pile up before the disk.
     @Test func chunksAreTakenOneAtATime() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let flood = (0..<100).map { chunk(2, offset: $0 % 2 == 0 ? 0 : 3) }
         cluster[1].shard.receive(frame(of: flood, from: 2), from: NodeID(2))
         cluster.settle()
@@ -162,10 +170,10 @@ import Testing
     }
 
     /// A leader with a snapshot, and a follower that needs it; the leader's log is behind it.
-    private func clusterWithALateFollower() -> (TestCluster, leader: UInt64, late: UInt64) {
+    private func clusterWithALateFollower() -> (ShardCluster, leader: UInt64, late: UInt64) {
         var settings = ShardSettings()
         settings.raft.catchUpEntries = 0
-        let cluster = TestCluster(nodes: 3, settings: settings)
+        let cluster = ShardCluster(nodes: 3, settings: settings)
         let leader = cluster.electLeader()
         let late = cluster.follower(of: leader)
         cluster.tick(2)
@@ -189,7 +197,7 @@ import Testing
         return (cluster, leader, late)
     }
 
-    private func reads(_ member: TestCluster.Member) -> Int {
+    private func reads(_ member: ShardCluster.Member) -> Int {
         member.snapshotJobs.count { if case .read = $0 { true } else { false } }
     }
 
@@ -234,7 +242,7 @@ import Testing
     }
 
     @Test func aFloodOfReadRoundsIsRefused() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         let follower = cluster.follower(of: leader)
         cluster.tick(2)
@@ -255,7 +263,7 @@ import Testing
     }
 
     @Test func whatIsSaidOfAnUnknownGroupIsIgnored() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.tick(2)
         let status = cluster[leader].shard.status(.defaultKeyspace)
@@ -279,7 +287,7 @@ import Testing
     @Test func aLongBacklogIsAppliedInSeveralTurns() {
         var settings = ShardSettings()
         settings.raft.applyBytesMax = 1
-        let cluster = TestCluster(nodes: 1, settings: settings)
+        let cluster = ShardCluster(nodes: 1, settings: settings)
         let leader = cluster.electLeader()
         cluster.settle()
         for request: UInt64 in 1...5 { cluster.put("a", "1", at: leader, as: request) }

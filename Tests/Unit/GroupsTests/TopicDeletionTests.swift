@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct TopicDeletionTests {
     @Test func partitionsAreDeletedAFewAtATimeSoThatOthersAreSavedInBetween() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         cluster.createTopic(partitions: 40, replicas: 3, at: 1)
         let member = cluster[1]
         member.shard.propose(.topicDropped("orders"))

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct TransferTests {
     private func hand(
-        _ cluster: TestCluster,
+        _ cluster: ShardCluster,
         from leader: UInt64,
         to node: UInt64,
         as request: UInt64
@@ -17,12 +17,12 @@ import Testing
         )
     }
 
-    private func leader(_ cluster: TestCluster, seenBy node: UInt64) -> NodeID? {
+    private func leader(_ cluster: ShardCluster, seenBy node: UInt64) -> NodeID? {
         cluster[node].shard.status(.defaultKeyspace)?.leader
     }
 
     @Test func aLeaderHandsOverWithoutAnElectionTimeout() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let new = cluster.follower(of: old)
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test func onlyALeaderHandsOverAndOnlyToAVoter() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         hand(cluster, from: cluster.follower(of: old), to: old, as: 1)
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test func writesDuringATransferFollowTheLeaderOnceEach() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let new = cluster.follower(of: old)
@@ -75,7 +75,7 @@ import Testing
     }
 
     @Test func aTransferToADeadNodeIsGivenUpAndWritesGoOn() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let dead = cluster.follower(of: old)
@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test func aRequestForAnotherNodeTakesTheFirstOnesPlace() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let dead = cluster.follower(of: old)
@@ -107,7 +107,7 @@ import Testing
     }
 
     @Test func aForwardThatComesTooLateGoesToTheNextLeader() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let origin = cluster.follower(of: old)
@@ -137,7 +137,7 @@ import Testing
     }
 
     @Test func aNodeThatStopsHandsOverAllItLeads() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         var rounds = 0
@@ -154,13 +154,13 @@ import Testing
     }
 
     @Test func aNodeAloneHasNobodyToHandOverTo() {
-        let cluster = TestCluster(nodes: 1)
+        let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
         #expect(!cluster[leader].shard.transferAllLeaderships())
     }
 
     @Test func aLeaderWhoseDiskIsFullLetsAnotherLead() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].isDiskFull = true
@@ -175,7 +175,7 @@ import Testing
     }
 
     @Test func fullDisksEverywhereDoNotSendLeadershipRound() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         for node: UInt64 in 1...3 { cluster[node].isDiskFull = true }
@@ -186,7 +186,7 @@ import Testing
     }
 
     @Test func aLeaderWhoseDiskHangsLetsAnotherLeadAndIsBoundedInMemory() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].isDiskHanging = true
@@ -204,7 +204,7 @@ import Testing
 
     /// Nobody waits for its syncs, as the others are a majority; but it sends everything late.
     @Test func aLeaderWhoseDiskIsSlowerThanTheOthersLetsOneOfThemLead() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].isDiskHanging = true
@@ -218,7 +218,7 @@ import Testing
 
     /// A disk that is busy with others' work makes a write wait now and then.
     @Test func oneSlowWriteIsNoReasonToLetAnotherLead() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         let term = cluster[old].shard.status(.defaultKeyspace)?.term
@@ -232,7 +232,7 @@ import Testing
     }
 
     @Test func aDiskThatIsSlowWithEachWriteIsOne() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].isDiskHanging = true
@@ -246,7 +246,7 @@ import Testing
     }
 
     /// Once in an election timeout: nodes that rest for longer greet less often.
-    private func writeNowAndThen(_ cluster: TestCluster, at node: UInt64, ticks: Int) {
+    private func writeNowAndThen(_ cluster: ShardCluster, at node: UInt64, ticks: Int) {
         for tick in 0..<ticks {
             if tick % 10 == 0 {
                 cluster.put("a", "1", at: node, as: UInt64(tick + 1))
@@ -257,7 +257,7 @@ import Testing
     }
 
     @Test func nodesThatAllGetTooLittleTimeKeepTheirLeader() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         for node: UInt64 in 1...3 { cluster[node].pace = 3 }
@@ -266,7 +266,7 @@ import Testing
     }
 
     @Test func anOverloadedLeaderKeepsLeading() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].pace = 3
@@ -277,7 +277,7 @@ import Testing
 
     /// A process that is frozen most of the time sends its heartbeats all the same.
     @Test func aLeaderThatGetsTooLittleTimeLetsAnotherLead() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].pace = 3
@@ -292,7 +292,7 @@ import Testing
     }
 
     @Test func heldBackWritesAreBoundedInBytes() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let large = ByteSlice(
             [UInt8](repeating: 7, count: ReplicationLimits.queuedCommandBytesMax / 4)
         )
@@ -305,7 +305,7 @@ import Testing
     /// What was held back goes before what comes once a leader is known: a leader takes a node's
     /// commands in their order only.
     @Test func whatWasHeldBackIsNotOvertaken() {
-        let cluster = TestCluster(nodes: 3)
+        let cluster = ShardCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(2)
         let origin = cluster.follower(of: old)

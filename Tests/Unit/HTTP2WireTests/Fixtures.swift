@@ -10,21 +10,6 @@ func hex(_ text: String) -> [UInt8] {
     }
 }
 
-/// SplitMix64: the same chance from the same seed.
-struct SeededGenerator: RandomNumberGenerator {
-    var state: UInt64
-
-    init(seed: UInt64) { state = seed }
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9e37_79b9_7f4a_7c15
-        var word = state
-        word = (word ^ (word >> 30)) &* 0xbf58_476d_1ce4_e5b9
-        word = (word ^ (word >> 27)) &* 0x94d0_49bb_1331_11eb
-        return word ^ (word >> 31)
-    }
-}
-
 /// What a connection told, in words.
 final class Recorder: HTTP2EventSink {
     enum Event: Equatable {

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletTestSupport
 import NIOCore
 import NIOEmbedded
 import NIOHPACK

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// What damage has not touched goes on: each group's links say whether a lost batch held something of

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// A journal whose groups have peers goes on over damage, and says what it no longer vouches for.

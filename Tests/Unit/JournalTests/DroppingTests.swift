@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// Groups that are no more.
@@ -37,7 +38,7 @@ import Testing
     /// The group needs no tombstone, so no append reports the earlier failure.
     @Test func aFailedJournalDropsNothing() throws {
         let journal = try open().journal
-        disk.losesAtSync = true
+        disk.failsNextSync = true
         try? journal.write(batch(entry(1, 1)))
         #expect(throws: StorageError.self) { try journal.drop([DroppedGroup(GroupID(2))]) }
     }

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 
 /// What may happen to a journal, at random from a seed; throws once it goes wrong.
 enum JournalStory {
@@ -74,17 +75,17 @@ enum JournalStory {
         let disk = MemoryDisk()
         let run = try ModelRun(disk, settings)
         for _ in 0..<40 {
-            disk.losesAtSync = random.next() % 10 == 0
+            disk.failsNextSync = random.next() % 10 == 0
             do {
                 try run.step(&random)
             } catch StorageError.failed {
-                disk.losesAtSync = false
+                disk.failsNextSync = false
                 try run.checkIsDead()
                 disk.crash()
                 try run.reopen()
             }
         }
-        disk.losesAtSync = false
+        disk.failsNextSync = false
         disk.crash()
         try run.reopen()
     }

@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 
 /// What a journal should remember, as plain values.
 struct ReferenceLog: Equatable {

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// Cold data is read again, and what has rotted is found, and nothing else.

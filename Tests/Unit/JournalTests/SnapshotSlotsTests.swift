@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// Small snapshots share files: whatever happens to one of them, the others stay what they were.
@@ -151,7 +152,7 @@ import Testing
     @Test func oneThatWasNotSyncedIsNotFoundByTheNextStart() throws {
         let store = try open()
         let older = try save(9, "older", in: store)
-        disk.losesAtSync = true
+        disk.failsNextSync = true
         #expect(throws: StorageError.self) { try save(10, "newest", in: store) }
         let again = try open()
         #expect(try again.snapshots(of: group) == [.success(older)])

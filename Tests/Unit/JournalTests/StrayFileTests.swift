@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletJournal
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// A file with an impossible number in its name counts as damage, and does not trap.

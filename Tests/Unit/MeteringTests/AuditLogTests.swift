@@ -14,7 +14,7 @@ import Testing
 
 @Suite struct AuditLogTests {
     @Test func nothingIsWrittenUntilAuthenticationHasBeenRequired() throws {
-        let cluster = try TestCluster()
+        let cluster = try MeteringCluster()
         cluster.record("before", on: 0)
         cluster.pass(ticks: 40)
         #expect(cluster.image?.topics.count == 0)
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3]) func nodesWithoutAReplicaWriteToo(shardCount: Int) throws {
-        let cluster = try TestCluster(size: 4, shardCount: shardCount)
+        let cluster = try MeteringCluster(size: 4, shardCount: shardCount)
         try cluster.secure()
         for node in 0..<4 { cluster.record("topic \(node)", on: node) }
         cluster.pass(ticks: 10)
@@ -40,7 +40,7 @@ import Testing
     /// Leaders are cut off in the middle of their work, while frames are lost and repeated.
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func eachEventIsWrittenOnceAcrossLeaderChanges(seed: UInt64) throws {
-        let cluster = try TestCluster(shardCount: 2)
+        let cluster = try MeteringCluster(shardCount: 2)
         try cluster.secure()
         var state = seed
         func next(below bound: Int) -> Int {
@@ -86,7 +86,7 @@ import Testing
         let (snapshots, reader) = (SnapshotThread(store), RecordReader(on: disk, in: "groups"))
         var settings = ShardSettings()
         settings.recordMemoryBytes = 16 << 10
-        let cluster = try TestCluster(size: 1, settings: settings)
+        let cluster = try MeteringCluster(size: 1, settings: settings)
         var readCount = 0
         cluster.nodes[0].storage[0].runSnapshotJob = { snapshots.run($0) }
         cluster.nodes[0].storage[0].runRecordRead = {
@@ -103,7 +103,7 @@ import Testing
     }
 
     @Test func aFloodOfDenialsIsCountedAndHidesNoChange() throws {
-        let cluster = try TestCluster()
+        let cluster = try MeteringCluster()
         try cluster.secure()
         let floodCount = 2 * AuditQueue.eventsMax
         for _ in 0..<floodCount { cluster.record("denied", on: 1, .denied) }
@@ -118,7 +118,7 @@ import Testing
     }
 
     @Test func aFloodOfChangesThrottlesOnlyItsCallerUntilItIsWritten() throws {
-        let cluster = try TestCluster(size: 1)
+        let cluster = try MeteringCluster(size: 1)
         try cluster.secure()
         cluster.pass(ticks: 10)
         let queue = cluster.nodes[0].runtime.audit
@@ -178,7 +178,7 @@ import Testing
     }
 
     @Test func hostileTextIsBoundedAndStaysPrintable() throws {
-        let cluster = try TestCluster()
+        let cluster = try MeteringCluster()
         try cluster.secure()
         let hostile = "\",\"hash\":\"\u{1b}[2J\u{7f}\u{202e}😀\n"
         let long = String(repeating: "\u{1}", count: 100_000)
@@ -193,7 +193,7 @@ import Testing
     }
 
     @Test func aGracefulShutdownWritesWhatIsPending() throws {
-        let cluster = try TestCluster(shardCount: 2)
+        let cluster = try MeteringCluster(shardCount: 2)
         try cluster.secure()
         let pipeline = cluster.context(of: 1, shard: 1).pipeline
         pipeline.charge(Identity(user: "alice"), requests: 1)

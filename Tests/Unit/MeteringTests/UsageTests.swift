@@ -8,7 +8,7 @@ import Testing
 @testable import MartletMetering
 
 @Suite struct UsageTests {
-    private func makeTenant(in cluster: TestCluster) throws -> Identity {
+    private func makeTenant(in cluster: MeteringCluster) throws -> Identity {
         try cluster.secure()
         cluster.change(.tenantCreated("acme", admins: [], regions: [], quotas: Quotas()))
         return Identity(
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func trafficIsSummedPerMinuteAndPartitionsCountOnce() throws {
-        let cluster = try TestCluster(shardCount: 2)
+        let cluster = try MeteringCluster(shardCount: 2)
         let alice = try makeTenant(in: cluster)
         let topic = TopicCreation(
             name: "acme/orders",
@@ -55,7 +55,7 @@ import Testing
     }
 
     @Test func aDeletedTenantKeepsItsName() throws {
-        let cluster = try TestCluster()
+        let cluster = try MeteringCluster()
         let alice = try makeTenant(in: cluster)
         let pipeline = cluster.context(of: 1).pipeline
         cluster.change(.tenantDeleted("acme"))

@@ -22,7 +22,7 @@ import MartletRaftCore
 ///     settle                           turns, syncs and deliveries until nothing moves
 struct Scenario {
     private(set) var output: [String] = []
-    private var cluster = TestCluster(voters: 3)
+    private var cluster = RaftGroup(voters: 3)
     private var isolated: [ReplicaID] = []
     private var states: [ReplicaID: String] = [:]
     private var isSilent = false
@@ -84,7 +84,7 @@ extension Scenario {
         settings.catchUpEntries = number("catch-up", settings.catchUpEntries)
         settings.quiesceTicks = number("quiet", settings.quiesceTicks)
         settings.tellsCommitsAtOnce = number("commits", 1) == 1
-        cluster = TestCluster(
+        cluster = RaftGroup(
             voters: number("voters", 3),
             learners: number("learners", 0),
             spares: number("spares", 0),

@@ -4,7 +4,7 @@ import MartletRaftCore
 
 /// Random events from one seed, then a fair time in which the group must recover.
 struct Storm {
-    private(set) var cluster: TestCluster
+    private(set) var cluster: RaftGroup
     private var random: TestRandom
     private let weather: Weather
     private var proposals = 0
@@ -28,7 +28,7 @@ struct Storm {
         settings.applyBytesMax = [1, 200, 10_000][random.below(3)]
         settings.quiesceTicks = [0, 1, 6][random.below(3)]
         change(&settings)
-        cluster = TestCluster(
+        cluster = RaftGroup(
             voters: voters,
             learners: random.below(2),
             spares: random.below(3),

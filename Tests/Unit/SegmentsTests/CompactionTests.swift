@@ -1,9 +1,10 @@
 import MartletBytes
-import MartletEnvironment
 import MartletCompression
+import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Segments written anew, whenever the power goes.
@@ -92,7 +93,7 @@ struct CompactionTests {
             manifest = try segments.compact(partition, byteCount: 2_000)
             try segments.sweep(behind: manifest)
             guard pieces == crashAfter else { continue }
-            disk.crash { false }
+            disk.crash()
             segments = try opened(on: disk, manifest: manifest)
             #expect(
                 disk.files.keys.count { $0.hasSuffix(".log") } == manifest.segments.count
@@ -178,11 +179,11 @@ struct CompactionTests {
         let compacted = try records(of: segments)
         #expect(compacted.count == 510)
         // The snapshot that names the new ones was not durable.
-        disk.crash { false }
+        disk.crash()
         segments = try opened(on: disk, manifest: before)
         #expect(try records(of: segments) == all)
         #expect(try segments.compact(partition) == after)
-        disk.crash { false }
+        disk.crash()
         segments = try opened(on: disk, manifest: after)
         #expect(try records(of: segments) == compacted)
         #expect(disk.files.keys.count { $0.hasSuffix(".log") } == after.segments.count)

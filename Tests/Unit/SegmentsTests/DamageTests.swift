@@ -3,6 +3,7 @@ import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Torn, rotten, missing and foreign files.

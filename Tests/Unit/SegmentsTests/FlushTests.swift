@@ -3,6 +3,7 @@ import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// A partition whose past is in segments: flushed, saved, released, restarted.
@@ -132,7 +133,7 @@ struct FlushTests {
         private mutating func restart() throws {
             let share = random.next() % 3
             var random = random
-            disk.crash { random.next() % 3 < share }
+            disk.crash { _ in random.next() % 3 < share }
             self.random = random
             segments = try opened(on: disk, manifest: manifest)
             var assembler = PartitionAssembler()

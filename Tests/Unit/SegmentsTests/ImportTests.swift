@@ -4,6 +4,7 @@ import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Imports into a partition and its segments, compared with the list of the source's records.
@@ -102,7 +103,7 @@ struct ImportTests {
             }
             guard Int.random(in: 0..<4, using: &random) == 0 else { continue }
             let manifest = try segments.flush(partition)
-            disk.crash { false }
+            disk.crash()
             segments = try opened(on: disk, .small(1_000), manifest: manifest)
             partition = try restarted(partition, from: manifest.endOffset ?? .zero)
             #expect(partition.imports.isActive)

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEnvironment
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 @testable import MartletSegments
@@ -61,7 +62,7 @@ struct IntakeTests {
         let (manifest, byteCount) = try #require(try take(peer, onto: own))
         #expect(byteCount == manifest.byteCount)
         #expect(own.openCount == 0)
-        own.crash { false }
+        own.crash()
         try expectSame(manifest, on: own)
         // And it goes on like any other.
         let segments = try opened(on: own, manifest: manifest)
@@ -99,7 +100,7 @@ struct IntakeTests {
         let (held, known) = (segments.manifest, test.source.batches.map(\.stamped))
         try test.write(100, to: peer)
         #expect(try take(peer, onto: own, held: held, stopAfter: bytesMax) == nil)
-        if bytesMax % 1_400 == 0 { own.crash { bytesMax % 2_800 == 0 } }
+        if bytesMax % 1_400 == 0 { own.crash { _ in bytesMax % 2_800 == 0 } }
         let again = try opened(on: own, manifest: held)
         #expect(try again.all(from: 0).map(\.stamped) == known)
         let (manifest, _) = try #require(try take(peer, onto: own, held: held))

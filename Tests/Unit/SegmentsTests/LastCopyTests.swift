@@ -3,6 +3,7 @@ import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// A follower that missed a compaction catches up from a leader that has lost all of its records.

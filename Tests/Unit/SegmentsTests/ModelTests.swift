@@ -5,6 +5,7 @@ import MartletModel
 import MartletSegments
 import MartletStreams
 import MartletSystemEnvironment
+import MartletTestSupport
 import Testing
 
 /// Segments against an array, while the power goes and files are read.
@@ -18,7 +19,7 @@ struct ModelTests {
             try run.step(&random)
             guard random.next() % 12 == 0 else { continue }
             let share = random.next() % 3
-            disk.crash { random.next() % 3 < share }
+            disk.crash { _ in random.next() % 3 < share }
             try run.reopen(on: disk)
         }
     }

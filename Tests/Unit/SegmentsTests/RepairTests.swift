@@ -3,6 +3,7 @@ import MartletEnvironment
 import MartletModel
 import MartletSegments
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Finding the damaged batches of a segment, and replacing only those.

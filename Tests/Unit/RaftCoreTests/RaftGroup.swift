@@ -4,10 +4,10 @@ import MartletRaftCore
 
 /// A group on a network and disks that do only what they are told, watched by an observer who sees
 /// everything at once.
-struct TestCluster {
+struct RaftGroup {
     struct Node {
         var raft: Raft
-        var disk: TestDisk
+        var disk: RaftStorage
 
         /// The state machine: which entries it has applied, as its snapshots would hold them.
         var appliedCount: UInt64 = 0
@@ -42,7 +42,7 @@ struct TestCluster {
         for (place, replica) in replicas.enumerated() {
             let isSpare = place >= voters + learners
             let content = RestoredReplica(bootstrap: isSpare ? .unknown : configuration)
-            nodes[replica] = Node(raft: boot(replica, content), disk: TestDisk(content))
+            nodes[replica] = Node(raft: boot(replica, content), disk: RaftStorage(content))
         }
     }
 
@@ -64,7 +64,7 @@ struct TestCluster {
 }
 
 // What may happen.
-extension TestCluster {
+extension RaftGroup {
     mutating func compareLogs() { observer.compare(replicas.map { self[$0].raft }) }
 
     mutating func change(_ replica: ReplicaID, _ step: (inout Raft) -> Void) {
@@ -175,7 +175,7 @@ extension TestCluster {
     /// The replica restarts with this on its disk.
     mutating func preset(_ replica: ReplicaID, _ content: RestoredReplica) {
         let raft = boot(replica, content)
-        nodes[replica] = Node(raft: raft, disk: TestDisk(content))
+        nodes[replica] = Node(raft: raft, disk: RaftStorage(content))
     }
 
     mutating func takeSnapshot(_ replica: ReplicaID) {

@@ -39,7 +39,7 @@ final class ObserverFront: ProtocolFront {
 }
 
 /// In-memory nodes with metering fronts.
-final class TestCluster {
+final class MeteringCluster {
     private(set) var nodes: [InMemoryNode] = []
 
     /// Decides how many copies of a frame arrive.

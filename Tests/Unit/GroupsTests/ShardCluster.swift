@@ -14,7 +14,7 @@ import MartletStreams
 /// otherwise.
 ///
 /// Time passes in ticks.
-final class TestCluster {
+final class ShardCluster {
     final class Member {
         let shard: Shard
         var effects = ShardEffects()
@@ -33,6 +33,9 @@ final class TestCluster {
         /// How often cold data was to be read again; nobody does.
         var scrubSteps = 0
         var isCutOff = false
+
+        /// Neither runs nor receives anything.
+        var isDown = false
         var isDiskFull = false
 
         /// Its journal's jobs do not end before `finishAppend`.
@@ -94,7 +97,13 @@ final class TestCluster {
     }
 
     let nodes: [NodeID]
-    private(set) var members: [Member] = []
+
+    /// Indexed by node number minus one, then by shard.
+    private(set) var shards: [[Member]] = []
+
+    /// Each node's home shard.
+    var members: [Member] { shards.map { $0[0] } }
+
     private var now = Instant(1_000_000_000)
     private var ticks = 0
     private let settings: ShardSettings
@@ -121,11 +130,11 @@ final class TestCluster {
         let configuration = GroupConfiguration(voters: (1...count).map { ReplicaID($0) })
         let seeds = given.isEmpty ? GroupSeed.ofNewCluster(configuration) : given
         self.seeds = seeds
-        members = nodes.map { node in
+        shards = nodes.map { node in
             var settings = settings
             if older.contains(node.number) { settings.level = .first }
             if let timing = timings[node.number] { settings.apply(timing) }
-            return Member(
+            let home = Member(
                 Shard(
                     node: node,
                     peers: nodes,
@@ -142,6 +151,7 @@ final class TestCluster {
                     seed: node.number
                 )
             )
+            return [home]
         }
         for member in members { member.shard.advance(to: now) }
     }
@@ -197,22 +207,53 @@ final class TestCluster {
             watermark: watermark,
             seed: number + 1_000 * (old.boots + 1)
         )
-        members[Int(number) - 1] = Member(shard)
+        shards[Int(number) - 1] = [Member(shard)]
         shard.advance(to: now)
     }
 
-    subscript(_ number: UInt64) -> Member { members[Int(number) - 1] }
+    /// Starts a node anew with empty groups, and with one shard for each journal's last batch.
+    func restart(_ number: UInt64, batches: [UInt64]) {
+        let map = ShardMap(count: batches.count)
+        let resources = NodeResources(settings, shardCount: map.count)
+        let boots = self[number].shard.boots + 1
+        shards[Int(number) - 1] = zip(map.shards, batches).map { id, batch in
+            Member(
+                Shard(
+                    node: NodeID(number),
+                    peers: nodes,
+                    boots: boots,
+                    settings: settings,
+                    recovered: id == .home ? seeds.map(RecoveredReplica.init(new:)) : [],
+                    watermark: DiskWatermark(incarnation: Incarnation(number), batch: batch),
+                    seed: number + 1_000 * boots,
+                    id: id,
+                    map: map,
+                    resources: resources
+                )
+            )
+        }
+    }
+
+    func stop(_ number: UInt64) {
+        for member in shards[Int(number) - 1] { member.isDown = true }
+    }
+
+    subscript(_ number: UInt64, shard: Int = 0) -> Member { shards[Int(number) - 1][shard] }
+
+    func owner(of group: GroupID, on node: UInt64) -> Member {
+        self[node, self[node].shard.owner(of: group).number]
+    }
 
     /// Turns and deliveries until nothing moves.
     func settle() {
         var isMoving = true
         while isMoving {
             isMoving = false
-            for (place, member) in members.enumerated()
-            where member.shard.hasWork && !member.hasEnded {
+            for member in shards.joined()
+            where member.shard.hasWork && !member.isDown && !member.hasEnded {
                 isMoving = true
                 member.shard.turn(into: &member.effects)
-                carryOut(member, nodes[place])
+                carryOut(member, member.shard.node)
                 member.hasEnded = member.shard.isStopped
             }
         }
@@ -228,6 +269,9 @@ final class TestCluster {
         let frames = member.effects.frames
         let jobs = member.effects.journalJobs
         member.sent += frames
+        for (target, message) in member.effects.shardMessages {
+            self[node.number, target.number].shard.receive(message, from: member.shard.id)
+        }
         for job in jobs {
             if case .listColdFiles = job { member.shard.completed(.coldFiles([])) }
             if case .release(let group, _) = job { member.released.append(group) }
@@ -247,7 +291,8 @@ final class TestCluster {
         guard !member.isCutOff, !member.isMute else { return }
         for frame in frames {
             let target = self[frame.target.number]
-            guard !target.isCutOff, !target.isDeaf, !target.isDeafTo.contains(node) else {
+            guard !target.isDown, !target.isCutOff, !target.isDeaf, !target.isDeafTo.contains(node)
+            else {
                 continue
             }
             target.shard.receive(target.filter(frame.bytes.joined, from: node), from: node)
@@ -268,7 +313,9 @@ final class TestCluster {
         for _ in 0..<count {
             now = now + settings.tickNanoseconds
             ticks += 1
-            for member in members where ticks % member.pace == 0 { member.shard.advance(to: now) }
+            for member in shards.joined() where !member.isDown && ticks % member.pace == 0 {
+                member.shard.advance(to: now)
+            }
             settle()
         }
     }
@@ -277,9 +324,9 @@ final class TestCluster {
     func electLeader() -> UInt64 {
         for _ in 0..<200 {
             tick()
-            for (place, member) in members.enumerated() where !member.isCutOff {
+            for member in members where !member.isCutOff {
                 if member.shard.status(.defaultKeyspace)?.isLeader == true {
-                    return nodes[place].number
+                    return member.shard.node.number
                 }
             }
         }

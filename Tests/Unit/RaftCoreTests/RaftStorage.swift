@@ -2,7 +2,7 @@ import MartletModel
 import MartletRaftCore
 
 /// What a replica's disk holds, and the writes on their way to it: a crash loses those.
-struct TestDisk {
+struct RaftStorage {
     enum Write {
         case persist(Persist)
 
