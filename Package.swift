@@ -1051,7 +1051,7 @@ for (module, layer) in all where used.contains(module.name) {
 
 if !isDependency {
     let services: [ExternalProduct] = [.logging, .serviceLifecycle]
-    let fuzzed = ["ClusterCommands", "StreamCommands"]
+    let fuzzed = ["ClusterCommands", "StreamCommands", "TestSupport"]
     let fuzzing: [ExternalProduct] = [.argumentParser, .nioCore, .nioEmbedded]
     let live: [ExternalProduct] = [.crypto, .nioCore, .nioPosix]
     targets += [

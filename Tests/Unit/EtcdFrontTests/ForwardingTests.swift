@@ -15,8 +15,8 @@ import Testing
 @Suite struct ForwardingTests {
     private let everything = RangeRequest(key: "a", rangeEnd: "z")
 
-    private func watch(_ cluster: TestCluster, by client: TestClient) throws -> StreamID {
-        let stream = client.open(.watch, fields: TestCluster.fields)
+    private func watch(_ cluster: ForwardingCluster, by client: TestClient) throws -> StreamID {
+        let stream = client.open(.watch, fields: ForwardingCluster.fields)
         let create = WatchCreateRequest(key: "a", rangeEnd: "z")
         try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
         let created: [WatchResponse] = try cluster.take(1, from: stream, of: client)
@@ -28,7 +28,7 @@ import Testing
     private func put(
         _ key: String,
         size: Int = 1,
-        _ cluster: TestCluster,
+        _ cluster: ForwardingCluster,
         by client: TestClient
     ) throws -> Int64? {
         let request = PutRequest(
@@ -43,7 +43,7 @@ import Testing
         _ count: Int,
         on stream: StreamID,
         of client: TestClient,
-        _ cluster: TestCluster
+        _ cluster: ForwardingCluster
     ) throws -> [Int64] {
         var seen: [Int64] = []
         while seen.count < count {
@@ -53,7 +53,8 @@ import Testing
         return seen
     }
 
-    private func probe(_ target: String, on node: Node, _ cluster: TestCluster) throws -> Int? {
+    private func probe(_ target: String, on node: Node, _ cluster: ForwardingCluster) throws -> Int?
+    {
         var status: Int?
         let request = ProbeRequest(
             method: "GET",
@@ -66,7 +67,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3]) func theOriginAnswersAsItself(shardCount: Int) throws {
-        let cluster = try TestCluster(shardCount: shardCount)
+        let cluster = try ForwardingCluster(shardCount: shardCount)
         let origin = cluster.origin
         for front in origin.fronts {
             let client = try TestClient(origin, front: front)
@@ -94,7 +95,7 @@ import Testing
 
     @Test(arguments: UInt64(1)...3) func faultsNeitherRepeatWritesNorSkipEvents(seed: UInt64) throws
     {
-        let cluster = try TestCluster(seed: seed)
+        let cluster = try ForwardingCluster(seed: seed)
         cluster.network.lossPercent = 15
         cluster.network.duplicatePercent = 30
         cluster.network.delayMax = 4
@@ -113,7 +114,7 @@ import Testing
     }
 
     @Test func replayingAClosedLinkExecutesNothing() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try TestClient(cluster.origin)
         try put("k", cluster, by: client)
         cluster.expectClean()
@@ -123,7 +124,7 @@ import Testing
     }
 
     @Test func aWriteWithALostResponseFailsAndAReadIsRepeated() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try TestClient(cluster.origin)
         try put("k", cluster, by: client)
         let holder = cluster.holder.shard.node
@@ -137,7 +138,7 @@ import Testing
     }
 
     @Test func aDeadHolderIsReplacedUntilNoneIsLeft() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let origin = cluster.origin
         let client = try TestClient(origin)
         let stream = try watch(cluster, by: client)
@@ -157,7 +158,7 @@ import Testing
     }
 
     @Test func aStoppingHolderFinishesItsWritesAndDeclinesNewOnes() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try TestClient(cluster.origin)
         try put("k", cluster, by: client)
         let holder = cluster.holder
@@ -171,7 +172,7 @@ import Testing
 
     @Test(arguments: [true, false]) func aLockWaiterLeavesWithItsClientOrNode(nodeDies: Bool) throws
     {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let origin = cluster.origin
         let client = try TestClient(origin)
         for lease in Int64(1)...2 {
@@ -192,7 +193,7 @@ import Testing
     }
 
     @Test func aClientThatDoesNotReadPausesItsWatchOnTheHolder() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let (slow, writer) = (try TestClient(cluster.origin), try TestClient(cluster.origin))
         let stream = try watch(cluster, by: slow)
         slow.becomeUnwritable()
@@ -208,7 +209,7 @@ import Testing
     }
 
     @Test func droppingTheKeyspaceEndsForwardedWatches() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try TestClient(cluster.origin)
         let stream = try watch(cluster, by: client)
         let _: DropKeyspaceResponse = try cluster.call(
@@ -221,7 +222,7 @@ import Testing
     }
 
     @Test func aTokenInUseOutlivesItsHolderAndAnUnusedOneExpires() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try TestClient(cluster.origin)
         let steps: [(EtcdMethod, any WireMessage)] = [
             (.userAdd, AuthUserAddRequest(name: "root", password: "r")),

@@ -19,9 +19,9 @@ import Testing
     ].map { ImportKeyspaceRequest(id: 1, step: $0) }
 
     @Test(arguments: [1, 3]) func aNodeWithoutAReplicaImports(shardCount: Int) throws {
-        let cluster = try TestCluster(shardCount: shardCount)
+        let cluster = try ForwardingCluster(shardCount: shardCount)
         let client = try TestClient(cluster.origin)
-        let stream = client.open(.watch, fields: TestCluster.fields)
+        let stream = client.open(.watch, fields: ForwardingCluster.fields)
         let create = WatchCreateRequest(key: "k")
         try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
         let _: [WatchResponse] = try cluster.take(1, from: stream, of: client)

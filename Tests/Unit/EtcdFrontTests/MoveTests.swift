@@ -14,7 +14,7 @@ import Testing
 @Suite struct MoveTests {
     private func drain(
         _ node: Node,
-        _ cluster: TestCluster,
+        _ cluster: ForwardingCluster,
         meanwhile: () throws -> Void = {}
     ) throws {
         node.shard.propose(.memberDrained(node.shard.node, true))
@@ -28,7 +28,7 @@ import Testing
     private func grant(
         _ leases: ClosedRange<Int64>,
         ttl: Int64 = 600,
-        _ cluster: TestCluster
+        _ cluster: ForwardingCluster
     ) throws -> TestClient {
         let client = try TestClient(cluster.origin)
         for id in leases {
@@ -42,15 +42,15 @@ import Testing
     }
 
     @Test(arguments: [1, 3]) func everyRequestIsAnsweredOnce(shardCount: Int) throws {
-        let cluster = try TestCluster(shardCount: shardCount)
+        let cluster = try ForwardingCluster(shardCount: shardCount)
         _ = try grant(1...1, cluster)
         let (leader, origin) = (cluster.holder, cluster.origin)
         let follower = try #require(cluster.nodes.first { $0 !== leader && $0 !== origin })
         cluster.network.duplicatePercent = 20
         cluster.network.delayMax = 2
         let clients = try [leader, follower, origin].map { try TestClient($0) }
-        let watches = clients.map { $0.open(.watch, fields: TestCluster.fields) }
-        let renewals = clients.map { $0.open(.leaseKeepAlive, fields: TestCluster.fields) }
+        let watches = clients.map { $0.open(.watch, fields: ForwardingCluster.fields) }
+        let renewals = clients.map { $0.open(.leaseKeepAlive, fields: ForwardingCluster.fields) }
         var puts: [(StreamID, TestClient)] = []
         var rounds = 0
         func load() throws {
@@ -88,10 +88,10 @@ import Testing
     }
 
     @Test func aSlowWatcherMissesNothing() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let writer = try grant(1...1, cluster)
         let clients = try [cluster.holder, cluster.origin].map { try TestClient($0) }
-        let streams = clients.map { $0.open(.watch, fields: TestCluster.fields) }
+        let streams = clients.map { $0.open(.watch, fields: ForwardingCluster.fields) }
         for (client, stream) in zip(clients, streams) {
             let create = WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k")))
             for _ in 0..<3 { try client.say(create, on: stream) }
@@ -114,7 +114,7 @@ import Testing
     }
 
     @Test(arguments: [false, true]) func candidatesKeepTheirPlaces(holderStops: Bool) throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let remote = try grant(1...3, cluster)
         let holder = cluster.holder
         let clients = [remote, holderStops ? remote : try TestClient(holder), remote]
@@ -144,7 +144,7 @@ import Testing
     }
 
     @Test func aWaiterThatLeavesDuringItsHandoffLeavesTheQueue() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let remote = try grant(1...2, cluster)
         let holder = cluster.holder
         let direct = try TestClient(holder)
@@ -167,11 +167,11 @@ import Testing
     }
 
     @Test(arguments: [false, true]) func aShortLeaseSurvivesItsHolder(onlyLinkFails: Bool) throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let client = try grant(1...1, ttl: 3, cluster)
         let stream = client.open(
             .leaseKeepAlive,
-            fields: TestCluster.fields + [("hasleader", "true")]
+            fields: ForwardingCluster.fields + [("hasleader", "true")]
         )
         let holder = cluster.holder.shard.node
         for second in 0..<8 {

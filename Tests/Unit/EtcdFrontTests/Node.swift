@@ -64,7 +64,7 @@ final class Node {
         pass(milliseconds: 50)
     }
 
-    /// A member of a `TestCluster`, which carries its frames and advances its clock.
+    /// A member of a `ForwardingCluster`, which carries its frames and advances its clock.
     init(_ id: NodeID, of members: [NodeID], shardCount: Int) {
         var settings = EtcdFrontSettings()
         settings.passwordIterations = 1

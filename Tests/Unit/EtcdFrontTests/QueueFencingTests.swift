@@ -115,7 +115,7 @@ import Testing
         _ method: EtcdMethod,
         waits: Bool
     ) throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let group = try #require(cluster.placement).group
         let leader = cluster.origin.shard.leader(of: group)?.node
         let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }
@@ -145,7 +145,7 @@ import Testing
     /// The second Campaign shares its node's claim, so it writes nothing that could fence the release.
     @Test(arguments: [EtcdMethod.unlock, .resign])
     func anAbandonedReleaseIsNotSentToTheNextLeader(_ method: EtcdMethod) throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let group = try #require(cluster.placement).group
         let leader = cluster.origin.shard.leader(of: group)?.node
         let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }
@@ -174,7 +174,7 @@ import Testing
     }
 
     @Test func anAbandonedUnlockDoesNotReleaseTheNextHold() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let group = try #require(cluster.placement).group
         let leader = try #require(cluster.origin.shard.leader(of: group)).node
         let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }

@@ -382,7 +382,7 @@ import Testing
     }
 
     @Test func aHolderAuthorizesForwardedCalls() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         let acl = ACLBinding(
             .keyspace,
             "orders",
@@ -420,7 +420,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3]) func aLaggingNodeCatchesUpBeforeItDenies(shardCount: Int) throws {
-        let cluster = try TestCluster(shardCount: shardCount)
+        let cluster = try ForwardingCluster(shardCount: shardCount)
         let change = TenancyChange.authenticationSet(isRequired: true, admins: ["admin"])
         cluster.nodes[0].shard.propose(.tenancyChanged(change))
         try cluster.wait {

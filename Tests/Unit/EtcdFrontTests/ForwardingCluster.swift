@@ -14,7 +14,7 @@ import Testing
 /// Four nodes in memory, three of which hold the keyspace `orders`.
 ///
 /// Forwarding notes travel on a network of their own, so that faults leave Raft alone.
-final class TestCluster {
+final class ForwardingCluster {
     typealias Packet = (source: NodeID, target: NodeID, note: ByteSlice)
 
     static let fields = [("martlet-keyspace", "orders")]
