@@ -247,7 +247,10 @@ modules[.wire] = [
     Module(
         name: "HTTP2Wire",
         uses: ["Bytes"],
-        tests: Tests(products: [.nioCore, .nioEmbedded, .nioHPACK, .nioHTTP2])
+        tests: Tests(
+            uses: ["TestSupport"],
+            products: [.nioCore, .nioEmbedded, .nioHPACK, .nioHTTP2]
+        )
     ),
     Module(name: "KafkaWire", uses: ["Bytes"], tests: Tests(excludes: ["Vectors"])),
     Module(
@@ -416,7 +419,7 @@ modules[.engine] = [
     Module(
         name: "Journal",
         uses: ["Bytes", "Environment", "Model"],
-        tests: Tests(uses: ["SystemEnvironment"])
+        tests: Tests(uses: ["SystemEnvironment", "TestSupport"])
     ),
     Module(
         name: "KeyspaceService",
@@ -449,7 +452,7 @@ modules[.engine] = [
     Module(
         name: "Segments",
         uses: ["Bytes", "Compression", "Environment", "Journal", "Model", "Streams"],
-        tests: Tests(uses: ["SystemEnvironment"])
+        tests: Tests(uses: ["SystemEnvironment", "TestSupport"])
     ),
     Module(
         name: "Sessions",
@@ -542,8 +545,7 @@ modules[.nodeAPI] = [
         uses: [
             "Administration", "Bytes", "ClientCore", "Controller", "Environment", "EtcdWire",
             "Groups", "KafkaWire", "KeyspaceModel", "Model", "NodeRuntime", "Sessions",
-        ],
-        products: [.nioCore]
+        ]
     ),
     Module(
         name: "NodeSettings",
@@ -786,6 +788,7 @@ modules[.verification] = [
         products: [.dequeModule, .httpTypes, .heapModule, .hummingbird, .nioCore],
         tests: Tests()
     ),
+    Module(name: "TestSupport", uses: ["Bytes", "Environment"]),
 ]
 
 modules[.tooling] = [
@@ -833,9 +836,9 @@ modules[.cli] = [
     Module(
         name: "CLISupport",
         uses: [
-            "AdminClient", "Bytes", "Client", "ClientCore", "Controller", "Files", "JSON",
-            "KafkaWire", "KeyspaceModel", "PKI", "Resilience", "Resources", "Sockets", "UserInput",
-            "YAML",
+            "AdminClient", "Bytes", "Client", "ClientCore", "Controller", "EtcdWire", "Files",
+            "JSON", "KafkaWire", "KeyspaceModel", "PKI", "Resilience", "Resources", "Sockets",
+            "UserInput", "YAML",
         ],
         products: [.argumentParser, .nioSSL]
     ),
