@@ -23,7 +23,7 @@ final class ForcedRecoveryPhase: SimulationComponent {
     private let host: NodeHost
     private let faults: FaultInjector
     private let network: ClientNetwork
-    private let client: EtcdClient
+    private let writer: EtcdClient
     /// The node that forms the new cluster, and those that it takes data from.
     private let own: SimulatedNode
     private let others: [SimulatedNode]
@@ -36,7 +36,7 @@ final class ForcedRecoveryPhase: SimulationComponent {
         self.host = host
         self.faults = faults
         self.network = network
-        client = EtcdClient(network, name: "key writer")
+        writer = EtcdClient(network, name: "key writer")
         let nodes = host.cluster.nodes.shuffled(using: &context.faultRandom)
         own = nodes[0]
         others = Array(nodes.dropFirst().prefix(context.faultRandom.below(3)))
@@ -55,7 +55,7 @@ final class ForcedRecoveryPhase: SimulationComponent {
         schedule(after: 30_000_000) { self.writeKeys() }
         let key = ByteSlice("key \(now)")
         let request = PutRequest(key: key, value: key).encoded
-        client.call(
+        writer.call(
             .put,
             request,
             on: faultRandom.pick(host.cluster.nodes),
@@ -75,11 +75,15 @@ final class ForcedRecoveryPhase: SimulationComponent {
             return schedule(after: 10_000_000) { try self.strike(before: deadline) }
         }
         try recordExpectations()
-        for node in host.cluster.nodes { host.crash(node, losesPower: true) }
+        for node in host.cluster.nodes {
+            let shards = node.process?.shards ?? []
+            host.crash(node, losesPower: true)
+            for shard in shards { shard.discardSessions() }
+        }
         context.phase = .quiet
         // This ends all clients and restarts. The monitors would reject a rewritten log.
         context.discardEvents()
-        host.observe(with: [])
+        host.observe(with: [network])
         host.monitors.catalog.abandon()
         context.tasks.spawn { [self] in
             let former = host.monitors.starts.forgetCluster()
@@ -166,6 +170,7 @@ final class ForcedRecoveryPhase: SimulationComponent {
     }
 
     private func audit() async throws {
+        let reader = EtcdClient(network, name: "key reader")
         let deadline = now + Self.timeout
         while let missing {
             guard now < deadline else {
@@ -174,7 +179,7 @@ final class ForcedRecoveryPhase: SimulationComponent {
             try await Runtime.sleep(for: .milliseconds(100))
             for (partition, audit) in audits { audit.read(from: partition) }
             let request = RangeRequest(key: ByteSlice("k"), rangeEnd: ByteSlice("l")).encoded
-            client.call(.range, request, on: own, timeout: options.requestTimeout) {
+            reader.call(.range, request, on: own, timeout: options.requestTimeout) {
                 guard case .success(let bytes) = $0 else { return }
                 let found = Set(try RangeResponse(decoding: bytes).kvs.map(\.value))
                 self.keys.removeAll { found.contains($0.key) }
