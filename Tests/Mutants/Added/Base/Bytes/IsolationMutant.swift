@@ -57,6 +57,27 @@ public enum IsolationMutant: CaseIterable, Comparable, Sendable {
     /// A forced recovery is recorded as finished before the journals are rewritten.
     case forcedRecoveryFinishesEarly
 
+    /// A backup reads its offsets while transactions commit.
+    case cutDoesNotPauseCommits
+
+    /// A backup includes the transactions that were open at its cut.
+    case openTransactionsAreBackedUp
+
+    /// An incremental backup skips the transactions that were open at its parent's cut.
+    case incrementSkipsOpenTransactions
+
+    /// A deletion frees the chunks that later backups share.
+    case sharedChunksAreCollected
+
+    /// The schedule also deletes manual backups.
+    case manualBackupsExpire
+
+    /// A restore leaves a gap instead of a partition's last chunk.
+    case restoreSkipsLastChunk
+
+    /// Two restores of a dropped keyspace issue the same revisions.
+    case revisionRangeIsNotReserved
+
     /// A new owner serves a partition at once.
     case takeoverDoesNotWait
 
