@@ -135,7 +135,7 @@ extension SecuredNode {
     }
 
     @Test func aCallIsForwardedAndEndsAtItsTimeout() throws {
-        let cluster = try TestCluster()
+        let cluster = try ForwardingCluster()
         func run<Request: EtcdRequest>(_ request: Request) throws -> Recording<Request> {
             let recording = Recording(request, on: cluster.origin)
             try cluster.wait { recording.hasEnded }
