@@ -36,7 +36,7 @@ extension Identity {
         job(named: maintenanceJob, in: tenant)
     }
 
-    /// Grants a job its rights. Peers send only ``isJob`` and the name, so their decoders call this too.
+    /// Grants a job its rights; peers send only ``isJob`` and the name, so their decoders call this too.
     public static func job(named name: String?, in tenant: TenantID) -> Identity {
         var identity = Identity(tenant: tenant, user: name)
         identity.rights = [.fullAccess, .unmetered]
@@ -45,7 +45,7 @@ extension Identity {
         return identity
     }
 
-    /// Whether the caller is a job of a node. It is for encoders; decisions use ``has(_:)``.
+    /// Whether the caller is a job of a node, for encoders; decisions use ``has(_:)``.
     public var isJob: Bool { !rights.isEmpty }
 
     public func has(_ right: JobRights) -> Bool { rights.contains(right) }
