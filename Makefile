@@ -120,6 +120,9 @@ simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1
 	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),$(MODE_BY_VARIABLE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(or $(FROM),1) --seeds $(or $(SEEDS),3000) --twice $(or $(TWICE),10))
 
+coverage: ## the share of the node's lines that the simulator executes: SEEDS=5 of each mode
+	Tools/coverage --seeds $(or $(SEEDS),5)
+
 robustness: setup server-under-test ## real nodes under faults, as root: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
 	Tools/build $(BUILD) --product HistoryCheck
 	$(UNDER_TEST) $(PYTHON) Tests/Robustness/run.py --checker $(PROGRAMS)/HistoryCheck --cells '$(CELLS)' \

@@ -54,3 +54,21 @@ jobs:
         with:
           persist-credentials: false
       - run: make build operator provider
+
+  # Unverified: this job has never run. Remove continue-on-error once it has passed.
+  sdk-macos:
+    runs-on: macos-26
+    timeout-minutes: 60
+    continue-on-error: true
+    env:
+      CPATH: /opt/homebrew/include
+      LIBRARY_PATH: /opt/homebrew/lib
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          # The script pushes a tag to a scratch repository, which a shallow clone cannot do.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: brew install lz4 pkgconf snappy zstd
+      - name: Build and run a package that depends on the SDK
+        run: Tools/outside-package
