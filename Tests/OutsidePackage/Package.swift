@@ -4,9 +4,14 @@ import PackageDescription
 // A user's package, which Tools/outside-package builds. Its targets have names that also occur in Martlet.
 let package = Package(
     name: "shop",
+    platforms: [.macOS(.v26)],
     dependencies: [.package(url: Context.environment["MARTLET_URL"] ?? "", from: "0.1.0")],
     targets: [
         .target(name: "Model"),
+        .target(
+            name: "Keys",
+            dependencies: [.product(name: "MartletCoordination", package: "martlet")]
+        ),
         .target(
             name: "Client",
             dependencies: [

@@ -10,6 +10,7 @@ struct ModuleTable {
         let uses: Set<String>
         let products: Set<String>
         let hasTests: Bool
+        let isSystemLibrary: Bool
 
         var folder: String { "Sources/\(layer)/\(name)" }
     }
@@ -30,7 +31,8 @@ struct ModuleTable {
                     layer: rawValues[section.prefix(while: \.isLetter)] ?? "",
                     uses: Set(Self.elements(of: "uses", in: parts[0]).map(String.init)),
                     products: Set(products.compactMap { rawValues[$0] }),
-                    hasTests: parts.count > 1
+                    hasTests: parts.count > 1,
+                    isSystemLibrary: row.contains("SystemLibrary(")
                 )
             }
         }

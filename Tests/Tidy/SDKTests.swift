@@ -14,6 +14,14 @@ struct SDKTests {
         #expect(server.map(\.name) == [])
     }
 
+    @Test func locksAndKeysNeedNoSystemLibraryAndNoLoadGenerator() {
+        let modules = ModuleTable.current.closure(of: "Coordination")
+        #expect(modules.filter(\.isSystemLibrary).map(\.name) == [])
+        #expect(clientModules.filter(\.isSystemLibrary).map(\.name) == ["CCodecs"])
+        let generators = Set(SourceFile.sources.filter { $0.path.contains("/Load/") }.map(\.module))
+        #expect(!generators.isEmpty && generators.isDisjoint(with: clientModules.map(\.name)))
+    }
+
     /// Apple's platforms have neither module, so each import needs a `canImport` of its own.
     @Test func theClientHasNoLinuxOnlyImport() {
         let names = Set(clientModules.map(\.name))

@@ -41,7 +41,7 @@ struct Tidy {
 
     // What each layer may import from outside, besides FoundationEssentials and its declared packages.
     private let systemModules: [String: Set<String>] = [
-        "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
+        "Base": ["Darwin", "Glibc"],  // memcmp, memcpy and dlopen
         "Core": [], "Wire": [],
         "Engine": ["Dispatch", "Glibc", "Synchronization"],
         "NodeAPI": ["Dispatch", "Glibc", "Synchronization"],
@@ -107,6 +107,17 @@ struct Tidy {
     func clientsOfOtherServersDoNotBuildTheEngine(_ name: String) {
         let used = ModuleTable.current.closure(of: name).map(\.name)
         #expect(Set(used).intersection([name, "Journal", "RaftCore"]) == [name])
+    }
+
+    /// The layers allow these edges, but each would tie a module to a large one for a type or two.
+    @Test(arguments: [
+        ("AdminAPI", "Mirroring"), ("CLISupport", "EtcdFront"), ("CLISupport", "Node"),
+        ("SchemaRegistry", "Client"), ("SchemaRegistry", "Coordination"),
+    ])
+    func aModuleDoesNotBuild(_ name: String, _ other: String) {
+        let used = ModuleTable.current.closure(of: name).map(\.name)
+        #expect(ModuleTable.current.modules[other] != nil)
+        #expect(Set(used).intersection([name, other]) == [name])
     }
 
     @Test func functionsFitAScreenAndFilesHaveOneSubject() {

@@ -21,6 +21,9 @@ struct OwnCluster: TestTrait, SuiteTrait, TestScoping {
         }
     }
 
+    /// A suite must not hold the turn: tests that wait for it could occupy all of the runner's slots.
+    var isRecursive: Bool { true }
+
     func prepare(for test: Test) async throws {
         try await ConditionTrait.disabled(
             if: OutsideEndpoints.areSet,
@@ -34,7 +37,6 @@ struct OwnCluster: TestTrait, SuiteTrait, TestScoping {
         performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {
         await Self.turns.take()
-        await waitForIdleThreads()
         do {
             try await function()
         } catch {
@@ -58,17 +60,4 @@ enum OutsideEndpoints {
     }
 
     static var areSet: Bool { Self["ETCD"] != nil || Self["KAFKA"] != nil }
-}
-
-/// Waits until the other tests of the process no longer queue for the cooperative threads.
-///
-/// A plain `swift test` starts every test at once, and the simulations never suspend. A client that
-/// had to wait behind them would lose its leases and miss its deadlines.
-func waitForIdleThreads() async {
-    var promptTurns = 0
-    while promptTurns < 10 {
-        let start = ContinuousClock.now
-        await Task.yield()
-        promptTurns = ContinuousClock.now - start < .milliseconds(100) ? promptTurns + 1 : 0
-    }
 }

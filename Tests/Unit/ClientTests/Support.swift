@@ -5,18 +5,19 @@ import Testing
 /// Gives a suite the one in-process node that all such suites share, or the outside endpoints.
 ///
 /// Tests must keep to names from `uniqueName`, and must not stop the node.
-struct SharedCluster: SuiteTrait, TestScoping {
+struct SharedCluster: SuiteTrait, TestTrait, TestScoping {
     private static let pool = Pool()
 
     @TaskLocal private static var current: TestCluster?
 
-    /// Starts the cluster for the first suite, and shuts it down after the last.
+    /// Starts the cluster for the first test, and shuts it down after the last suite.
     private actor Pool {
         private var cluster: Task<TestCluster, any Error>?
         private var userCount = 0
 
-        func acquire() -> Task<TestCluster, any Error> {
-            userCount += 1
+        func retain() { userCount += 1 }
+
+        func start() -> Task<TestCluster, any Error> {
             let cluster = cluster ?? Task { try await TestCluster.start() }
             self.cluster = cluster
             return cluster
@@ -58,16 +59,23 @@ struct SharedCluster: SuiteTrait, TestScoping {
         )
     }
 
+    var isRecursive: Bool { true }
+
+    func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? {
+        test.isSuite || testCase != nil ? self : nil
+    }
+
     func provideScope(
         for test: Test,
         testCase: Test.Case?,
         performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {
         guard !Self.isExternal else { return try await function() }
-        await waitForIdleThreads()
-        let starting = await Self.pool.acquire()
+        await Self.pool.retain()
         do {
-            try await Self.$current.withValue(try await starting.value) { try await function() }
+            // Only a running test is sure to have a thread, which the start needs to meet its timeout.
+            let cluster = test.isSuite ? nil : try await Self.pool.start().value
+            try await Self.$current.withValue(cluster) { try await function() }
         } catch {
             await Self.pool.release()
             throw error

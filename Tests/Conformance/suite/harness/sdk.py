@@ -61,7 +61,10 @@ def run_swift_tests(
     It fails if one of them fails, or if none ran.
     """
     selection = ["--testing-library", "swift-testing", "--filter", rf"^ClientTests\..*(?:{pattern})"]
-    done = run(_built(TEST_BUNDLE), *selection, env=sdk_env(target) | (env or {}), timeout=timeout)
+    all_at_once = {"SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH": "100000"}
+    done = run(
+        _built(TEST_BUNDLE), *selection, env=sdk_env(target) | all_at_once | (env or {}), timeout=timeout
+    )
     output = done.stdout + done.stderr
     passed = re.search(r"Test (?!run with).* passed after", output)
     assert passed, f"no test that matches {pattern!r} ran:\n{output[-3000:]}"

@@ -27,13 +27,13 @@ struct CoordinationClusterTests {
                         .when(.holding(lock), .missing(key))
                         .then(.put(key, number))
                     // The condition makes it safe to repeat the write after an unknown outcome.
-                    _ = try await client.Retry.whileRetryable { try await client.commit(creation) }
+                    _ = try await Retry.whileRetryable { try await client.commit(creation) }
                     try await seen.element(at: number)
                 }
                 try await write(0)
                 await cluster.isolate(leader)
                 // A linearizable read returns once the client has left the isolated node.
-                _ = try await client.Retry.whileRetryable { try await client.count(items) }
+                _ = try await Retry.whileRetryable { try await client.count(items) }
                 try await write(1)
                 await cluster.heal()
                 try await cluster.kill(try await cluster.leader())

@@ -42,7 +42,7 @@ final class FaultyProxy: Sendable {
             firstEndpoint: 0
         )
         defer { client.shutdown() }
-        _ = try await client.Retry.whileRetryable { try await client.get("warm-up") }
+        _ = try await Retry.whileRetryable { try await client.get("warm-up") }
         try await body(client, proxy)
     }
 

@@ -54,8 +54,8 @@ extension StreamsClient {
                 return false
             }
             while position < end {
-                let described = try await core.topic(topic)
-                let fetched = try await core.fetchAvailable(
+                let described = try await core.topics.describe(topic)
+                let fetched = try await core.partitions.fetchAvailable(
                     from: [partition: position],
                     in: described,
                     codecs: .system
