@@ -1,4 +1,4 @@
-/// A deliberate bug in tenancy, encryption, a start or a feature, which the simulator must find.
+/// A deliberate bug in tenancy, encryption, backups, a start or a feature, which the simulator must find.
 ///
 /// These bugs are in values that carry no settings, so the run's mutant is a task-local value in a
 /// module that they all import.
