@@ -156,7 +156,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
             shard.keyspace(group)?.watches.pace = options.watchPace
         }
         run(after: node.clock.trueDuration(options.shard.tickNanoseconds)) { self.tick() }
-        if id == .home, options.changesMembers {
+        if id == .home, options.changesMembers || !options.features.isEmpty {
             node.process?.reportConnections(nodeHost.network)
             node.process?.peers.passTick(of: shard)
         }
