@@ -28,12 +28,13 @@ final class PeerNetwork: SimulationComponent {
 
     func send(_ frame: ByteSlice, from source: SimulatedNode, to id: NodeID) {
         guard let target = cluster.node(id) else { return }
-        guard options.streams.isOn || options.hasCache, isFaulty, containsNote(frame) else {
+        let delaysNotes = options.streams.isOn || options.hasCache && options.has(.heavyTails)
+        guard delaysNotes, isFaulty, containsNote(frame) else {
             return transmit(frame, from: source, to: target)
         }
         // Transaction markers travel as notes. Some reach their partition much later than the others,
         // or again, when the producer is in its next transaction or the coordinator has moved.
-        let isLate = faultRandom.happens(permille: 100)
+        let isLate = faultRandom.happens(permille: options.streams.isOn ? 100 : 10)
         if !isLate { transmit(frame, from: source, to: target) }
         guard isLate || faultRandom.happens(permille: options.streams.repeatsPermille) else {
             return
