@@ -13,16 +13,22 @@ extension SimulationOptions {
     ///
     /// Leases assume that clock rates differ by less than 10%, so clocks neither stop nor jump.
     public init(cacheSeed seed: UInt64) {
-        self.init(shortCoreSeed: seed, nodes: [3, 3, 5], seconds: 12...20)
+        self.init(shortCoreSeed: seed, nodes: [3, 3, 3, 3, 5], seconds: 12...18)
         features = [CacheWorkload.self]
         clientPause = 50_000_000
         faults.removeAll { $0 == .clockLeaps || $0 == .clockStops }
         clockDrift = min(clockDrift, 40_000)
-        faultPause *= 2
+        shardsMax = 2
+        shard.raft.electionTicks = min(shard.raft.electionTicks, 10)
+        // A failover takes seconds, and only a cache that serves in between can show a stale value.
+        (faultPause, sparesMajority) = (3_000_000_000, true)
+        if !seed.isMultiple(of: 5) {
+            network = .calm
+            faults.removeAll { [.sieges, .everybodyDies, .crashLoops, .flapping].contains($0) }
+        }
         guard seed.isMultiple(of: 4) else { return }
         // Orderly restarts and changes of prefixes alone must lose no write.
         (faults, network, leavesSomeBroken) = ([], .calm, false)
-        shard.raft.electionTicks = min(shard.raft.electionTicks, 10)
     }
 
     /// A cluster whose nodes all serve the schema registry.
@@ -30,6 +36,7 @@ extension SimulationOptions {
         self.init(shortCoreSeed: seed, nodes: [3, 3, 5], seconds: 8...14)
         features = [RegistryWorkload.self]
         clientPause = 25_000_000
+        shardsMax = 2
     }
 
     /// A streams run on encrypted disks, which always has power losses within writes.

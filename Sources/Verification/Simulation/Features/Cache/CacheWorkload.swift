@@ -142,7 +142,7 @@ final class CacheWorkload: SimulationComponent, SimulatedFeature, NodeObserver, 
             .put,
             "/api/v1/cache/prefix?prefix=\(mode.rawValue)",
             body: rule,
-            timeout: 3_000_000_000
+            timeout: 1_000_000_000
         ) { [self] in
             if $0?.status == 200 { clients.modes.insert(mode) }
             let pause: UInt64 = clients.modes.contains(mode) ? 8_000_000_000 : 100_000_000

@@ -36,7 +36,7 @@ final class RESPClient: SimulationComponent {
         }
         connection?.send(RESPWriter.encode { $0.bulks(command.map { ByteSlice($0) }) }.array)
         // Some commands outlast the server's timeout.
-        let timeout: UInt64 = network.random.happens(permille: 150) ? 7_000_000_000 : 600_000_000
+        let timeout: UInt64 = network.random.happens(permille: 30) ? 7_000_000_000 : 250_000_000
         schedule(after: timeout) { [self, number = commandCount] in
             if number == commandCount, self.completion != nil { finish(nil) }
         }

@@ -29,7 +29,7 @@ final class RegistryWorkload: SimulationComponent, SimulatedFeature, NodeObserve
     }
 
     private static let clientCount = 4
-    private static let timeout: UInt64 = 2_000_000_000
+    private static let timeout: UInt64 = 700_000_000
 
     let context: SimulationContext
     private let cluster: Cluster
