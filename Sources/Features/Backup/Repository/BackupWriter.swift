@@ -5,7 +5,7 @@ internal import MartletUserInput
 
 /// Uploads the objects of one backup, and then its manifest.
 public actor BackupWriter {
-    private typealias Upload = Task<(name: String, object: BackupManifest.Object), any Error>
+    private typealias Uploaded = (name: String, object: BackupManifest.Object)
 
     /// The catalog of the backup with which this one shares chunks; empty for a full backup.
     public nonisolated let parent: BackupCatalog
@@ -25,7 +25,7 @@ public actor BackupWriter {
     private let progress: @Sendable (Int) -> Void
     private var summary: BackupSummary
     private var uploaded: [String: BackupManifest.Object] = [:]
-    private var uploads: [Upload] = []
+    private var uploads: [Task<Uploaded, any Error>] = []
     private var objectCount = 0
 
     /// A write that timed out may still take effect.

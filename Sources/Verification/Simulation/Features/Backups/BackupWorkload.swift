@@ -4,8 +4,10 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
+internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
+internal import MartletRaftCore
 internal import MartletSessions
 
 /// Takes, expires, deletes and restores backups on the nodes, while applications write.
@@ -133,11 +135,19 @@ final class BackupWorkload: SimulationComponent, SimulatedFeature, NodeObserver 
 extension SimulationOptions {
     /// A cluster that backs itself up to a faulty store, and restores from it.
     public init(backupsSeed seed: UInt64) {
-        self.init(shortCoreSeed: seed, nodes: [3, 3, 3, 5], seconds: 8...14)
+        self.init(shortCoreSeed: seed, nodes: [3, 3, 3, 3, 3, 5], seconds: 6...10)
         features = [BackupWorkload.self]
         // A job on a node that stays away counts as running for minutes.
         leavesSomeBroken = false
         // Days that pass at once expire the groups' offsets.
         faults.removeAll { $0 == .clockLeaps }
+        // Most runs spend their time on jobs, and leave the engine's extremes to the other modes.
+        var random = SeededGenerator(seed: seed, subsystem: "backup options")
+        guard random.happens(permille: 850) else { return }
+        (network, shardsMax, faultPause) = (.calm, 2, 1_500_000_000)
+        faults.removeAll { [.settings, .resets, .shortReads, .halfOpenConnections].contains($0) }
+        shard = ShardSettings()
+        (shard.raft.electionTicks, shard.requestTimeoutTicks) = (6, 20)
+        journalFileBytes = 65_536
     }
 }

@@ -43,7 +43,7 @@ final class RestoreOperator: SimulationComponent {
             let probe = PutRequest(key: RestoreChecker.probeKey)
             let response = try await etcd.response(to: probe, from: nodes.anyNode)
             issuedRevision = max(issuedRevision, response?.header?.revision ?? 0)
-            try await Runtime.sleep(for: .milliseconds(random.between(10...500)))
+            try await Runtime.sleep(for: .milliseconds(random.between(10...200)))
             guard let (id, data) = backups.restorable.randomElement(using: &random),
                 let (request, expectation) = choosePart(of: id, data)
             else { continue }
