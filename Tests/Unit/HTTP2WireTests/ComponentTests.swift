@@ -3,6 +3,12 @@ import Testing
 
 @testable import MartletHTTP2Wire
 
+private struct Callback: FrameHandler {
+    let body: (Frame) -> Void
+
+    func handle(_ frame: Frame) { body(frame) }
+}
+
 /// The frames after an opening SETTINGS, as a reader delivers them from reads of `size` bytes.
 private func parsed(
     _ bytes: [UInt8],
@@ -12,7 +18,7 @@ private func parsed(
     var frames: [(stream: UInt32, payload: [UInt8])] = []
     for start in stride(from: 0, to: input.count, by: size) {
         try input[start...].prefix(size).withUnsafeBytes { part in
-            try reader.read(part) { frames.append(($0.stream, Array($0.payload))) }
+            try reader.read(part, Callback { frames.append(($0.stream, Array($0.payload))) })
         }
     }
     return Array(frames.dropFirst())
@@ -32,12 +38,12 @@ struct FrameReaderTests {
     @Test func closingFromAHandlerDiscardsTheRest() throws {
         let reader = FrameReader(expectsPreface: false)
         var count = 0
-        try (RawFrame.settings() + RawFrame.settings() + [0]).withUnsafeBytes {
-            try reader.read($0) { _ in
-                count += 1
-                reader.close()
-            }
+        let closing = Callback { _ in
+            count += 1
+            reader.close()
         }
+        let input = RawFrame.settings() + RawFrame.settings() + [0]
+        try input.withUnsafeBytes { try reader.read($0, closing) }
         #expect(count == 1 && reader.pending.isEmpty)
     }
 }

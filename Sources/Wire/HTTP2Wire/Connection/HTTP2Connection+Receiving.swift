@@ -1,4 +1,13 @@
 extension HTTP2Connection {
+    struct Dispatcher<Sink: HTTP2EventSink>: FrameHandler {
+        let connection: HTTP2Connection
+        let sink: Sink
+
+        func handle(_ frame: Frame) throws(HTTP2Failure) {
+            try connection.dispatch(frame, into: sink)
+        }
+    }
+
     /// Takes bytes as they came from the socket, in any portions, and tells the sink what they mean.
     ///
     /// `now` is a monotonic clock, used only to refill the budgets against floods. Must not be
@@ -14,7 +23,7 @@ extension HTTP2Connection {
         defer { isReceiving = false }
         budgets.advance(toMilliseconds: now)
         do throws(HTTP2Failure) {
-            try reader.read(bytes) { frame throws(HTTP2Failure) in try dispatch(frame, into: sink) }
+            try reader.read(bytes, Dispatcher(connection: self, sink: sink))
         } catch {
             guard !isClosed else { return }
             close(error)

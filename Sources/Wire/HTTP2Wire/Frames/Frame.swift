@@ -7,6 +7,7 @@ struct Frame {
     var payload: UnsafeRawBufferPointer
 
     /// Checks the stream and the length that the frame's type requires (RFC 9113, section 6).
+    @inline(__always)
     func validate() throws(HTTP2Failure) {
         switch type {
         case .headers where stream == 0: throw HTTP2Failure(.protocolError, "HEADERS on stream 0")

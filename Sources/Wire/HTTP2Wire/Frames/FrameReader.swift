@@ -1,10 +1,13 @@
+/// Receives frames; a closure's captures would be retained and released several times per frame.
+protocol FrameHandler {
+    func handle(_ frame: Frame) throws(HTTP2Failure)
+}
+
 /// Splits a connection's input into valid frames, copying only those that span two reads.
 ///
 /// A header block is delivered as one HEADERS frame, without padding or priority fields and joined
 /// with its CONTINUATION frames.
 final class FrameReader {
-    typealias Handler = (Frame) throws(HTTP2Failure) -> Void
-
     private enum Phase { case awaitingPreface, awaitingSettings, open, closed }
 
     /// A header block without END_HEADERS; nothing but its CONTINUATION may follow.
@@ -30,17 +33,17 @@ final class FrameReader {
         openBlock = nil
     }
 
-    /// Passes each complete frame to `handle`, which may call `close`.
+    /// Passes each complete frame to `handler`, which may call `close`.
     func read(
         _ bytes: UnsafeRawBufferPointer,
-        _ handle: Handler
+        _ handler: some FrameHandler
     ) throws(HTTP2Failure) {
         var rest = bytes
-        if !pending.isEmpty { try completePending(from: &rest, handle) }
+        if !pending.isEmpty { try completePending(from: &rest, handler) }
         while phase != .closed {
             let needed = try unitLength(of: rest)
             guard needed <= rest.count else { break }
-            try accept(UnsafeRawBufferPointer(rebasing: rest[..<needed]), handle)
+            try accept(UnsafeRawBufferPointer(rebasing: rest[..<needed]), handler)
             rest = UnsafeRawBufferPointer(rebasing: rest[needed...])
         }
         if !rest.isEmpty, phase != .closed { pending.append(contentsOf: rest) }
@@ -49,7 +52,7 @@ final class FrameReader {
     /// Completes the frame that the last read left incomplete; nothing beyond it is copied.
     private func completePending(
         from rest: inout UnsafeRawBufferPointer,
-        _ handle: Handler
+        _ handler: some FrameHandler
     ) throws(HTTP2Failure) {
         while true {
             let needed = try pendingLength()
@@ -62,7 +65,7 @@ final class FrameReader {
         var unit: [UInt8] = []
         swap(&unit, &pending)
         try unit.withUnsafeBufferPointer { bytes throws(HTTP2Failure) in
-            try accept(UnsafeRawBufferPointer(bytes), handle)
+            try accept(UnsafeRawBufferPointer(bytes), handler)
         }
         unit.removeAll(keepingCapacity: true)
         swap(&unit, &pending)
@@ -93,7 +96,10 @@ final class FrameReader {
         return FrameHeader.byteCount + length
     }
 
-    private func accept(_ unit: UnsafeRawBufferPointer, _ handle: Handler) throws(HTTP2Failure) {
+    private func accept(
+        _ unit: UnsafeRawBufferPointer,
+        _ handler: some FrameHandler
+    ) throws(HTTP2Failure) {
         guard phase != .awaitingPreface else {
             phase = .awaitingSettings
             return
@@ -111,12 +117,16 @@ final class FrameReader {
             }
             phase = .open
         }
-        guard openBlock == nil else { return try continueBlock(with: frame, handle) }
+        guard openBlock == nil else { return try continueBlock(with: frame, handler) }
         try frame.validate()
-        if frame.type == .headers { try beginBlock(with: frame, handle) } else { try handle(frame) }
+        if frame.type == .headers {
+            try beginBlock(with: frame, handler)
+        } else {
+            try handler.handle(frame)
+        }
     }
 
-    private func beginBlock(with first: Frame, _ handle: Handler) throws(HTTP2Failure) {
+    private func beginBlock(with first: Frame, _ handler: some FrameHandler) throws(HTTP2Failure) {
         var frame = first
         frame.payload = try first.unpadded()
         if frame.flags.contains(.priority) {
@@ -125,11 +135,12 @@ final class FrameReader {
             }
             frame.payload = UnsafeRawBufferPointer(rebasing: frame.payload[5...])
         }
-        if frame.flags.contains(.endHeaders) { return try handle(frame) }
+        if frame.flags.contains(.endHeaders) { return try handler.handle(frame) }
         openBlock = OpenBlock(stream: frame.stream, flags: frame.flags, bytes: Array(frame.payload))
     }
 
-    private func continueBlock(with frame: Frame, _ handle: Handler) throws(HTTP2Failure) {
+    private func continueBlock(with frame: Frame, _ handler: some FrameHandler) throws(HTTP2Failure)
+    {
         guard var block = openBlock.take(), frame.type == .continuation,
             frame.stream == block.stream
         else { throw HTTP2Failure(.protocolError, "a header block was interrupted") }
@@ -144,7 +155,7 @@ final class FrameReader {
         }
         try block.bytes.withUnsafeBufferPointer { bytes throws(HTTP2Failure) in
             let all = UnsafeRawBufferPointer(bytes)
-            try handle(
+            try handler.handle(
                 Frame(type: .headers, flags: block.flags, stream: block.stream, payload: all)
             )
         }

@@ -114,8 +114,7 @@ final class FrameWriter {
     func writeMessage(_ message: ByteSlice, stream: UInt32, endStream: Bool) {
         let length = GRPCMessageReader.prefixBytes + message.count
         writeFrameHeader(.data, endStream ? .endStream : [], stream: stream, length: length)
-        output.append(0)
-        writeInteger(UInt32(clamping: message.count))
+        writePrefix(length: message.count)
         message.withUnsafeBytes { output.append(contentsOf: $0) }
     }
 
@@ -135,8 +134,7 @@ final class FrameWriter {
     ) -> EncodedMessage {
         let start = output.count
         writeFrameHeader(.data, [], stream: stream, length: 0)
-        output.append(0)
-        writeInteger(0)
+        writePrefix(length: 0)
         let bodyStart = output.count
         output = Self.appending(to: take(), encode)
         let length = output.count - bodyStart
@@ -163,6 +161,14 @@ final class FrameWriter {
             output.append(
                 contentsOf: UnsafeRawBufferPointer(rebasing: bytes[..<FrameHeader.byteCount])
             )
+        }
+    }
+
+    /// Writes gRPC's prefix: a zero for an uncompressed message, and its length.
+    private func writePrefix(length: Int) {
+        withUnsafeBytes(of: (UInt64(length) << 24).bigEndian) { bytes in
+            let prefix = UnsafeRawBufferPointer(rebasing: bytes[..<GRPCMessageReader.prefixBytes])
+            output.append(contentsOf: prefix)
         }
     }
 
