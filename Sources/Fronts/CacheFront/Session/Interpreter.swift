@@ -77,7 +77,11 @@ final class Interpreter {
     var heldBytes: Int { (round?.heldBytes ?? 0) + (transaction.queue?.heldBytes ?? 0) }
 
     private var scripts: ScriptCommands {
-        ScriptCommands(engine: node.scripts, tenant: access.identity.tenant)
+        ScriptCommands(
+            engine: node.scripts,
+            tenant: access.identity.tenant,
+            queued: transaction.scripts
+        )
     }
 
     var hasSealedRound: Bool {
@@ -273,7 +277,7 @@ final class Interpreter {
         var script: Script?
         do throws(CommandError) {
             if signature.target == .script {
-                script = try scripts.script(of: command, request, after: transaction.scripts)
+                script = try scripts.script(of: command, request)
             }
         } catch {
             return try collect { $0.add(reply: RESPWriter.encode { $0.error(error) }) }
@@ -440,7 +444,10 @@ final class Interpreter {
     /// A client's next connection may reach another node, so loads and flushes go to all of them.
     private func manageScripts(_ request: Request) throws(CommandError) {
         if let denial = access.denial(of: .script, request) { throw denial }
-        guard !transaction.isOpen else { return try enqueueScriptCommand(request) }
+        // EXISTS is answered now, because at the commit it would see the scripts of later commands.
+        if transaction.isOpen, request.keyword(1) != "exists" {
+            return try enqueueScriptCommand(request)
+        }
         loadBudget = ScriptBudget()
         var reply = RESPWriter(output.version)
         var change: [ByteSlice]?
@@ -456,6 +463,8 @@ final class Interpreter {
     }
 
     private func enqueueScriptCommand(_ request: Request) throws(CommandError) {
+        // The action runs while `transaction` is being modified, so it must not read it.
+        let scripts = ScriptCommands(engine: node.scripts, tenant: access.identity.tenant)
         try enqueue {
             $0.add(request) { [unowned self] (request, reply) throws(CommandError) in
                 if let denial = access.rejection ?? access.denial(of: .script, request) {

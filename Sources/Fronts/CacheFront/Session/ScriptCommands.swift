@@ -4,7 +4,7 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletRESPWire
 
-/// What a transaction's queued `SCRIPT` commands will change, so that its later `EVALSHA`s see that.
+/// What a transaction's queued `SCRIPT` commands will change, so that its later commands see that.
 struct QueuedScripts {
     fileprivate var isFlushed = false
     fileprivate var loaded: [ByteSlice: Script] = [:]
@@ -30,23 +30,15 @@ extension Request {
 struct ScriptCommands {
     let engine: ScriptEngine
     let tenant: TenantID
+    var queued = QueuedScripts()
 
     /// The script that a request of the `EVAL` family contains or names.
-    func script(
-        of command: Command,
-        _ request: Request,
-        after queued: QueuedScripts
-    ) throws(CommandError) -> Script {
+    func script(of command: Command, _ request: Request) throws(CommandError) -> Script {
         guard command == .evalsha || command == .evalshaRO else {
             var budget = ScriptBudget()
             return try load(request[1], &budget)
         }
-        if !queued.loaded.isEmpty, request[1].count == 40,
-            let script = queued.loaded[ByteSlice(request[1].text.lowercased())]
-        {
-            return script
-        }
-        guard !queued.isFlushed, let script = engine.script(sha: request[1], of: tenant) else {
+        guard let script = script(sha: request[1]) else {
             throw CommandError(ScriptError.noScript.text)
         }
         return script
@@ -68,7 +60,7 @@ struct ScriptCommands {
         case ("exists", 3...):
             reply.array(request.count - 2)
             for index in 2..<request.count {
-                reply.flag(engine.script(sha: request[index], of: tenant) != nil)
+                reply.flag(script(sha: request[index]) != nil)
             }
             return nil
         case ("flush", _):
@@ -86,6 +78,15 @@ struct ScriptCommands {
                 "ERR unknown subcommand '\(request.excerpt(1))'. The cache serves LOAD, EXISTS, FLUSH and KILL."
             )
         }
+    }
+
+    private func script(sha: ByteSlice) -> Script? {
+        if !queued.loaded.isEmpty, sha.count == 40,
+            let script = queued.loaded[ByteSlice(sha.text.lowercased())]
+        {
+            return script
+        }
+        return queued.isFlushed ? nil : engine.script(sha: sha, of: tenant)
     }
 
     private func load(
