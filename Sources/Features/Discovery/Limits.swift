@@ -9,7 +9,7 @@ enum Limits {
     static let policyBytesMax = 64 << 10
 
     static let labelsMax = 16
-    static let labelBytesMax = 256
+    static let labelValueBytesMax = 256
     static let hostNameBytesMax = 253
     static let weightMax = 10_000
     static let routesMax = 32

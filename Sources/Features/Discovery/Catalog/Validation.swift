@@ -112,9 +112,9 @@ enum Validation {
                 $0.generalCategory == .control || $0.isBidiControl
             }
             try require(
-                !hasControls && value.utf8.count <= Limits.labelBytesMax,
+                !hasControls && value.utf8.count <= Limits.labelValueBytesMax,
                 "\(field).\(name)",
-                "have at most \(Limits.labelBytesMax) bytes and no control characters"
+                "have at most \(Limits.labelValueBytesMax) bytes and no control characters"
             )
         }
     }
