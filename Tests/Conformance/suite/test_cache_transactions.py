@@ -208,6 +208,27 @@ def test_scripts_are_loaded_on_all_nodes_for_one_tenant(tenants, caches):
     assert [cache.script_exists(sha) for cache in caches] == [[False]] * 3
 
 
+@pytest.mark.parametrize("count", [0, 1, 12])
+def test_a_transaction_changes_the_scripts_of_all_nodes(caches, count):
+    keys = spread(f"beside-scripts-{count}", "mixed")[:count]
+    former = caches[0].script_load("return 'former'")
+    pipeline = caches[1].pipeline().script_load("return 'flushed'").script_flush()
+    for key in keys:
+        pipeline.incr(key)
+    flushed, _, *counts, kept = pipeline.script_load("return 'kept'").execute()
+    assert counts == [1] * count
+    assert [cache.script_exists(former, flushed, kept) for cache in caches] == [[False, False, True]] * 3
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_an_oversized_commit_has_one_error_at_any_size(caches, count):
+    pipeline = caches[0].pipeline()
+    for n in range(count):
+        pipeline.set(f"through:{{oversized}}{n}", "x" * 1_000_000)
+    replies = pipeline.execute(raise_on_error=False)
+    assert all("etcdserver: request is too large" in str(reply) for reply in replies), replies
+
+
 def test_select_in_a_transaction(acme):
     with RawConnection.of(acme) as connection:
 

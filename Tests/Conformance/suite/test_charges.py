@@ -199,6 +199,10 @@ def test_queued_script_and_client_commands_take_effect_only_at_exec(site):
         cache.pipeline([flush, ("CLIENT", "SETNAME", "old")])
         assert replies == cache.pipeline(commands)
         assert after == cache.pipeline(state)
+        evaluate = ("EVAL", "return 7", 0)
+        for commands in [flush, evaluate], [evaluate, flush]:
+            queued = cache.pipeline([["MULTI"], *commands, ["EXEC"], run])[-1]
+            assert queued == cache.pipeline([*commands, run])[-1], commands
 
 
 def test_a_logout_does_not_shed_the_charge_for_earlier_replies(site):

@@ -25,6 +25,9 @@ private final class Cluster: CoordinatorContext {
     let entryBytesMax = 1 << 20
     let scripts = ScriptEngine()
     var random: EvictionPolicy
+
+    /// The write-through prefix of all keys, if any.
+    var prefix: Int?
     private(set) var ownership = CacheOwnership()
     private(set) var finished: [(unit: [Operation], outcome: Coordinator.Outcome)] = []
     private let hasFaults: Bool
@@ -47,9 +50,9 @@ private final class Cluster: CoordinatorContext {
     var isIdle: Bool { network.isEmpty && waiting.isEmpty && tables.allSatisfy(\.isEmpty) }
 
     func site(of key: CacheKey) -> Site {
-        Site(node: ownership.owners[key.partition].node, prefix: nil)
+        Site(node: ownership.owners[key.partition].node, prefix: prefix)
     }
-    func isWriteThrough(prefix: Int) -> Bool { false }
+    func isWriteThrough(prefix: Int) -> Bool { true }
     func permissions(on key: CacheKey) -> Command.Access { [.read, .write] }
     func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError? {
         nil
@@ -97,6 +100,18 @@ private final class Cluster: CoordinatorContext {
                 })
             {
                 waiting.remove(at: index).reply(ticket == nil ? .rejected : .done)
+            }
+        }
+    }
+
+    /// Delays the joint commit by two seconds, in which the other owners take only `alive` to be so.
+    func delayJointCommit(alive: [NodeID]) throws {
+        while network.first?.batch.lock?.action == .acquire { try step() }
+        let executor = try #require(network.first).node
+        for _ in 0..<2 {
+            now = now + LockTable.graceNanoseconds
+            for node in 0..<3 where node != executor {
+                _ = tables[node].expire(at: now, alive: alive, in: stores[node])
             }
         }
     }
@@ -180,6 +195,22 @@ private final class Cluster: CoordinatorContext {
         #expect([torn, stuck] == [0, 0])
         #expect(reads > 40)
         #expect(faults == [hasFaults, hasFaults])
+    }
+
+    @Test(arguments: [false, true]) func aJointCommitIsAcknowledgedOnlyUnderAllLocks(
+        locksExpire: Bool
+    ) throws {
+        let cluster = Cluster(seed: 1, hasFaults: false)
+        cluster.prefix = 0
+        cluster.start(transaction(0, value: "new"))
+        try cluster.delayJointCommit(alive: locksExpire ? [] : [NodeID(1)])
+        for _ in 0..<20 { try cluster.step() }
+        let outcome = try #require(cluster.finished.first).outcome
+        if case .replies = outcome {
+            #expect(!locksExpire)
+        } else {
+            #expect(locksExpire && outcome == .unknown)
+        }
     }
 
     private func transaction(_ kind: Int, value: String) -> [[String]] {

@@ -33,7 +33,7 @@ public struct Batch: Sendable, Equatable {
         /// Lock the keys and execute the reads, unless the lock would have to wait.
         case tryRead
 
-        /// Note that a lock on all keys is going to write those of the operations.
+        /// Confirm that the lock is still held, and record that it writes the operations' keys.
         case announce
         case execute
 

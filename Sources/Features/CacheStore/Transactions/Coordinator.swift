@@ -62,6 +62,9 @@ public final class Coordinator {
 
         /// The first `guardCount` operations check that no etcd client has changed what was read.
         case executingBacked(guardCount: Int, isJoint: Bool)
+
+        /// An owner whose lock expired before a joint commit may have cached the former values again.
+        case confirmingLocks
         case executingVolatile
     }
 
@@ -85,6 +88,9 @@ public final class Coordinator {
     /// What the owners execute: the unit's operations, or the writes that the workspace has computed.
     private var operations: [Operation]
     private var backedReplies: ArraySlice<ByteSlice> = []
+
+    /// The writes that a node other than their keys' owner commits.
+    private var foreignWrites: [Operation] = []
     private var phase = Phase.starting
     private var exchange = Exchange()
     private var lockedNodes: [NodeID] = []
@@ -144,10 +150,7 @@ public final class Coordinator {
         }
         while outcome == nil, exchange.parts.isEmpty {
             do throws(CommandError) {
-                try proceed(
-                    isLate: now >= startedAt + Self.preparationNanoseconds,
-                    milliseconds: milliseconds
-                )
+                try proceed(at: now, milliseconds: milliseconds)
             } catch {
                 finish(.failed(error))
             }
@@ -158,7 +161,8 @@ public final class Coordinator {
     private var mayHaveWritten: Bool { hasWritten || exchange.hasWritten }
 
     /// Begins the phase that follows a complete exchange.
-    private func proceed(isLate: Bool, milliseconds: Int64) throws(CommandError) {
+    private func proceed(at now: Instant, milliseconds: Int64) throws(CommandError) {
+        let isLate = now >= startedAt + Self.preparationNanoseconds
         switch phase {
         case .starting:
             guard workspace == nil || !operations.contains(where: \.isOnPartition) else {
@@ -187,7 +191,8 @@ public final class Coordinator {
             try compute(in: workspace, milliseconds: milliseconds)
         case .announcing: executeBacked(mayJoin: true)
         case .executingBacked(let guardCount, let isJoint):
-            try executeVolatile(afterGuards: guardCount, wasJoint: isJoint)
+            try concludeBacked(afterGuards: guardCount, wasJoint: isJoint, at: now)
+        case .confirmingLocks: executeVolatile()
         case .executingVolatile:
             if workspace != nil, let error = exchange.firstError { throw error }
             finish(.replies(checks.map { _ in .passedCheck } + (workspace?.replies ?? replies())))
@@ -257,8 +262,11 @@ public final class Coordinator {
             guarded = backed
             exchange = plan(backed, mayJoin: mayJoin)
         }
-        let isJoint = exchange.parts.contains { $0.action == .executeJointly }
-        phase = .executingBacked(guardCount: guarded.count - backed.count, isJoint: isJoint)
+        let joint = exchange.parts.filter { $0.action == .executeJointly }
+        foreignWrites = joint.flatMap { part in
+            part.pending.map { guarded[$0] }.filter { $0.isWrite && site(of: $0) != part.site }
+        }
+        phase = .executingBacked(guardCount: guarded.count - backed.count, isJoint: !joint.isEmpty)
     }
 
     /// Gives all operations of a write-through prefix to one of their owners, if they fit one commit.
@@ -285,7 +293,11 @@ public final class Coordinator {
         return plan
     }
 
-    private func executeVolatile(afterGuards count: Int, wasJoint: Bool) throws(CommandError) {
+    private func concludeBacked(
+        afterGuards count: Int,
+        wasJoint: Bool,
+        at now: Instant
+    ) throws(CommandError) {
         guard !exchange.replies[..<count].contains(.failedCheck) else { return finish(.rejected) }
         if workspace != nil, let error = exchange.firstError { throw error }
         // The values that commands such as APPEND produce may fit only into separate commits.
@@ -293,6 +305,12 @@ public final class Coordinator {
             return executeBacked(mayJoin: false)
         }
         (backedReplies, hasWritten) = (exchange.replies[count...], exchange.hasWritten)
+        guard now >= startedAt + Self.overlapNanoseconds else { return executeVolatile() }
+        exchange = Exchange(foreignWrites.flatMap(claims), as: .announce, site: site)
+        phase = .confirmingLocks
+    }
+
+    private func executeVolatile() {
         let volatile = operations.filter { site(of: $0).prefix == nil }
         // An owner adds the stored keys to a listing after the batch, and needs the locks until then.
         let lists = volatile.contains { $0.isOnPartition && !$0.isWrite && $0.database == 0 }

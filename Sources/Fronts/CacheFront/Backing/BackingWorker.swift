@@ -167,7 +167,7 @@ actor BackingWorker {
             readings = try await read(round.keysToRead, calls)
         }
         // The fence was read first, so a later owner's raise comes after it.
-        guard isFenced(round, by: currentTenures()) else { return rejected }
+        guard isFenced(round, by: currentTenures()), hasSameOwners(round) else { return rejected }
         guard let fence else { return nil }
         let before = readings.compactMapValues(\.value)
             .merging(buffered: buffer, among: readings.keys)
@@ -229,6 +229,14 @@ actor BackingWorker {
             && round.ownKeys.values.allSatisfy {
                 tenures[$0.partition] != nil && tenures[$0.partition] == fencedTenures[$0.partition]
             }
+    }
+
+    /// A joint commit relies on the locks of other owners, which their successors do not have.
+    private func hasSameOwners(_ round: BackingRound) -> Bool {
+        round.jobs.allSatisfy { job in
+            job.foreignKeys.isEmpty
+                || job.batch.epoch == node.state.read { $0.leases.ownership.epoch }
+        }
     }
 
     /// Also learns the fence, and forgets the delayed writes that the keyspace has superseded.

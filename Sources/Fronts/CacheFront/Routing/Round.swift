@@ -27,13 +27,16 @@ final class Round {
         var reply: ByteSlice?
     }
 
+    /// The arguments of a `partscript`, and one partition of each owner that must execute it.
+    typealias ScriptChange = (arguments: [ByteSlice], partitions: [Int])
+
     /// One command.
     private struct Call {
         let merge: Merge
         let steps: Range<Int>
 
-        /// Executes a command that needs no owner, and writes its reply.
-        var action: ((inout RESPWriter) -> Void)?
+        /// Executes a command on this node, writes its reply, and returns what the owners must repeat.
+        var action: ((inout RESPWriter) -> ScriptChange?)?
     }
 
     enum Phase {
@@ -42,8 +45,8 @@ final class Round {
         case waiting(batches: Int)
     }
 
-    /// Whether the commands are those between `MULTI` and `EXEC`.
-    let isTransaction: Bool
+    /// Whether the commands are those between `MULTI` and `EXEC`, and have yet to be committed.
+    private(set) var isTransaction: Bool
     var phase = Phase.collecting
 
     /// When the round gives up unless a reply arrives; nil until it first has to wait.
@@ -58,6 +61,9 @@ final class Round {
     /// The first steps of the units whose scripts have turned out to use undeclared keys.
     var stepsNeedingKeys: Set<Int> = []
     private(set) var hasScripts = false
+
+    /// What this node loads again after a committed transaction's `SCRIPT FLUSH`.
+    var scriptsToReload: [Script] = []
 
     /// Whether the round is a transaction that its watched keys have not stopped.
     private(set) var isCommitted = false
@@ -107,31 +113,35 @@ final class Round {
 
     var hasReads: Bool { steps.contains { $0.access.contains(.read) } }
 
-    /// Adds a command whose reply is known.
-    func add(reply: ByteSlice) { add(reply: reply, afterScriptChange: [], on: []) }
+    /// Adds a command whose reply is known, and waits only until the owners have repeated `change`.
+    func add(reply: ByteSlice, after change: ScriptChange? = nil) {
+        calls.append(makeCall(reply: reply, after: change))
+    }
 
-    /// Adds a command that changes this node or the connection, and runs only if the transaction commits.
+    /// Adds a command that changes scripts or the connection, and runs only if the transaction commits.
     func add(
         _ request: Request,
-        onCommit action: @escaping (Request, inout RESPWriter) throws(CommandError) -> Void
+        onCommit action: @escaping (Request, inout RESPWriter) throws(CommandError) -> ScriptChange?
     ) {
         let copy = Request(request.arguments)
         argumentBytes += copy.byteCount + copy.count * MemoryLayout<Range<Int>>.stride
         var call = Call(merge: .ok, steps: steps.count..<steps.count)
         call.action = { reply in
-            do throws(CommandError) { try action(copy, &reply) } catch { reply.error(error) }
+            do throws(CommandError) { return try action(copy, &reply) } catch { reply.error(error) }
+            return nil
         }
         calls.append(call)
     }
 
-    /// Adds a `SCRIPT` command, whose reply waits until the partitions' owners have repeated it.
-    func add(reply: ByteSlice, afterScriptChange arguments: [ByteSlice], on partitions: [Int]) {
+    private func makeCall(reply: ByteSlice, after change: ScriptChange?) -> Call {
         let first = steps.count
-        for partition in partitions {
-            addStep(.partscript, partition: partition, arguments: arguments)
+        if let change {
+            for partition in change.partitions {
+                addStep(.partscript, partition: partition, arguments: change.arguments)
+            }
         }
         replyBytes += reply.count
-        calls.append(Call(merge: .ready(reply), steps: first..<steps.count))
+        return Call(merge: .ready(reply), steps: first..<steps.count)
     }
 
     /// Adds a command on keys whose arity is valid, with the script that it runs.
@@ -203,9 +213,14 @@ final class Round {
                 return true
             }
             output.array(calls.count)
-            isCommitted = true
+            (isTransaction, isCommitted) = (false, true)
         }
         while finishedCalls < calls.count {
+            if let action = calls[finishedCalls].action {
+                var reply = RESPWriter(output.version)
+                let change = action(&reply)
+                calls[finishedCalls] = makeCall(reply: reply.slice, after: change)
+            }
             let call = calls[finishedCalls]
             guard steps[call.steps].allSatisfy({ $0.reply != nil }) else { return false }
             write(call, into: &output, watched: &watched, isVisible: isVisible)
@@ -224,7 +239,6 @@ final class Round {
         watched: inout [CacheKey: Int64],
         isVisible: (ByteSlice, _ database: UInt8) -> Bool
     ) {
-        if let action = call.action { return action(&output) }
         if case .single = call.merge {
             return output.encoded(steps[call.steps.lowerBound].reply ?? .empty)
         }

@@ -168,6 +168,7 @@ final class Interpreter {
             access.mayList($0, in: $1, under: routing?.rules)
         }
         if round.isCommitted { client.database = round.database }
+        if isOver, round.isCommitted { scripts.reload(round.scriptsToReload, &loadBudget) }
         if isOver { self.round = nil }
         // The session sends large replies before more are fetched.
         guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
@@ -422,6 +423,7 @@ final class Interpreter {
             return try enqueue {
                 $0.add(request) { [unowned self] (request, reply) throws(CommandError) in
                     try client.execute(.client, request, of: tenant, &reply)
+                    return nil
                 }
             }
         }
@@ -455,11 +457,11 @@ final class Interpreter {
         {
             reply.error(error)
         }
-        let owners = front.context.shard.metadata?.cache.samplePartitions ?? []
-        let partitions = change == nil ? [] : owners
-        try collect(isLast: true) {
-            $0.add(reply: reply.slice, afterScriptChange: change ?? [], on: partitions)
-        }
+        try collect(isLast: true) { $0.add(reply: reply.slice, after: change.map(forAllOwners)) }
+    }
+
+    private func forAllOwners(_ arguments: [ByteSlice]) -> Round.ScriptChange {
+        (arguments, front.context.shard.metadata?.cache.samplePartitions ?? [])
     }
 
     private func enqueueScriptCommand(_ request: Request) throws(CommandError) {
@@ -471,7 +473,7 @@ final class Interpreter {
                     throw denial
                 }
                 mayHaveTakenLong = true
-                _ = try scripts.execute(request, &loadBudget, &reply)
+                return try scripts.execute(request, &loadBudget, &reply).map(forAllOwners)
             }
         }
         if transaction.queue != nil { transaction.scripts.add(request) }

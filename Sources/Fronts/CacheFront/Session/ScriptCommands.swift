@@ -9,14 +9,20 @@ struct QueuedScripts {
     fileprivate var isFlushed = false
     fileprivate var loaded: [ByteSlice: Script] = [:]
 
+    /// `EVAL` loads its script when it is queued, so an earlier flush removes it at the commit.
+    private(set) var evaluatedAfterFlush: [Script] = []
+
     mutating func add(_ request: Request) {
-        if request.isScriptFlush { (isFlushed, loaded) = (true, [:]) }
+        if request.isScriptFlush { (isFlushed, loaded, evaluatedAfterFlush) = (true, [:], []) }
         if request.keyword(1) == "load", request.count == 3, let script = try? Script(request[2]) {
-            add(script)
+            loaded[script.sha] = script
         }
     }
 
-    mutating func add(_ script: Script) { loaded[script.sha] = script }
+    mutating func add(_ script: Script) {
+        let isNew = loaded.updateValue(script, forKey: script.sha) == nil
+        if isNew, isFlushed { evaluatedAfterFlush.append(script) }
+    }
 }
 
 extension Request {
@@ -78,6 +84,11 @@ struct ScriptCommands {
                 "ERR unknown subcommand '\(request.excerpt(1))'. The cache serves LOAD, EXISTS, FLUSH and KILL."
             )
         }
+    }
+
+    /// A script that fails to load is missing afterwards, like one that was evicted.
+    func reload(_ scripts: [Script], _ budget: inout ScriptBudget) {
+        for script in scripts { _ = try? load(script.source, &budget) }
     }
 
     private func script(sha: ByteSlice) -> Script? {

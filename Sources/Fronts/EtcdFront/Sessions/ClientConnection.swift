@@ -57,7 +57,7 @@ final class ClientConnection: FlushableSession {
     init(_ front: EtcdFront, directCallOf identity: Identity? = nil) {
         isDirect = identity != nil
         messageBytesMax =
-            identity?.has(.restore) == true
+            identity?.has(.unmetered) == true
             ? RequestLimits.restoredMessageBytes : front.context.settings.limits.messageBytes
         self.front = front
         context = front.context
