@@ -80,9 +80,10 @@ struct BackedFlush: Sendable {
                 for: .nanoseconds(Limits.commandNanoseconds),
                 backoff: .constant(.milliseconds(20)),
                 while: { _ in backing.isAccepting },
-                { () async throws(CommandError) in
+                {
+                    // With a typed error, this crashes the optimizer of Swift 6.3.1.
                     let replies = await execute(deleting: next).separateReplies
-                    guard !replies.isEmpty else { throw .partialFlush }
+                    guard !replies.isEmpty else { throw CommandError.partialFlush }
                     return replies
                 }
             )
