@@ -2,6 +2,7 @@ import MartletAPIKit
 import MartletBytes
 import MartletClientCore
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletAdminAPI
@@ -9,23 +10,14 @@ import Testing
 @testable import MartletStreams
 
 @Suite struct RecordScanTests {
-    private struct Generator: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-            return (state ^ state >> 29) &* 0xbf58_476d_1ce4_e5b9
-        }
-    }
-
     /// Partitions with gaps, as compaction and aborted transactions leave them; timestamps are unique.
     private struct Topic {
         var logs: [Int32: [Record]] = [:]
         var ends: [Int32: Int64] = [:]
-        var random: Generator
+        var random: SeededGenerator
 
         init(seed: UInt64, recordCount: Int) {
-            random = Generator(state: seed)
+            random = SeededGenerator(seed: seed)
             let count = Int32.random(in: 1...4, using: &random)
             for index in 0..<count { (logs[index], ends[index]) = ([], 0) }
             for time in 0..<Int64(recordCount) {

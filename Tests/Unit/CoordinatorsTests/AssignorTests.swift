@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletCoordinators
@@ -32,7 +33,7 @@ import Testing
     /// what stays possible stays.
     @Test(arguments: Assignor.allCases)
     func everythingIsAssignedOnce(_ assignor: Assignor) {
-        var random = SplitMix(seed: 3)
+        var random = SeededGenerator(seed: 3)
         var members: [ConsumerMember] = []
         for round in 0..<300 {
             if round % 3 != 2 || members.isEmpty {

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletCoordinators
@@ -7,7 +8,7 @@ import Testing
 /// Members of one group of the consumer protocol that come, go, are slow and die; chance decides.
 struct ConsumerModel {
     let test: TestCoordinator
-    var random: SplitMix
+    var random: SeededGenerator
     var members: [Member] = []
     var violations: [String] = []
     var handovers = 0
@@ -42,7 +43,7 @@ struct ConsumerModel {
         _ change: (inout GroupSettings) -> Void = { _ in }
     ) {
         self.isMixed = isMixed
-        random = SplitMix(seed: seed)
+        random = SeededGenerator(seed: seed)
         test = TestCoordinator(delay: 0, change)
     }
 

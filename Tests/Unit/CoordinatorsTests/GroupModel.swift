@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletCoordinators
@@ -7,7 +8,7 @@ import Testing
 /// Clients of one group that do what clients do, and die, come back, and are slow; chance decides.
 struct GroupModel {
     let test: TestCoordinator
-    var random: SplitMix
+    var random: SeededGenerator
     var clients: [Client]
     var violations: [String] = []
     var counts = Counts()
@@ -52,7 +53,7 @@ struct GroupModel {
     }
 
     init(seed: UInt64, clients count: Int, _ change: (inout GroupSettings) -> Void = { _ in }) {
-        random = SplitMix(seed: seed)
+        random = SeededGenerator(seed: seed)
         test = TestCoordinator(delay: seed % 3 == 0 ? 3_000 : 0, change)
         clients = (0..<count).map { number in
             Client(name: "c\(number)", instance: number % 3 == 1 ? ByteSlice("i\(number)") : nil)

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletCoordinators
@@ -52,7 +53,7 @@ import Testing
 
     /// Whatever the bytes say, they are a command or an error, and a command can be applied.
     @Test func garbageIsNoDanger() {
-        var random = SplitMix(seed: 5)
+        var random = SeededGenerator(seed: 5)
         let filled = Self.filledState()
         var taken = 0
         for round in 0..<20_000 {
@@ -146,7 +147,7 @@ import Testing
     }
 
     @Test func chunksOfGarbageAreRefusedOrTaken() {
-        var random = SplitMix(seed: 6)
+        var random = SeededGenerator(seed: 6)
         let chunks = CoordinatorSamples.chunks(of: Self.filledState())
         for round in 0..<3_000 {
             var assembler = CoordinatorAssembler()
@@ -180,7 +181,7 @@ import Testing
 
     @Test func deadlinesComeInOrder() {
         var queue = DeadlineQueue()
-        var random = SplitMix(seed: 1)
+        var random = SeededGenerator(seed: 1)
         var times: [Int64] = []
         for _ in 0..<500 {
             let time = Int64(random.next() % 100)
@@ -194,20 +195,5 @@ import Testing
         for (earlier, later) in zip(popped, popped.dropFirst()) {
             #expect((earlier.time, earlier.name) <= (later.time, later.name))
         }
-    }
-}
-
-/// SplitMix64: a test's chance, the same in every run.
-struct SplitMix: RandomNumberGenerator {
-    private var state: UInt64
-
-    init(seed: UInt64) { state = seed }
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9E37_79B9_7F4A_7C15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-        return mixed ^ (mixed >> 31)
     }
 }

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletCoordinators
@@ -7,7 +8,7 @@ import Testing
 /// Producers, some of them zombies, that write to partitions in transactions; chance decides.
 struct TransactionModel {
     let test: TestTransactions
-    var random: SplitMix
+    var random: SeededGenerator
     var producers: [Producer]
     var partitions = Array(repeating: SimulatedPartition(), count: 4)
     var violations: [String] = []
@@ -71,7 +72,7 @@ struct TransactionModel {
 
     init(seed: UInt64, _ change: (inout TransactionSettings) -> Void = { _ in }) {
         test = TestTransactions(change)
-        random = SplitMix(seed: seed)
+        random = SeededGenerator(seed: seed)
         producers = (0..<6).map { Producer(transactionalID: ByteSlice("x\($0 / 2)")) }
     }
 

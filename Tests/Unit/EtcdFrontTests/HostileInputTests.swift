@@ -4,6 +4,7 @@ import MartletEtcdWire
 import MartletHTTP2Wire
 import MartletKeyspace
 import MartletKeyspaceModel
+import MartletTestSupport
 import Testing
 
 /// What clients send that no client should; nothing of it may trap or stay behind.
@@ -26,7 +27,7 @@ import Testing
     @Test func damagedConversationsNeverTrapAndLeaveNothingBehind() throws {
         let conversation = try recorded()
         let node = Node()
-        var random = Numbers(state: 0x5eed)
+        var random = SeededGenerator(seed: 0x5eed)
         for _ in 0..<150 {
             var bytes = conversation
             for _ in 0..<Int(random.next() % 4) + 1 {
@@ -103,18 +104,5 @@ import Testing
             }
         }
         return http.takeOutput()
-    }
-
-    /// SplitMix64.
-    private struct Numbers {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state &+= 0x9e37_79b9_7f4a_7c15
-            var mixed = state
-            mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-            mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-            return mixed ^ (mixed >> 31)
-        }
     }
 }

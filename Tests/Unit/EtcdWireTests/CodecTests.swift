@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletTestSupport
 import Testing
 
 @Suite struct CodecTests {
@@ -8,7 +9,9 @@ import Testing
     func everyFieldOfEveryMessageSurvivesARoundTrip(_ name: String) throws {
         let schema = ReferenceSchema()
         let codec = try #require(Codec.all[name])
-        var random = Seeded(UInt64(name.utf8.count) &* 7919 &+ UInt64(name.utf8.first ?? 0))
+        var random = SeededGenerator(
+            seed: UInt64(name.utf8.count) &* 7919 &+ UInt64(name.utf8.first ?? 0)
+        )
         for _ in 0..<40 {
             let bytes = ByteSlice(schema.bytes(of: name, using: &random))
             let message = try codec.decode(bytes)

@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletTestSupport
 import Testing
 
 @Suite struct HostileInputTests {
@@ -74,7 +75,7 @@ import Testing
     func damagedMessagesNeverTrap(_ name: String) throws {
         let schema = ReferenceSchema()
         let codec = try #require(Codec.all[name])
-        var random = Seeded(0xda3a_9ed)
+        var random = SeededGenerator(seed: 0xda3a_9ed)
         for _ in 0..<150 {
             var bytes = schema.bytes(of: name, using: &random)
             for _ in 0..<Int.random(in: 1...4, using: &random) {
@@ -93,7 +94,7 @@ import Testing
         }
     }
 
-    private func damage(_ bytes: inout [UInt8], using random: inout Seeded) {
+    private func damage(_ bytes: inout [UInt8], using random: inout SeededGenerator) {
         let byte = UInt8.random(in: .min ... .max, using: &random)
         let position = Int.random(in: 0...bytes.count, using: &random)
         switch Int.random(in: 0..<4, using: &random) {

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletTestSupport
 
 /// The reference text, read: a second, slow and simple codec to hold the generated one against.
 struct ReferenceSchema {
@@ -31,7 +32,7 @@ struct ReferenceSchema {
     }
 
     /// A random message as proto3 writes it: fields by number, defaults left out.
-    func bytes(of name: String, depth: Int = 0, using random: inout Seeded) -> [UInt8] {
+    func bytes(of name: String, depth: Int = 0, using random: inout SeededGenerator) -> [UInt8] {
         let fields = (messages[name] ?? []).sorted { $0.number < $1.number }
         var chosen: UInt64?
         if let oneof = Reference.oneofs[name] {
@@ -54,7 +55,7 @@ struct ReferenceSchema {
         _ field: Field,
         isCase: Bool,
         depth: Int,
-        using random: inout Seeded,
+        using random: inout SeededGenerator,
         into writer: inout ByteWriter
     ) {
         let count = field.isRepeated ? Int.random(in: 1...3, using: &random) : 1
@@ -89,7 +90,7 @@ struct ReferenceSchema {
         }
     }
 
-    private func text(_ count: Int, _ type: String, _ random: inout Seeded) -> [UInt8] {
+    private func text(_ count: Int, _ type: String, _ random: inout SeededGenerator) -> [UInt8] {
         (0..<count).map { _ in
             type == "string"
                 ? UInt8.random(in: 32...126, using: &random)
@@ -97,7 +98,8 @@ struct ReferenceSchema {
         }
     }
 
-    private func number(_ type: String, isCase: Bool, using random: inout Seeded) -> UInt64 {
+    private func number(_ type: String, isCase: Bool, using random: inout SeededGenerator) -> UInt64
+    {
         let shift = UInt64.random(in: 0..<63, using: &random)
         let wide = UInt64.random(in: .min ... .max, using: &random) >> shift
         switch type {
@@ -112,20 +114,5 @@ struct ReferenceSchema {
             return number == 0 ? 1 : UInt64(bitPattern: number)
         default: return isCase && wide & 1 == 0 ? 0 : max(1, wide)
         }
-    }
-}
-
-/// SplitMix64: the same numbers for the same seed, on every machine.
-struct Seeded: RandomNumberGenerator {
-    private var state: UInt64
-
-    init(_ seed: UInt64) { state = seed }
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9e37_79b9_7f4a_7c15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-        return mixed ^ (mixed >> 31)
     }
 }

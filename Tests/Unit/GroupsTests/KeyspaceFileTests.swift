@@ -4,12 +4,13 @@ import MartletGroups
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @Suite struct KeyspaceFileTests {
     /// Keys of all sizes, written again and deleted, with leases, compacted or not.
     private static func keyspace(seed: UInt64, writes: Int) -> Keyspace {
-        var random = Random(seed: seed)
+        var random = SeededGenerator(seed: seed)
         var keyspace = Keyspace()
         for lease in 1...Int64(5) {
             let grant = LeaseGrantRequest(ttl: 100 * lease, id: lease)
@@ -148,21 +149,6 @@ import Testing
         let whole = endless + SHA256.of(ByteSlice(endless)).array
         #expect(throws: KeyspaceFileError.malformed("malformed: unknown chunk kind 99")) {
             try Self.read(whole)
-        }
-    }
-
-    /// SplitMix64.
-    private struct Random {
-        private var state: UInt64
-
-        init(seed: UInt64) { state = seed }
-
-        mutating func next() -> UInt64 {
-            state &+= 0x9e37_79b9_7f4a_7c15
-            var mixed = state
-            mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-            mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-            return mixed ^ (mixed >> 31)
         }
     }
 }

@@ -6,35 +6,13 @@ import MartletEtcdWire
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletGroups
 
 @Suite struct KeyspaceImportTests {
-    private struct Random: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state &+= 0x9e37_79b9_7f4a_7c15
-            let mixed = (state ^ (state >> 30)) &* 0xbf58_476d_1ce4_e5b9
-            return mixed ^ (mixed >> 31)
-        }
-
-        mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
-
-        mutating func command(near revision: Int64) -> KeyspaceCommand {
-            let (key, lease) = (ByteSlice("k\(below(12))"), Int64(below(5)))
-            return switch below(20) {
-            case 0: .compact(CompactionRequest(revision: revision - Int64(below(30))))
-            case 1, 2: .leaseGrant(LeaseGrantRequest(ttl: 100 + lease, id: lease))
-            case 3: .leaseRevoke(LeaseRevokeRequest(id: lease))
-            case 4, 5: .deleteRange(DeleteRangeRequest(key: key, rangeEnd: "k3"))
-            default: .put(PutRequest(key: key, value: ByteSlice("\(below(99))"), lease: lease))
-            }
-        }
-    }
-
-    private static func source(_ random: inout Random) -> Keyspace {
+    private static func source(_ random: inout SeededGenerator) -> Keyspace {
         var keyspace = Keyspace()
         for time in 0..<Int64(150) {
             _ = keyspace.apply(random.command(near: keyspace.revision.number), at: GroupTime(time))
@@ -107,7 +85,7 @@ import Testing
     }
 
     @Test func aReplacementChangesNothingUntilItsLastStep() throws {
-        var random = Random(state: 1)
+        var random = SeededGenerator(seed: 1)
         let source = Self.source(&random)
         let items = try Self.items(in: Self.file(of: source))
         var target = Keyspace()
@@ -159,7 +137,7 @@ import Testing
 
     @Test(arguments: UInt64(1)...12)
     func stepsMayBeRepeatedAndReplicasReloaded(seed: UInt64) throws {
-        var random = Random(state: seed)
+        var random = SeededGenerator(seed: seed)
         let source = Self.source(&random)
         let steps = Self.steps(
             try Self.items(in: Self.file(of: source), atOnce: 1 + random.below(700))
@@ -187,7 +165,7 @@ import Testing
     /// Whatever an import accepts, a replica that reloads after every command equals one that never does.
     @Test(arguments: UInt64(1)...60)
     func noSnapshotMakesReplicasDiverge(seed: UInt64) throws {
-        var random = Random(state: seed)
+        var random = SeededGenerator(seed: seed)
         var items = try Self.items(in: Self.file(of: Self.source(&random)))
         for _ in 0..<3 { Self.damage(&items, &random) }
         var (steady, reloading) = (Keyspace(), Keyspace())
@@ -205,7 +183,7 @@ import Testing
         #expect(steady.contentHash == reloading.contentHash)
     }
 
-    private static func damage(_ items: inout [SnapshotItem], _ random: inout Random) {
+    private static func damage(_ items: inout [SnapshotItem], _ random: inout SeededGenerator) {
         let index =
             random.below(3) == 0 ? random.below(min(4, items.count)) : random.below(items.count)
         let extremes: [Int64] = [0, -1, 1 << 61, 1 << 62, .max, .min]
@@ -236,7 +214,7 @@ import Testing
 
     @Test(arguments: UInt64(1)...4)
     func anImportContinuesWithOtherLeaders(seed: UInt64) throws {
-        var random = Random(state: seed)
+        var random = SeededGenerator(seed: seed)
         let source = Self.source(&random)
         let cluster = ShardCluster(nodes: 3)
         var leader = cluster.electLeader()
@@ -323,7 +301,7 @@ import Testing
     }
 
     @Test func aNewImportReplacesAnUnfinishedOneAndNoChunkMayBeMissing() throws {
-        var random = Random(state: 1)
+        var random = SeededGenerator(seed: 1)
         let items = try Self.items(in: Self.file(of: Self.source(&random)))
         let (old, new) = (Self.steps(items, id: 1), Self.steps(items, id: 2))
         var keyspace = Keyspace()
@@ -356,7 +334,7 @@ import Testing
     }
 
     @Test func theDecoderRejectsAnyChangeOfAFile() {
-        var random = Random(state: 3)
+        var random = SeededGenerator(seed: 3)
         let file = Self.file(of: Self.source(&random))
         for index in stride(from: 0, to: file.count, by: 7) {
             var changed = file
@@ -365,5 +343,20 @@ import Testing
             #expect(throws: KeyspaceFileError.self) { try Self.items(in: Array(file[..<index])) }
         }
         #expect(throws: KeyspaceFileError.self) { try Self.items(in: file + [0]) }
+    }
+}
+
+extension SeededGenerator {
+    fileprivate mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
+
+    fileprivate mutating func command(near revision: Int64) -> KeyspaceCommand {
+        let (key, lease) = (ByteSlice("k\(below(12))"), Int64(below(5)))
+        return switch below(20) {
+        case 0: .compact(CompactionRequest(revision: revision - Int64(below(30))))
+        case 1, 2: .leaseGrant(LeaseGrantRequest(ttl: 100 + lease, id: lease))
+        case 3: .leaseRevoke(LeaseRevokeRequest(id: lease))
+        case 4, 5: .deleteRange(DeleteRangeRequest(key: key, rangeEnd: "k3"))
+        default: .put(PutRequest(key: key, value: ByteSlice("\(below(99))"), lease: lease))
+        }
     }
 }

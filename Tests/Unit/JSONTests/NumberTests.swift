@@ -1,34 +1,10 @@
 import FoundationEssentials
 import MartletJSON
+import MartletTestSupport
 import Testing
 
 /// Numbers at the limits of each type, in seeded random notations.
 struct NumberTests {
-    private struct Generator: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state = state &* 6_364_136_223_846_793_005 &+ 1
-            return state ^ state >> 32
-        }
-
-        mutating func zeros() -> String {
-            let counts = [0, 0, 0, 1, 19, 38, 39, 110, 127, 128, 130, 256, 400]
-            return String(repeating: "0", count: counts.randomElement(using: &self) ?? 0)
-        }
-
-        /// A literal for `number` times ten to the power of `scale`.
-        mutating func spell(_ number: Int128, scale: Int = 0) -> String {
-            let (sign, digits) = (number < 0 ? "-" : "", String(number.magnitude))
-            let (before, after) = (zeros(), zeros())
-            return switch number == 0 ? 0 : next() % 3 {
-            case 0: "\(sign)0.\(before)\(digits)\(after)e\(scale + before.count + digits.count)"
-            case 1: "\(sign)\(digits)\(after)E\(scale - after.count)"
-            default: "\(sign)\(digits).0\(after)e\(scale < 0 ? "-" : "+")\(before)\(abs(scale))"
-            }
-        }
-    }
-
     private let boundaries: [Int128] = {
         let powers: [Int128] = [0, 7, 8, 31, 32, 53, 63, 64, 126].map { (bits: Int) in 1 << bits }
         let near = (powers + [100_000_000_000_000_000]).flatMap { (power: Int128) in
@@ -47,7 +23,7 @@ struct NumberTests {
 
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
     func integersAreExactOrRejected(seed: UInt64) {
-        var random = Generator(state: seed)
+        var random = SeededGenerator(seed: seed)
         func check<Integer: FixedWidthInteger & Decodable>(_ type: Integer.Type, _ number: Int128) {
             let (text, tenth) = (random.spell(number), random.spell(number, scale: -1))
             let expected = [
@@ -65,7 +41,7 @@ struct NumberTests {
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
     func noExponentTraps(seed: UInt64) {
-        var random = Generator(state: seed)
+        var random = SeededGenerator(seed: seed)
         for number in boundaries {
             for scale in [0, -1, 110, 127, 128, 166, 255, 308, -128, -129, -255, -324, 1 << 62] {
                 let text = random.spell(number, scale: scale)
@@ -107,6 +83,24 @@ struct NumberTests {
                 changed[index] = String(number)
                 _ = decode(Date.self, "\"\(changed.joined())\"")
             }
+        }
+    }
+}
+
+extension SeededGenerator {
+    private mutating func zeros() -> String {
+        let counts = [0, 0, 0, 1, 19, 38, 39, 110, 127, 128, 130, 256, 400]
+        return String(repeating: "0", count: counts.randomElement(using: &self) ?? 0)
+    }
+
+    /// A literal for `number` times ten to the power of `scale`.
+    fileprivate mutating func spell(_ number: Int128, scale: Int = 0) -> String {
+        let (sign, digits) = (number < 0 ? "-" : "", String(number.magnitude))
+        let (before, after) = (zeros(), zeros())
+        return switch number == 0 ? 0 : next() % 3 {
+        case 0: "\(sign)0.\(before)\(digits)\(after)e\(scale + before.count + digits.count)"
+        case 1: "\(sign)\(digits)\(after)E\(scale - after.count)"
+        default: "\(sign)\(digits).0\(after)e\(scale < 0 ? "-" : "+")\(before)\(abs(scale))"
         }
     }
 }

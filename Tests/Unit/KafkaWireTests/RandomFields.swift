@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletKafkaWire
+import MartletTestSupport
 
 /// A structure that can be filled with random values, for the fields that a version has.
 protocol RandomlyMade: KafkaStructure {
@@ -8,18 +9,11 @@ protocol RandomlyMade: KafkaStructure {
 
 /// Makes values for fields: small lists, short texts, and now and then an extreme number.
 struct RandomFields {
-    private var state: UInt64
+    private var generator: SeededGenerator
 
-    init(seed: UInt64) { state = seed }
+    init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
 
-    /// SplitMix64.
-    mutating func next() -> UInt64 {
-        state &+= 0x9e37_79b9_7f4a_7c15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-        return mixed ^ (mixed >> 31)
-    }
+    mutating func next() -> UInt64 { generator.next() }
 
     mutating func below(_ bound: UInt64) -> Int { Int(next() % bound) }
 

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 
 /// Random commands that meet each other: few keys, few leases, revisions near the present.
 struct CommandGenerator {

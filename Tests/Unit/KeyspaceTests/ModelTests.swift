@@ -2,6 +2,7 @@ import MartletBytes
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// The keyspace against the naive one, whatever is done to both.

@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletKeyspace

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 import Testing
 
 struct RequestCheckTests {

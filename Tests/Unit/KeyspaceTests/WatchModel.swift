@@ -2,6 +2,7 @@ import MartletBytes
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 
 /// Random watches of a random history, held against that history written down.
 ///

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
+import MartletTestSupport
 import Testing
 
 /// Whether a change finds its watches among many, whatever ranges they have.

@@ -2,24 +2,15 @@ import MartletBytes
 import MartletClientCore
 import MartletKafkaWire
 import MartletKeyspaceModel
+import MartletTestSupport
 import Testing
 
 @testable import MartletMirroring
 
 struct OffsetMapTests {
-    /// A linear congruential generator, so that each seed gives the same copy.
-    private struct Seeded: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-            return state
-        }
-    }
-
     @Test(arguments: 0..<10 as Range<UInt64>)
     func aTranslatedOffsetNeverSkipsARecord(seed: UInt64) throws {
-        var random = Seeded(state: seed)
+        var random = SeededGenerator(seed: seed)
         var (source, target) = (Int64(1) << 60, Int64(1) << 59)
         var map = OffsetMap(sourceStart: source, targetStart: target)
         var records: [(source: Int64, target: Int64)] = []

@@ -2,25 +2,13 @@ import MartletBytes
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
-
-/// SplitMix64: the same numbers from the same seed.
-struct SeededNumbers: RandomNumberGenerator {
-    var state: UInt64
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9e37_79b9_7f4a_7c15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-        return mixed ^ (mixed >> 31)
-    }
-}
+import MartletTestSupport
 
 /// Random items, extreme numbers among them.
 struct RandomItems {
-    var numbers: SeededNumbers
+    var numbers: SeededGenerator
 
-    init(seed: UInt64) { numbers = SeededNumbers(state: seed) }
+    init(seed: UInt64) { numbers = SeededGenerator(seed: seed) }
 
     mutating func watermark() -> DiskWatermark {
         DiskWatermark(incarnation: Incarnation(anyNumber()), batch: anyNumber())

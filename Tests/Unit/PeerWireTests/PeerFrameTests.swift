@@ -2,6 +2,7 @@ import MartletBytes
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
+import MartletTestSupport
 import Testing
 
 @Suite struct PeerFrameTests {

@@ -1,3 +1,5 @@
+import MartletTestSupport
+
 /// What is how likely in one storm.
 ///
 /// Each seed has its own: a storm with a bit of everything finds less than many that are extreme in
@@ -53,17 +55,11 @@ struct Weather {
     }
 }
 
-/// SplitMix64, so that a seed is a run.
+/// Bounded numbers that the seed determines.
 struct TestRandom {
-    private var state: UInt64
+    private var generator: SeededGenerator
 
-    init(seed: UInt64) { state = seed &* 0x9E37_79B9_7F4A_7C15 }
+    init(seed: UInt64) { generator = SeededGenerator(seed: seed &* 0x9E37_79B9_7F4A_7C15) }
 
-    mutating func below(_ limit: Int) -> Int {
-        state &+= 0x9E37_79B9_7F4A_7C15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-        return Int((mixed ^ (mixed >> 31)) % UInt64(limit))
-    }
+    mutating func below(_ limit: Int) -> Int { Int(generator.next() % UInt64(limit)) }
 }

@@ -1,17 +1,18 @@
 import MartletBytes
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Whatever bytes come, nothing traps, and what is taken is bounded by them.
 struct GarbageTests {
-    private static func garbage(_ random: inout SeededRandom) -> ByteSlice {
+    private static func garbage(_ random: inout SeededGenerator) -> ByteSlice {
         let count = Int.random(in: 0...200, using: &random)
         return ByteSlice((0..<count).map { _ in UInt8.random(in: 0...255, using: &random) })
     }
 
     /// Some bytes of something sound changed, lost or doubled.
-    private static func mangled(_ bytes: ByteSlice, _ random: inout SeededRandom) -> ByteSlice {
+    private static func mangled(_ bytes: ByteSlice, _ random: inout SeededGenerator) -> ByteSlice {
         var array = bytes.array
         for _ in 0..<Int.random(in: 1...4, using: &random) where !array.isEmpty {
             let place = Int.random(in: 0..<array.count, using: &random)
@@ -56,7 +57,7 @@ struct GarbageTests {
 
     @Test(arguments: 0..<10)
     func recordsAreTakenIfAReaderCanReadThem(seed: Int) throws {
-        var random = SeededRandom(seed: seed)
+        var random = SeededGenerator(seed: seed)
         var builder = BatchBuilder()
         for number in 0..<6 as Range<Int64> {
             let value = ByteSlice(
@@ -93,7 +94,7 @@ struct GarbageTests {
 
     @Test(arguments: 0..<10)
     func batches(seed: Int) {
-        var random = SeededRandom(seed: seed)
+        var random = SeededGenerator(seed: seed)
         var builder = BatchBuilder(
             producerID: ProducerID(1),
             producerEpoch: ProducerEpoch(1),
@@ -132,7 +133,7 @@ struct GarbageTests {
 
     @Test(arguments: 0..<10)
     func commands(seed: Int) {
-        var random = SeededRandom(seed: seed)
+        var random = SeededGenerator(seed: seed)
         for _ in 0..<300 {
             let command = CommandTests.commands.randomElement(using: &random)?.encoded ?? .empty
             let bytes =
@@ -145,7 +146,7 @@ struct GarbageTests {
 
     @Test(arguments: 0..<10)
     func snapshots(seed: Int) throws {
-        var random = SeededRandom(seed: seed)
+        var random = SeededGenerator(seed: seed)
         var partition = Partition()
         for number in 0..<20 as Range<Int32> {
             let bytes = sequenced(

@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// The partition against the naive one, whatever is done to both.
@@ -27,7 +28,7 @@ struct ModelTests {
 struct ModelComparison {
     var partition = Partition()
     private var naive = NaivePartition()
-    private var random: SeededRandom
+    private var random: SeededGenerator
     private var time: Int64 = 0
     private var leaderEpoch: Int32 = 1
 
@@ -43,7 +44,7 @@ struct ModelComparison {
     }
 
     init(seed: Int) {
-        random = SeededRandom(seed: seed)
+        random = SeededGenerator(seed: seed)
         // Some begin shortly before the end of the sequences.
         for index in clients.indices where chance(2) {
             clients[index].next = 0x7fff_ffff - pick(20)

@@ -15,19 +15,6 @@ struct UnusedStore: RemoteStore {
     }
 }
 
-/// SplitMix64.
-struct SeededRandom: RandomNumberGenerator {
-    var state: UInt64
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9E37_79B9_7F4A_7C15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-        return mixed ^ (mixed >> 31)
-    }
-}
-
 func segment(_ offsets: Range<Int64>, generation: UInt64, nonce: UInt64 = 0) -> RemoteSegment {
     var segment = RemoteSegment(
         id: RemoteSegment.ID(generation: generation, nonce: nonce),

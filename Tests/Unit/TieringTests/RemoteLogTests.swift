@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 @testable import MartletTiering
@@ -74,7 +75,7 @@ struct RemoteLogTests {
     /// Commands are planned on one state and applied to a later one, as after a change of leader.
     @Test(arguments: UInt64(1)...40)
     func garbageIsNeverReferencedAndNoRecordIsLost(seed: UInt64) throws {
-        var random = SeededRandom(state: seed)
+        var random = SeededGenerator(seed: seed)
         var partition = try Partition(records: 200)
         var delayed: [RemoteLogCommand] = []
         var (uploads, deleted) = (Set<RemoteSegment.ID>(), Set<RemoteSegment.ID>())

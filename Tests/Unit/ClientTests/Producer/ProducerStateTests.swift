@@ -1,4 +1,5 @@
 import MartletKafkaWire
+import MartletTestSupport
 import NIOCore
 import Synchronization
 import Testing
@@ -6,16 +7,6 @@ import Testing
 @testable import MartletClient
 
 struct ProducerStateTests {
-    private struct Generator: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state &+= 0x9e37_79b9_7f4a_7c15
-            let mixed = (state ^ (state >> 30)) &* 0xbf58_476d_1ce4_e5b9
-            return (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-        }
-    }
-
     /// One record per batch, without lingering.
     private var unbatched: ProducerConfiguration {
         var configuration = ProducerConfiguration(linger: .zero)
@@ -25,7 +16,7 @@ struct ProducerStateTests {
 
     @Test(arguments: 0..<60 as Range<UInt64>)
     func resultsMatchTheLogUnderFaults(seed: UInt64) async throws {
-        var random = Generator(state: seed)
+        var random = SeededGenerator(seed: seed)
         var configuration = ProducerConfiguration(linger: .milliseconds(seed % 3))
         configuration.batchBytes = 120
         configuration.deliveryTimeout = seed % 2 == 0 ? .milliseconds(700) : .seconds(600)

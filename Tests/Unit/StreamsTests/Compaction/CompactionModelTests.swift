@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// Replicas that compact when they like, against a list of all records.
@@ -129,7 +130,7 @@ extension StoredBatch {
 
 struct CompactionModel {
     var replicas = [CompactedReplica(), CompactedReplica()]
-    private var random: SeededRandom
+    private var random: SeededGenerator
     private var time: Int64 = 0
     private var offset: Int64 = 0
 
@@ -154,7 +155,7 @@ struct CompactionModel {
         var isCommitted: Bool?
     }
 
-    init(seed: Int) { random = SeededRandom(seed: seed) }
+    init(seed: Int) { random = SeededGenerator(seed: seed) }
 
     private mutating func pick(_ bound: Int64) -> Int64 {
         Int64.random(in: 0..<bound, using: &random)

@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletModel
 import MartletStreams
+import MartletTestSupport
 import Testing
 
 /// A share group's progress against a model that keeps one state per offset.
@@ -122,7 +123,7 @@ import Testing
     }
 
     @Test(arguments: 0..<12) func followsTheModel(seed: Int) throws {
-        var (random, model, run) = (SeededRandom(seed: seed), Model(), try Run())
+        var (random, model, run) = (SeededGenerator(seed: seed), Model(), try Run())
         model.rules.lockMilliseconds = 200
         model.rules.deliveryLimit = .random(in: 1...4, using: &random)
         model.rules.locksMax = .random(in: 5...40, using: &random)
@@ -135,7 +136,11 @@ import Testing
         }
     }
 
-    private func step(_ run: inout Run, _ model: inout Model, _ random: inout SeededRandom) throws {
+    private func step(
+        _ run: inout Run,
+        _ model: inout Model,
+        _ random: inout SeededGenerator
+    ) throws {
         let member: ByteSlice = Bool.random(using: &random) ? "a" : "b"
         let first = min(
             59,
