@@ -16,9 +16,6 @@ public enum Limits {
     /// Bytes of one connection's queued responses and disk reads at which it is no longer read.
     public static let queuedBytesMax = 8 << 20
 
-    /// Replicas of one partition.
-    public static let replicasMax = 1_000
-
     /// Batches that one timestamp lookup decompresses in vain.
     ///
     /// The first one matches unless its header is wrong or the log starts inside it.

@@ -144,13 +144,6 @@ public struct AdminError: Error {
     }
 }
 
-extension MetadataDelta {
-    /// The reason why the record was rejected, or nil if it was accepted.
-    public var adminError: AdminError? {
-        if case .refused(let refusal) = self { AdminError(refusal) } else { nil }
-    }
-}
-
 extension AdminError {
     public static func invalid(_ name: String, _ value: String, _ reason: String) -> AdminError {
         AdminError(.invalidConfig, "invalid value '\(value)' for \(name): \(reason)")
