@@ -29,7 +29,6 @@ struct NodeKeyspace: KeyspaceAPI {
         let call = start(request, .stream(idleInterval: nil), CallOptions())
         if let second { call.send(second) }
         while case .message(let response)? = try await call.next() { try await receive(response) }
-        // A part of a snapshot must not pass for the whole.
         guard call.hasEnded else { throw ClientError.cancelled }
     }
 

@@ -242,6 +242,19 @@ def test_every_long_poll_is_among_the_waits():
     assert_same_operations(polls, [operation for protocol, operation, _ in WAITS if protocol == "http"])
 
 
+def test_every_long_poll_succeeds_when_its_wait_runs_out(site):
+    api = site.create_tenant("idle")
+    api.put("keyspaces/default/key", {"value": {"data": ""}}, key="other")
+    api.put("flag-sets/f", {"flags": {}})
+    api.put("services/s/instances/first", INSTANCE[2])
+    version = api.get("services/s")["version"]
+    headers = {"If-None-Match": api.send("GET", "/api/v1/flag-sets/f/changes")[1]["ETag"]}
+    for operation in [operation for protocol, operation, _ in WAITS if protocol == "http"]:
+        method, path = Template(operation).substitute(version=version).split()
+        status = api.send(method, path.replace("wait_ms=30000", "wait_ms=50"), headers=headers)[0]
+        assert status == (304 if "flag-sets" in path else 200), operation
+
+
 def test_a_waiting_request_gets_nothing_after_its_revocation(site):
     api = site.create_tenant("waits")
     api.put("keyspaces/default/key", {"value": {"data": ""}}, key="secret/0")

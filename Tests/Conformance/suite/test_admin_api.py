@@ -447,6 +447,7 @@ def test_keys(tenants, root, acme):
 
     idle = acme.get(f"{path}/changes", prefix="/d", after=first)
     assert idle == {"items": [], "revision": second + 1}
+    assert acme.get(f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=20) == idle
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(acme.get, f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=30000)
         acme.delete(f"{path}/key", key="/d")

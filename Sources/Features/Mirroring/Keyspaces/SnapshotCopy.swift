@@ -78,6 +78,5 @@ struct SnapshotCopy {
         try await source.stream(SnapshotRequest()) { (response: SnapshotResponse) in
             try await receive(response.blob)
         }
-        try Task.checkCancellation()
     }
 }

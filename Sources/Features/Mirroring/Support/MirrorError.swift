@@ -42,7 +42,8 @@ struct CopyProblem: Equatable {
     init(_ error: any Error) {
         text = String(explain(error).unicodeScalars.prefix(Limits.storedProblemLengthMax))
         let isInterruption =
-            error.isFenced || error is CancellationError || error as? MirrorError == .promoted
+            error.isFenced || error is CancellationError || error as? ClientError == .cancelled
+            || error as? MirrorError == .promoted
         isBlocking = !error.isOutage && !isInterruption && error.kafkaCode?.isRetriable != true
     }
 }

@@ -245,7 +245,9 @@ struct KeyBrowser: Sendable {
                 changes.revision = max(changes.revision, reached)
                 if !changes.items.isEmpty || !waits { throw Complete() }
             }
-        } catch is Complete {}
+        } catch {
+            guard error is Complete || error as? ClientError == .cancelled else { throw error }
+        }
         return changes
     }
 

@@ -184,6 +184,7 @@ public struct EtcdClient: KeyspaceAPI {
             case .idle, .overflow: continue
             }
         }
+        guard !Task.isCancelled else { throw ClientError.cancelled }
     }
 
     public func openWatch(

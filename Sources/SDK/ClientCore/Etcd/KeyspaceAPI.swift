@@ -16,7 +16,8 @@ public protocol KeyspaceAPI: Sendable {
     /// Passes responses to `receive` until it throws or the server ends the stream.
     ///
     /// A slow `receive` slows the server down. `second` follows the request at once, for a method that
-    /// takes a stream of requests.
+    /// takes a stream of requests. Cancellation throws `ClientError.cancelled`, so that a part of a
+    /// snapshot does not pass for the whole.
     func stream<Request: EtcdRequest>(
         _ request: Request,
         followedBy second: Request?,
