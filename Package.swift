@@ -194,7 +194,7 @@ modules[.base] = [
         tests: Tests()
     ),
     Module(name: "Environment", uses: ["Bytes", "Model"]),
-    Module(name: "JSON", tests: Tests()),
+    Module(name: "JSON", tests: Tests(uses: ["TestSupport"])),
     Module(name: "KeyspaceModel", uses: ["Bytes"]),
     Module(name: "Model", tests: Tests()),
     Module(name: "Records", uses: ["Bytes", "Model"]),
@@ -207,16 +207,25 @@ modules[.core] = [
         name: "Coordinators",
         uses: ["Bytes", "Model"],
         products: [.heapModule],
-        tests: Tests()
+        tests: Tests(uses: ["TestSupport"])
     ),
     Module(
         name: "Keyspace",
         uses: ["Access", "Bytes", "KeyspaceModel", "Model"],
         products: [.dequeModule],
-        tests: Tests(uses: ["KeyspaceWire"])
+        tests: Tests(uses: ["KeyspaceWire", "TestSupport"])
     ),
-    Module(name: "RaftCore", uses: ["Bytes", "Model"], products: [.dequeModule], tests: Tests()),
-    Module(name: "Streams", uses: ["Bytes", "Cryptography", "Model", "Records"], tests: Tests()),
+    Module(
+        name: "RaftCore",
+        uses: ["Bytes", "Model"],
+        products: [.dequeModule],
+        tests: Tests(uses: ["TestSupport"])
+    ),
+    Module(
+        name: "Streams",
+        uses: ["Bytes", "Cryptography", "Model", "Records"],
+        tests: Tests(uses: ["TestSupport"])
+    ),
 ]
 
 modules[.wire] = [
@@ -243,7 +252,11 @@ modules[.wire] = [
         tests: Tests(uses: ["Streams"], excludes: ["Vectors"])
     ),
     Module(name: "DiagnosticReports", uses: ["Bytes", "JSON"]),
-    Module(name: "EtcdWire", uses: ["Bytes", "JSON", "KeyspaceModel"], tests: Tests()),
+    Module(
+        name: "EtcdWire",
+        uses: ["Bytes", "JSON", "KeyspaceModel"],
+        tests: Tests(uses: ["TestSupport"])
+    ),
     Module(
         name: "HTTP2Wire",
         uses: ["Bytes"],
@@ -252,12 +265,20 @@ modules[.wire] = [
             products: [.nioCore, .nioEmbedded, .nioHPACK, .nioHTTP2]
         )
     ),
-    Module(name: "KafkaWire", uses: ["Bytes"], tests: Tests(excludes: ["Vectors"])),
+    Module(
+        name: "KafkaWire",
+        uses: ["Bytes"],
+        tests: Tests(uses: ["TestSupport"], excludes: ["Vectors"])
+    ),
     Module(
         name: "KeyspaceWire",
         uses: ["Bytes", "Cryptography", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"]
     ),
-    Module(name: "PeerWire", uses: ["Bytes", "Model", "RaftCore"], tests: Tests()),
+    Module(
+        name: "PeerWire",
+        uses: ["Bytes", "Model", "RaftCore"],
+        tests: Tests(uses: ["TestSupport"])
+    ),
     Module(name: "RESPWire", uses: ["Bytes"], tests: Tests()),
     Module(name: "SASLWire", uses: ["Bytes", "Cryptography"], tests: Tests()),
     Module(name: "TraceWire", uses: ["Bytes", "JSON", "Model"], tests: Tests()),
@@ -332,7 +353,7 @@ modules[.sdk] = [
         products: [
             .coreMetrics, .dequeModule, .logging, .nioCore, .nioPosix, .serviceLifecycle, .tracing,
         ],
-        tests: Tests(uses: ["Testing"], products: [.inMemoryTracing])
+        tests: Tests(uses: ["TestSupport", "Testing"], products: [.inMemoryTracing])
     ),
     Module(
         name: "ClientCore",
@@ -414,7 +435,7 @@ modules[.engine] = [
             "Segments", "Streams",
         ],
         products: [.dequeModule],
-        tests: Tests(uses: ["SystemEnvironment"])
+        tests: Tests(uses: ["SystemEnvironment", "TestSupport"])
     ),
     Module(
         name: "Journal",
@@ -482,7 +503,7 @@ modules[.engine] = [
             "Sessions", "Streams", "Telemetry",
         ],
         products: [.crypto],
-        tests: Tests()
+        tests: Tests(uses: ["TestSupport"])
     ),
 ]
 
@@ -653,7 +674,7 @@ modules[.features] = [
             "Model", "Records", "Resilience", "Resources", "Streams", "SystemEnvironment",
             "UserInput",
         ],
-        tests: Tests(uses: ["Groups"])
+        tests: Tests(uses: ["Groups", "TestSupport"])
     ),
     Module(
         name: "QueryAPI",
@@ -686,7 +707,7 @@ modules[.fronts] = [
         ],
         products: [.httpTypes, .hummingbird, .nioCore, .nioSSL],
         excludes: ["openapi.yaml"],
-        tests: Tests()
+        tests: Tests(uses: ["TestSupport"])
     ),
     Module(
         name: "CacheFront",
@@ -706,7 +727,10 @@ modules[.fronts] = [
             "RaftCore", "Records", "Sessions", "Telemetry", "TraceWire", "UserInput",
         ],
         products: [.dequeModule],
-        tests: Tests(uses: ["EtcdHTTP", "NodeRuntime"], products: [.nioCore, .nioEmbedded])
+        tests: Tests(
+            uses: ["EtcdHTTP", "NodeRuntime", "TestSupport"],
+            products: [.nioCore, .nioEmbedded]
+        )
     ),
     Module(
         name: "EtcdHTTP",
