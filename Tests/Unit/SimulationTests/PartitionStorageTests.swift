@@ -35,6 +35,19 @@ import Testing
         #expect(try story.unknownFiles() == [])
     }
 
+    /// A second attempt would replace the segment files that the durable snapshot lists.
+    @Test func aFailedCleanUpBehindASnapshotStopsTheNode() throws {
+        var story = try PartitionStory(seed: 1)
+        try story.append(40)
+        story.disk.faults.readFaultPermille = 1_000
+        let result = story.thread.run(.save(story.group, story.mark, .partition(story.replica)))
+        guard case .failed = result else { throw Unexpected() }
+        story.disk.faults.readFaultPermille = 0
+        try story.restart(losingPower: true)
+        #expect(story.isNewest)
+        try story.expectWhole()
+    }
+
     @Test(arguments: steps)
     func aStartKnowsNothingOfFlushesWithoutASnapshot(step: Int) throws {
         var story = try PartitionStory(seed: UInt64(step))

@@ -146,7 +146,7 @@ extension TestNode {
         try await TestCluster.waitUntil("the topic '\(name)'") {
             do {
                 try await KafkaClient.withConnection(to: [kafka], access([])) {
-                    _ = try await $0.createTopic(name, partitions: 1, replicas: -1)
+                    _ = try await $0.topics.create(name, partitions: 1, replicas: -1)
                 }
             } catch {
                 guard (error as? KafkaClientError)?.code == .topicAlreadyExists else { throw error }

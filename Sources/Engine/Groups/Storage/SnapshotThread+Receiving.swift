@@ -88,9 +88,11 @@ extension SnapshotThread {
         try receiver.publish()
         forgetBundles(of: group)
         flushed[group] = nil
-        if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
-        didAccountForFiles(of: group)
-        return .snapshotReceived(group, metadata, source)
+        return afterPublishing { () throws(StorageError) in
+            if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
+            didAccountForFiles(of: group)
+            return .snapshotReceived(group, metadata, source)
+        }
     }
 }
 
@@ -201,9 +203,12 @@ extension SnapshotThread {
         if case .snapshotNotSaved(_, _, let reason) = completion {
             return .snapshotChunkRefused(group, receiving.metadata, reason)
         }
+        if case .failed = completion { return completion }
         forgetBundles(of: group)
         suspects.remove(group)
-        try partitions.settle(group, on: replica.segments)
-        return .snapshotReceived(group, receiving.metadata, .partition(replica))
+        return afterPublishing { () throws(StorageError) in
+            try partitions.settle(group, on: replica.segments)
+            return .snapshotReceived(group, receiving.metadata, .partition(replica))
+        }
     }
 }

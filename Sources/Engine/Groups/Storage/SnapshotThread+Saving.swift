@@ -116,12 +116,25 @@ extension SnapshotThread {
                 try SnapshotCodec.save(save.source, to: writer)
             }
             let saved = try SnapshotWriter.finish(writers)
-            return try zip(saves, saved).map { (save, snapshot) throws(StorageError) in
-                try conclude(save, as: snapshot)
+            return zip(saves, saved).map { save, snapshot in
+                afterPublishing { () throws(StorageError) in try conclude(save, as: snapshot) }
             }
         } catch {
             for writer in writers { writer.abandon() }
             return saves.map { .snapshotNotSaved($0.group, $0.metadata, "\(error)") }
+        }
+    }
+
+    /// Runs the clean-up behind a durable snapshot; an error stops the node, whose start completes it.
+    ///
+    /// If the shard were told to try again, it would rewrite the segments that this snapshot lists.
+    func afterPublishing(
+        _ cleanUp: () throws(StorageError) -> StorageCompletion
+    ) -> StorageCompletion {
+        do throws(StorageError) {
+            return try cleanUp()
+        } catch {
+            return .failed("\(error)")
         }
     }
 
