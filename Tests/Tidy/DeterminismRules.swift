@@ -67,11 +67,14 @@ extension LineRule {
                 "    DispatchQueue.main.async { vote() }", "    let lock = Mutex(0)",
                 "    let count = Atomic<Int>(0)", "    Thread.sleep(1)",
             ],
-            spared: ["let asynchronous = 1", "var taskCount: Int", "let mutexes = names"]
+            spared: [
+                "let asynchronous = 1", "var taskCount: Int", "let mutexes = names",
+                "struct Dispatcher {",
+            ]
         ) { line in
             line.contains(
                 #/
-                \basync\b | \bawait\b | \bTask\b\ *[.{(] | \bThread\b[.(] | \bDispatch\w+\b
+                \basync\b | \bawait\b | \bTask\b\ *[.{(] | \bThread\b[.(] | \bDispatch[A-Z]\w*\b
                 | \bMutex[<(] | \bAtomic[<(]
                 /#.wordBoundaryKind(.simple)
             )
