@@ -35,6 +35,9 @@ public final class SnapshotStore<Storage: Disk> {
     /// Nothing may be deleted on the basis of that snapshot yet.
     public internal(set) var torn: Set<GroupID> = []
 
+    /// Whether a snapshot has failed and could not be taken back, so that a start may load it.
+    public private(set) var isInDoubt = false
+
     /// Opens the store, deleting unfinished snapshots and syncing the others.
     public init(
         on disk: Storage,
@@ -385,11 +388,16 @@ public final class SnapshotStore<Storage: Disk> {
     func publish(_ snapshots: [UnfinishedSnapshot]) throws(StorageError) {
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
+        let wasInDoubt = isInDoubt
         try attempt { (disk) throws(DiskError) in
             try disk.sync(snapshots.map(\.id), [])
-            for snapshot in named { try disk.rename(snapshot.path, to: snapshot.target) }
+            for snapshot in named {
+                try disk.rename(snapshot.path, to: snapshot.target)
+                isInDoubt = true
+            }
             try disk.sync([], named.map { folder(of: $0.group) })
         }
+        isInDoubt = wasInDoubt
         for snapshot in snapshots {
             disk.close(snapshot.id)
             slottedFiles[snapshot.group] = SlottedFile(behind: snapshot)
@@ -406,7 +414,9 @@ public final class SnapshotStore<Storage: Disk> {
                 ? disk.delete(snapshot.path) : disk.truncate(snapshot.id, to: snapshot.start)
         } catch {
             // A temporary file is deleted when the store is next opened.
-            if !snapshot.isFirst { torn.insert(snapshot.group) }
+            guard !snapshot.isFirst else { return }
+            torn.insert(snapshot.group)
+            isInDoubt = true
         }
     }
 

@@ -164,8 +164,11 @@ public final class SnapshotReceiver<Storage: Disk> {
     /// Makes the snapshot durable under its final name; the caller must have verified its contents.
     @discardableResult
     public func publish() throws(StorageError) -> SnapshotDescriptor {
+        // A read that failed afterwards would report a durable snapshot as discarded.
+        var descriptor = try store.describe(file.path)
         try store.publish([file])
-        return try store.describe(file.target)
+        descriptor.path = file.target
+        return descriptor
     }
 
     public func abandon() { store.discard(file) }

@@ -43,8 +43,24 @@ import Testing
         let result = story.thread.run(.save(story.group, story.mark, .partition(story.replica)))
         guard case .failed = result else { throw Unexpected() }
         story.disk.faults.readFaultPermille = 0
+        let ranQueuedJob = story.flush()
+        #expect(!ranQueuedJob)
         try story.restart(losingPower: true)
         #expect(story.isNewest)
+        try story.expectWhole()
+    }
+
+    /// After a refusal the node goes on, and may replace or delete the segments that the snapshot lists.
+    @Test(arguments: steps, [false, true])
+    func aStartNeverLoadsARefusedSnapshot(step: Int, isFirst: Bool) throws {
+        var story = try PartitionStory(seed: UInt64(step))
+        try story.append(5)
+        if !isFirst { try story.expectSaved() }
+        try story.append(5)
+        story.disk.changesUntilPowerFails = step
+        let result = story.thread.run(.save(story.group, story.mark, .partition(story.replica)))
+        try story.restart(losingPower: false)
+        if case .snapshotNotSaved = result { #expect(!story.isNewest) }
         try story.expectWhole()
     }
 

@@ -46,6 +46,7 @@ extension SnapshotThread {
             }
         } catch {
             receivers.removeValue(forKey: group)?.abandon()
+            if snapshots.isInDoubt { return stop(after: error) }
             return .snapshotChunkRefused(group, metadata, "\(error)")
         }
     }

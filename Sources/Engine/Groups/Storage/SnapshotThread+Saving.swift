@@ -23,6 +23,7 @@ extension SnapshotThread {
     ///
     /// Only a failure that stops the node speaks for all.
     public func run(_ jobs: [SnapshotJob]) -> [StorageCompletion] {
+        if let fatalFailure { return [stop(after: fatalFailure)] }
         let saves = jobs.compactMap(\.save)
         if saves.count == jobs.count { return save(saves) }
         let drops = jobs.compactMap { job -> GroupID? in
@@ -121,7 +122,9 @@ extension SnapshotThread {
             }
         } catch {
             for writer in writers { writer.abandon() }
-            return saves.map { .snapshotNotSaved($0.group, $0.metadata, "\(error)") }
+            // As in `afterPublishing`, later jobs would change the segments that it lists.
+            if snapshots.isInDoubt { return saves.map { _ in stop(after: error) } }
+            return refuse(saves, error)
         }
     }
 
@@ -134,8 +137,14 @@ extension SnapshotThread {
         do throws(StorageError) {
             return try cleanUp()
         } catch {
-            return .failed("\(error)")
+            return stop(after: error)
         }
+    }
+
+    /// Also fails the jobs that are already queued, because their manifests may be out of date.
+    func stop(after error: StorageError) -> StorageCompletion {
+        fatalFailure = error
+        return .failed("\(error)")
     }
 
     /// It is durable: older ones go, and what is left of a replica that was begun anew.

@@ -35,6 +35,9 @@ public final class SnapshotThread<Storage: Disk> {
     /// Partitions whose last transfer ended with a corrupt segment, which may have been their own.
     var suspects: Set<GroupID> = []
 
+    /// Why the node is stopping, if the disk has a snapshot that the shard does not know.
+    var fatalFailure: StorageError?
+
     private let indexes = SegmentIndexCache()
 
     /// What partitions have in segments that were flushed since their last snapshots: readers go by it.
