@@ -191,7 +191,7 @@ def test_a_replace_reuses_no_subject_version_and_no_revision_of_a_dropped_keyspa
     assert (second, new) == (first + 1, [1, 2])
 
 
-def test_a_dropped_keyspace_returns_above_every_revision_that_it_issued(site):
+def test_a_dropped_keyspace_returns_above_every_revision_that_it_issued(site, tmp_path):
     def put():
         return json.loads(site.cli("kv", "put", "k", "v", "--keyspace=gone", "-o", "json").stdout)["revision"]
 
@@ -204,8 +204,15 @@ def test_a_dropped_keyspace_returns_above_every_revision_that_it_issued(site):
     put()
     saved = backup(site, "create")["id"]
     lost = put()
-    assert lost < put_after_restore() < put_after_restore()
+    assert lost < put_after_restore() < put_after_restore() < put_after_restore("--as", "gone")
     assert put_after_restore("--bump-revision", "0") == lost
+
+    file = str(tmp_path / "gone.snapshot")
+    site.cli("snapshot", "save", file, "--keyspace=gone")
+    site.cli("keyspace", "drop", "gone", "--yes")
+    site.cli("keyspace", "import", "gone", file, f"--bump-revision={10**12}", "--mark-compacted")
+    backup(site, "restore", saved, "--keyspace", "gone", "--replace", "--yes")
+    assert 10**12 < put() < put_after_restore()
 
 
 @pytest.mark.long

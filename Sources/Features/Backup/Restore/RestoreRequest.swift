@@ -65,6 +65,12 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
         return "\(kind) \(newName.map { owner + $0 } ?? name)"
     }
 
+    /// Whether the target's name differs from the one in the backup.
+    public var isRenaming: Bool {
+        guard let newName, let (_, name) = selection else { return false }
+        return newName != TenantName.localName(of: name)
+    }
+
     /// Why the request is invalid; nil if it is valid.
     public var problem: String? {
         guard backup == Self.latest || BackupSummary.isValidID(backup) else {

@@ -118,9 +118,18 @@ struct KeyspaceRestorer: Sendable {
         let bump =
             restorer.request.bumpRevision
             ?? (isRaised ? RevisionRanges(of: tenant.name, in: image).bump(from: revision) : 0)
-        guard bump > 0 else { return 0 }
-        try await cluster.commit("the keyspace's new revision") {
-            RevisionRanges(of: tenant.name, in: $0).reserving(revision, plus: bump)
+        // A replacement also ends above the current revision, which an import or a recovery may have raised.
+        var rise = bump
+        if isReplacement {
+            let id = try image.tenant(for: tenant).id
+            let current = try await cluster.retrying {
+                try await cluster.revision(of: keyspace.name, in: id)
+            }
+            rise = max(bump, (current ?? 0) + 2 - revision)
+        }
+        guard rise > 0 else { return 0 }
+        try await cluster.commit("the keyspace's new revision") { [rise] in
+            RevisionRanges(of: tenant.name, in: $0).reserving(revision, plus: rise)
         }
         return bump
     }

@@ -84,7 +84,7 @@ struct RestoreLosses {
 
     /// A keyspace that is replaced is compacted anyway, and gets a bump by default.
     private func noteRevisions(besides replaced: Set<String>) {
-        guard request.bumpRevision == nil, request.newName == nil else { return }
+        guard request.bumpRevision == nil, !request.isRenaming else { return }
         var (raised, reused) = ([String](), [String]())
         for tenant in plan.catalog.tenants {
             for keyspace in tenant.keyspaces where !replaced.contains(tenant.item(keyspace)) {
@@ -97,7 +97,7 @@ struct RestoreLosses {
         }
         if !raised.isEmpty {
             restorer.job.note(
-                "so that no revision is issued twice, any history is compacted and the revision raised in \(raised.abridged()); --bump-revision 0 keeps both"
+                "so that no revision is issued twice, any history is compacted and the revision raised in \(raised.abridged()), unless the backup has no write to it; --bump-revision 0 keeps both"
             )
         }
         guard !reused.isEmpty else { return }

@@ -74,7 +74,7 @@ struct Restorer: Sendable {
     /// The services of system keyspaces fence their own identifiers.
     func rewinds(_ keyspace: BackupCatalog.Keyspace, in image: MetadataImage) -> Bool {
         image.identity != nil && image.identity == reader.manifest.summary.identity
-            && request.newName == nil && SystemKeyspaceName(rawValue: keyspace.name) == nil
+            && !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
     }
 
     /// Marks topics, by their stored names, as this job's before they are opened to producers.

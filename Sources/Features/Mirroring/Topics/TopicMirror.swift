@@ -263,8 +263,7 @@ struct TopicMirror: Sendable {
     }
 
     /// Stores the source's ends on the target, where `mirror promote` finds them after the source is lost.
-    private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws
-    {
+    private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws {
         var offsets: [TopicPartition: GroupOffset] = [:]
         let checkpoints =
             settings.translatesOffsets
