@@ -160,7 +160,7 @@ final class HandlerContext {
         guard let session = sessions[call.client] else { return }
         apiCounters.observe(call.api, nanoseconds: nanoseconds(since: call.startedAt))
         session.complete(call.request, with: reply)
-        if closing { session.closeAfterResponses() }
+        if closing { session.close(after: call.request) }
     }
 }
 

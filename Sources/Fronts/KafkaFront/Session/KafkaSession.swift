@@ -320,6 +320,12 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         scheduleFlush()
     }
 
+    /// Ends the connection after this request, without responses to the ones that were pipelined behind it.
+    func close(after request: UInt64) {
+        replies.discard(after: request)
+        closeAfterResponses()
+    }
+
     /// Closes the channel and drops the backlog; records that have been dispatched are still written.
     func close() {
         guard let channel else { return release() }

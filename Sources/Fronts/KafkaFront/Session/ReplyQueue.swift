@@ -18,6 +18,9 @@ struct ReplyQueue {
     /// The request number of the first slot.
     private var first: UInt64 = 0
 
+    /// The first request whose response is discarded, like those of all later ones.
+    private var end = UInt64.max
+
     /// The number of unanswered requests, how many of them are Produce requests, and their total size.
     private(set) var openCount = 0
     private(set) var openProduceCount = 0
@@ -52,6 +55,9 @@ struct ReplyQueue {
         waitingBytes += reply?.heldBytes ?? 0
     }
 
+    /// Discards the responses after this request's turn, because clients match responses by their order.
+    mutating func discard(after request: UInt64) { end = min(end, request + 1) }
+
     /// Removes the next part of the output, or returns nil if the next response is not ready.
     mutating func takePart() -> ReplyPart? {
         if current == nil { current = takeNext().map { ReplyCursor($0) } }
@@ -78,7 +84,9 @@ struct ReplyQueue {
             if case .open = slot { return nil }
             slots.removeFirst()
             first += 1
-            if case .answered(let reply) = slot { return reply }
+            guard case .answered(let reply) = slot else { continue }
+            if first <= end { return reply }
+            waitingBytes -= reply.heldBytes
         }
         return nil
     }
