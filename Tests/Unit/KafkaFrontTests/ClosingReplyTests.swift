@@ -3,7 +3,7 @@ import Testing
 
 @testable import MartletKafkaFront
 
-struct ReplyQueueTests {
+struct ClosingReplyTests {
     @Test(arguments: [false, true]) func noResponseFollowsTheClosingRequest(isAnswered: Bool) {
         var queue = ReplyQueue()
         let requests = (0..<4).map { _ in queue.open(byteCount: 1, isProduce: false) }
