@@ -36,6 +36,8 @@ public final class SnapshotStore<Storage: Disk> {
     public internal(set) var torn: Set<GroupID> = []
 
     /// Whether a snapshot has failed and could not be taken back, so that a start may load it.
+    ///
+    /// A lack of space does not count, because the node must keep running to free some.
     public private(set) var isInDoubt = false
 
     /// Opens the store, deleting unfinished snapshots and syncing the others.
@@ -388,16 +390,20 @@ public final class SnapshotStore<Storage: Disk> {
     func publish(_ snapshots: [UnfinishedSnapshot]) throws(StorageError) {
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
-        let wasInDoubt = isInDoubt
-        try attempt { (disk) throws(DiskError) in
-            try disk.sync(snapshots.map(\.id), [])
-            for snapshot in named {
-                try disk.rename(snapshot.path, to: snapshot.target)
-                isInDoubt = true
+        var isAnyNamed = false
+        do throws(StorageError) {
+            try attempt { (disk) throws(DiskError) in
+                try disk.sync(snapshots.map(\.id), [])
+                for snapshot in named {
+                    try disk.rename(snapshot.path, to: snapshot.target)
+                    isAnyNamed = true
+                }
+                try disk.sync([], named.map { folder(of: $0.group) })
             }
-            try disk.sync([], named.map { folder(of: $0.group) })
+        } catch .failed(let error) {
+            if isAnyNamed { isInDoubt = true }
+            throw .failed(error)
         }
-        isInDoubt = wasInDoubt
         for snapshot in snapshots {
             disk.close(snapshot.id)
             slottedFiles[snapshot.group] = SlottedFile(behind: snapshot)
@@ -416,6 +422,7 @@ public final class SnapshotStore<Storage: Disk> {
             // A temporary file is deleted when the store is next opened.
             guard !snapshot.isFirst else { return }
             torn.insert(snapshot.group)
+            if case .full = error { return }
             isInDoubt = true
         }
     }
