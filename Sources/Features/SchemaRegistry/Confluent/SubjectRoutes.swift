@@ -107,6 +107,9 @@ struct SubjectRoutes {
     }
 
     /// The latest version whose metadata has all the properties of the request.
+    ///
+    /// Optimizing its mix of typed and untyped errors can crash Swift 6.3.1.
+    @_optimize(none)
     private func find(_ request: APIRequest, _ access: SubjectAccess) async throws -> SchemaResponse
     {
         let subject = try subject(of: request, for: .read, access)
