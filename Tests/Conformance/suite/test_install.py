@@ -261,7 +261,7 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     notices = (unpacked / "share/doc/martlet/THIRD-PARTY-NOTICES").read_text()
     titles = " ".join(re.findall(r"^======== (.*)$", notices, re.MULTILINE))
     manifest = (ROOT / "Package.swift").read_text()
-    archives = re.findall(r'"(.*?)"', " ".join(re.findall(r"links: \[(.*?)]", manifest)))
+    archives = re.findall(r'pkgConfig: "(?:lib)?(.*?)"', manifest)
     assert "zstd" in archives
     packages = ["swift-argument-parser", "swift-collections", "LLHTTP", "async-http-client", "jwt-kit"]
     packages += [

@@ -24,7 +24,7 @@ def make_checkout(folder):
     """A copy of the project without its Swift sources, as if `make build` had built the binary under test."""
     for name in ("Deploy", "Packaging", "Tools", "docs"):
         shutil.copytree(ROOT / name, folder / name)
-    for file in (ROOT / "Makefile", ROOT / "LICENSE", *ROOT.glob("*.md")):
+    for file in (ROOT / "Makefile", ROOT / "LICENSE", ROOT / "Package.swift", *ROOT.glob("*.md")):
         shutil.copy(file, folder)
     (folder / "bin").mkdir()
     run("strip", "-o", folder / "bin" / "martlet", MARTLET)
