@@ -16,11 +16,11 @@ public struct ChangePosition: Sendable, Hashable, Comparable {
     }
 
     /// The position after all changes of `revision`.
-    static func end(of revision: Revision) -> ChangePosition {
+    public static func end(of revision: Revision) -> ChangePosition {
         ChangePosition(revision: revision, sub: .max)
     }
 
-    var next: ChangePosition { ChangePosition(revision: revision, sub: sub &+ 1) }
+    public var next: ChangePosition { ChangePosition(revision: revision, sub: sub &+ 1) }
 
     var previous: ChangePosition { ChangePosition(revision: revision, sub: sub &- 1) }
 }

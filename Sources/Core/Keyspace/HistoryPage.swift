@@ -18,8 +18,8 @@ extension Keyspace {
         case .versions(let query):
             // A range that ends before its key does not contain it.
             try authorize(RangeRequest(key: request.key), by: login)
-            page.listVersions(query)
-        case .deleted: page.listDeleted()
+            try page.listVersions(query)
+        case .deleted: try page.listDeleted()
         case .differences(let query): try page.listDifferences(query, try permit(for: login))
         case .time(let query): page.findRevision(query)
         case nil: break
@@ -65,26 +65,26 @@ private struct HistoryPage {
         response.dated = keyspace.timeline.revision(at: time, now: now, current: keyspace.revision)
     }
 
-    mutating func listVersions(_ query: VersionsQuery) {
+    mutating func listVersions(_ query: VersionsQuery) throws(KeyspaceError) {
         var revision = query.revision > 0 ? Revision(query.revision) : keyspace.revision
         while revision >= oldest,
             let version = keyspace.history.version(of: request.key, at: revision)
         {
             if !version.isTombstone {
                 guard !isFull else { return response.nextRevision = revision.number }
-                add(version, followedBy: keyspace.history.successor(of: version))
+                try add(version, followedBy: keyspace.history.successor(of: version))
             }
             revision = Revision(version.position.revision.number - 1)
         }
     }
 
-    mutating func listDeleted() {
-        visitKeys { page, newest in
+    mutating func listDeleted() throws(KeyspaceError) {
+        try visitKeys { (page, newest) throws(KeyspaceError) in
             let before = newest.position.revision.number - 1
             guard newest.isTombstone, before >= page.oldest.number,
                 let last = page.liveVersion(newest, at: before)
             else { return }
-            page.add(last, followedBy: newest)
+            try page.add(last, followedBy: newest)
         }
     }
 
@@ -92,48 +92,61 @@ private struct HistoryPage {
     {
         guard min(query.earlier, query.later) >= oldest.number else { throw .compacted }
         guard max(query.earlier, query.later) <= response.revision else { throw .futureRevision }
-        visitKeys { page, newest in
+        try visitKeys { (page, newest) throws(KeyspaceError) in
             guard newest.position.revision.number > query.earlier else { return }
-            page.compare(newest, query)
+            try page.compare(newest, query)
         }
         response.isWriteDenied = response.differences.contains {
             (try? permit.checkWrite($0.key)) == nil
         }
     }
 
-    private mutating func compare(_ newest: KeyVersion, _ query: DifferencesQuery) {
+    private mutating func compare(
+        _ newest: KeyVersion,
+        _ query: DifferencesQuery
+    ) throws(KeyspaceError) {
         let earlier = liveVersion(newest, at: query.earlier)
         let later = liveVersion(newest, at: query.later)
         let current = newest.isTombstone ? nil : newest
         stepCount += Limits.historyStepsPerItem
-        byteCount += newest.key.count + (earlier?.value.count ?? 0)
-        guard earlier?.value != later?.value || earlier?.lease != later?.lease else { return }
+        let value = try earlier.map(keyspace.history.value)
+        byteCount += newest.key.count + (value?.count ?? 0)
+        guard try !has(later, value) || earlier?.lease != later?.lease else { return }
         let lease = earlier?.lease ?? LeaseID.none
         response.differences.append(
             KeyDifference(
                 key: newest.key,
                 existed: earlier != nil,
-                value: request.keysOnly ? .empty : earlier?.value ?? .empty,
+                value: request.keysOnly ? .empty : value ?? .empty,
                 lease: lease.number,
                 hasLeaseEnded: lease != .none && !keyspace.leaseTable.contains(lease),
                 currentRevision: current?.position.revision.number ?? 0,
                 currentLease: current?.lease.number ?? 0,
-                hasSameValue: earlier?.value == current?.value,
+                hasSameValue: try has(current, value),
                 hasChangedSince: newest.position.revision.number > query.later
             )
         )
     }
 
+    /// Nil stands for an absent key.
+    private func has(_ version: KeyVersion?, _ value: ByteSlice?) throws(KeyspaceError) -> Bool {
+        guard version?.value.byteCount == value?.count else { return false }
+        return try version.map(keyspace.history.value) == value
+    }
+
     /// Visits each key's newest version until the page is full.
-    private mutating func visitKeys(_ body: (inout HistoryPage, KeyVersion) -> Void) {
+    private mutating func visitKeys(
+        _ body: (inout HistoryPage, KeyVersion) throws(KeyspaceError) -> Void
+    ) throws(KeyspaceError) {
         let keys = keyspace.history.newest
-        keys.visit(KeyRange(key: request.key, rangeEnd: request.rangeEnd)) { newest in
+        let range = KeyRange(key: request.key, rangeEnd: request.rangeEnd)
+        try keys.tryVisit(range) { (newest) throws(KeyspaceError) in
             guard !isFull else {
                 response.nextKey = newest.key
                 return false
             }
             stepCount += 1
-            body(&self, newest)
+            try body(&self, newest)
             return true
         }
     }
@@ -142,8 +155,11 @@ private struct HistoryPage {
         keyspace.history.version(newest, at: Revision(revision)).flatMap { $0.isLive ? $0 : nil }
     }
 
-    private mutating func add(_ version: KeyVersion, followedBy next: KeyVersion?) {
-        let pair = request.keysOnly ? version.keyValueWithoutValue : version.keyValue
+    private mutating func add(
+        _ version: KeyVersion,
+        followedBy next: KeyVersion?
+    ) throws(KeyspaceError) {
+        let pair = try keyspace.history.keyValue(of: version, keysOnly: request.keysOnly)
         var item = PastVersion(kv: pair, time: time(of: version))
         if let next, next.isTombstone {
             item.deletedRevision = next.position.revision.number

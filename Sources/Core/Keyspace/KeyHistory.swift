@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The MVCC store: all versions of all keys since the last compaction.
@@ -10,8 +11,13 @@ struct KeyHistory: Sendable {
     private(set) var newest = OrderedTree<ByteSlice, KeyVersion>()
     private(set) var log = OrderedTree<ChangePosition, KeyVersion>()
 
-    /// About how many bytes of memory all versions take.
+    /// About how many bytes all versions would take in memory.
     private(set) var byteCount = 0
+
+    var residency = ValueResidency()
+
+    /// Set only in a copy that is read off the shard.
+    var source: (any ValueSource)?
 
     var liveCount: Int { newest.liveCount }
 
@@ -73,6 +79,7 @@ struct KeyHistory: Sendable {
         let (version, replaced) = renew(key, make)
         log.append(version.position, version)
         byteCount += version.byteCount
+        residency.count(version.value, sign: 1)
         return replaced
     }
 
@@ -102,6 +109,7 @@ struct KeyHistory: Sendable {
     private mutating func forget(_ version: KeyVersion) {
         log.remove(version.position)
         byteCount -= version.byteCount
+        residency.count(version.value, sign: -1)
     }
 
     /// Whether a version survives compaction at `revision`.
@@ -113,5 +121,86 @@ struct KeyHistory: Sendable {
         guard !version.isTombstone || version.position.revision == revision else { return false }
         guard let successor = successor(of: version) else { return true }
         return successor.position.revision > revision
+    }
+}
+
+// Values.
+extension KeyHistory {
+    var hasEvictedValues: Bool { residency.evictedBytes > 0 }
+
+    /// Throws only `KeyspaceError.value`.
+    func value(of version: KeyVersion) throws(KeyspaceError) -> ByteSlice {
+        switch version.value {
+        case .resident(let bytes): return bytes
+        case .evicted(let digest):
+            guard let source, let id = residency.layout?.history else { throw .value(.evicted) }
+            let handle = ValueHandle(history: id, position: version.position, digest: digest)
+            do throws(ValueError) {
+                let bytes = try source.value(of: handle)
+                precondition(bytes.count == digest.byteCount, "a value does not match its handle")
+                return bytes
+            } catch {
+                throw .value(error)
+            }
+        }
+    }
+
+    func keyValue(of version: KeyVersion, keysOnly: Bool = false) throws(KeyspaceError) -> KeyValue
+    {
+        version.keyValue(with: keysOnly ? .empty : try value(of: version))
+    }
+
+    func event(of version: KeyVersion) throws(KeyspaceError) -> Event {
+        Event(type: version.isTombstone ? .delete : .put, kv: try keyValue(of: version))
+    }
+
+    mutating func adopt(_ layout: ValueLayout) {
+        precondition(!hasEvictedValues, "evicted values belong to their layout")
+        var counted = ValueResidency(layout: layout)
+        log.visit(from: nil, to: nil) { _, version in
+            counted.count(version.value, sign: 1)
+            return true
+        }
+        residency = counted
+    }
+
+    /// Replaces the version, because copies of the keyspace on other threads share it.
+    mutating func replaceValue(of version: KeyVersion, with value: VersionValue) {
+        // The key may share the buffer of the request that carried the value.
+        let key = version.key.compacted
+        let replacement = KeyVersion(
+            key: key,
+            value: value,
+            position: version.position,
+            createRevision: version.createRevision,
+            version: version.version,
+            lease: version.lease,
+            ancestry: version.ancestry
+        )
+        log.modify(version.position) { $0 = replacement }
+        if newest.value(of: key) === version { newest.set(key, to: replacement) }
+        residency.count(version.value, sign: -1)
+        residency.count(value, sign: 1)
+    }
+
+    mutating func evictOldest(before end: ChangePosition, byteCount: Int, stepsMax: Int) -> Bool {
+        var victims: [(version: KeyVersion, digest: ValueDigest)] = []
+        var (bytesLeft, budget) = (byteCount, StepBudget(stepsMax))
+        var (next, isDone) = (residency.evictionPosition, true)
+        log.visit(from: next, to: end) { position, version in
+            isDone = bytesLeft > 0 && budget.spend()
+            guard isDone else { return false }
+            next = position.next
+            if case .resident(let bytes) = version.value,
+                residency.isEvictable(byteCount: bytes.count)
+            {
+                victims.append((version, ValueDigest(of: bytes)))
+                bytesLeft -= bytes.count
+            }
+            return true
+        }
+        for (version, digest) in victims { replaceValue(of: version, with: .evicted(digest)) }
+        residency.evictionPosition = next
+        return isDone
     }
 }

@@ -39,6 +39,23 @@ extension OrderedTree where Key == ByteSlice {
         }
     }
 
+    /// Like `visit`, but also stops at the first error.
+    func tryVisit(
+        _ range: KeyRange,
+        _ body: (Value) throws(KeyspaceError) -> Bool
+    ) throws(KeyspaceError) {
+        var failure: KeyspaceError?
+        visit(range) { value in
+            do throws(KeyspaceError) {
+                return try body(value)
+            } catch {
+                failure = error
+                return false
+            }
+        }
+        if let failure { throw failure }
+    }
+
     func liveCount(in range: KeyRange) -> Int {
         switch range.upper {
         case .single: value(of: range.lower)?.isLive == true ? 1 : 0

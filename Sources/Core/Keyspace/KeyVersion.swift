@@ -9,7 +9,7 @@ internal import MartletModel
 /// gaps between them.
 final class KeyVersion: Sendable {
     let key: ByteSlice
-    let value: ByteSlice
+    let value: VersionValue
     let packedPosition: PackedPosition
     let isTombstone: Bool
     let ancestry: KeyAncestry
@@ -24,7 +24,7 @@ final class KeyVersion: Sendable {
 
     init(
         key: ByteSlice,
-        value: ByteSlice,
+        value: VersionValue,
         position: ChangePosition,
         createRevision: Revision,
         version: Int64,
@@ -44,7 +44,7 @@ final class KeyVersion: Sendable {
     init(tombstoneOf key: ByteSlice, at position: ChangePosition, ancestry: KeyAncestry) {
         self.key = key
         packedPosition = PackedPosition(position)
-        value = .empty
+        value = .resident(.empty)
         createRevision = .zero
         version = 0
         lease = .none
@@ -54,7 +54,7 @@ final class KeyVersion: Sendable {
 
     var position: ChangePosition { packedPosition.position }
 
-    var keyValue: KeyValue {
+    func keyValue(with value: ByteSlice) -> KeyValue {
         KeyValue(
             key: key,
             createRevision: createRevision.number,
@@ -65,23 +65,7 @@ final class KeyVersion: Sendable {
         )
     }
 
-    var keyValueWithoutValue: KeyValue {
-        KeyValue(
-            key: key,
-            createRevision: createRevision.number,
-            modRevision: packedPosition.revision.number,
-            version: version,
-            lease: lease.number
-        )
-    }
-
-    var event: Event {
-        guard isTombstone else { return Event(type: .put, kv: keyValue) }
-        let gone = KeyValue(key: key, modRevision: packedPosition.revision.number)
-        return Event(type: .delete, kv: gone)
-    }
-
-    var byteCount: Int { key.count + value.count + Limits.versionOverheadBytes }
+    var byteCount: Int { key.count + value.byteCount + Limits.versionOverheadBytes }
 }
 
 extension KeyVersion: TreeValue {

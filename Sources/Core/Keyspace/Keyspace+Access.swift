@@ -72,7 +72,8 @@ extension Keyspace {
     /// must replay with the same result.
     func authorize(_ command: KeyspaceCommand, by login: Login) throws(KeyspaceError) {
         switch command {
-        case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return
+        case .expireLeases, .expireHistory, .advanceTime, .useValueFiles, .alarm, .leaseKeepAlive:
+            return
         // A keyspace with users rejects every import, but answers the repeated end of its own.
         // A replacement is authorized before it is proposed.
         case .importKeyspace, .restoreKeyspace, .replaceKeyspace: return
@@ -90,7 +91,7 @@ extension Keyspace {
             case .txn(let request): try rights.check(request)
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn, .mirrorImport: try permit.checkAll()
-            case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
+            case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .useValueFiles, .alarm,
                 .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace:
                 return
             }

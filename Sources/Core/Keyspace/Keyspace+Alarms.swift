@@ -48,7 +48,8 @@ extension Keyspace {
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
         case .deleteRange, .compact, .expireHistory, .leaseRevoke, .replaceKeyspace:
             if alarms.isCorrupt { throw .corrupt }
-        case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess: return
+        case .leaseKeepAlive, .expireLeases, .advanceTime, .useValueFiles, .alarm, .changeAccess:
+            return
         }
     }
 

@@ -12,19 +12,23 @@ extension Keyspace {
         limit: Int
     ) throws(KeyspaceError) -> [Change] {
         guard revision >= compactRevision else { throw .compacted }
-        var changes: [Change] = []
-        var eventCount = 0
+        var versions: [KeyVersion] = []
         history.log.visit(from: ChangePosition(revision: revision), to: nil) { position, version in
             // Hide compacted versions that this replica has not swept yet.
             guard history.keeps(version, compactedAt: compactRevision) else { return true }
-            if let last = changes.indices.last, changes[last].revision == position.revision {
-                changes[last].events.append(version.event)
-            } else {
-                guard eventCount < limit else { return false }
-                changes.append(Change(revision: position.revision, events: [version.event]))
-            }
-            eventCount += 1
+            guard versions.count < limit || versions.last?.position.revision == position.revision
+            else { return false }
+            versions.append(version)
             return true
+        }
+        var changes: [Change] = []
+        for version in versions {
+            let (event, revision) = (try history.event(of: version), version.position.revision)
+            if let last = changes.indices.last, changes[last].revision == revision {
+                changes[last].events.append(event)
+            } else {
+                changes.append(Change(revision: revision, events: [event]))
+            }
         }
         return changes
     }
@@ -42,6 +46,6 @@ extension Keyspace {
         guard revision > compactRevision, revision.number > 0 else { return nil }
         let version = history.version(of: key, at: Revision(revision.number - 1))
         guard let version, !version.isTombstone else { return nil }
-        return version.keyValue
+        return try? history.keyValue(of: version)
     }
 }

@@ -39,6 +39,12 @@ extension Keyspace {
         if let last = changes.last, changes.count >= limit { sweepPosition = last.position.next }
     }
 
+    /// Keeps the sweep ahead of commands that write many versions.
+    mutating func sweep(afterAdding versionCount: Int) {
+        let rest = versionCount * Limits.changesSweptPerVersion - Limits.changesSweptByCommandMin
+        if rest > 0 { sweep(limit: rest) }
+    }
+
     private mutating func settle(_ change: KeyVersion) {
         if let superseded = history.predecessor(of: change) { history.dropSuperseded(superseded) }
         let isKeptAsTombstone = change.position.revision == compactRevision

@@ -86,23 +86,3 @@ extension Keyspace {
         return isSeen
     }
 }
-
-/// A buffered CRC-32C over versions in etcd's storage format.
-private struct VersionDigest {
-    /// The bytes not yet hashed.
-    var gathered = ByteWriter(capacity: 1024)
-    private var checksum = CRC32C()
-
-    mutating func add(_ version: KeyVersion) {
-        StoredVersion.encode(version, into: &gathered)
-        guard gathered.count >= Limits.hashedAtOnceBytes else { return }
-        checksum.add(gathered.bytes)
-        gathered.removeAll(keepingCapacity: true)
-    }
-
-    mutating func finish() -> UInt32 {
-        checksum.add(gathered.bytes)
-        gathered.removeAll(keepingCapacity: true)
-        return checksum.value
-    }
-}

@@ -50,7 +50,7 @@ extension Keyspace {
         if case .running = importState { !isUntouched } else { false }
     }
 
-    /// About how much memory the content of an unfinished import takes.
+    /// The size of the content of an unfinished import.
     public var importedByteCount: Int {
         if case .running(let pending) = importState { pending.content.byteCount } else { 0 }
     }
@@ -145,7 +145,7 @@ extension Keyspace {
     func rejectDuringImport(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
         case .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport, .alarm,
-            .advanceTime:
+            .advanceTime, .useValueFiles:
             return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
             .expireLeases, .expireHistory, .changeAccess, .mirrorTxn:
@@ -164,6 +164,7 @@ extension Keyspace {
         case .begin(let begin):
             if case .running(let pending) = importState, pending.id == request.id { return }
             importState = .running(try PendingImport(id: request.id, begin, from: origin))
+            assignLayoutToImport()
         case .chunk(let chunk): try add(chunk, to: request.id, from: origin)
         case .finish(let finish): try finishImport(request.id, finish, from: origin)
         }

@@ -67,7 +67,7 @@ extension Keyspace {
             keys.append(key)
             return true
         }
-        var writes = Writes(after: revision)
+        var writes = Writes(after: revision, returnsValues: false)
         for key in keys {
             if let version = history.liveVersion(of: key) { delete(version, &writes) }
         }

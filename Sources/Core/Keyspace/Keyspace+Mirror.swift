@@ -18,8 +18,11 @@ extension Keyspace {
     /// Takes the flag of a replica's snapshot.
     public mutating func restoreAsMirror() { isMirror = true }
 
-    mutating func transactAsMirror(_ request: TxnRequest) throws(KeyspaceError) -> TxnResponse {
-        let response = try transact(request)
+    mutating func transactAsMirror(
+        _ request: TxnRequest,
+        returnsValues: Bool
+    ) throws(KeyspaceError) -> TxnResponse {
+        let response = try transact(request, returnsValues: returnsValues)
         if response.succeeded { isMirror = history.liveVersion(of: Self.mirrorCheckpoint) != nil }
         return response
     }
@@ -31,7 +34,8 @@ extension Keyspace {
         case .mirrorTxn, .leaseGrant, .leaseRevoke, .expireLeases, .importKeyspace,
             .restoreKeyspace:
             if followsRevisions { throw .readOnly }
-        case .compact, .leaseKeepAlive, .expireHistory, .advanceTime, .alarm, .changeAccess,
+        case .compact, .leaseKeepAlive, .expireHistory, .advanceTime, .useValueFiles, .alarm,
+            .changeAccess,
             .replaceKeyspace, .mirrorImport:
             return
         }

@@ -3,22 +3,26 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension Keyspace {
-    mutating func put(_ request: PutRequest) throws(KeyspaceError) -> PutResponse {
+    mutating func put(
+        _ request: PutRequest,
+        returnsValues: Bool
+    ) throws(KeyspaceError) -> PutResponse {
         try Self.check(request)
         try checkLease(of: request)
         try checkExistence(for: request)
-        var writes = Writes(after: revision)
-        let response = put(request, &writes)
+        var writes = Writes(after: revision, returnsValues: returnsValues)
+        let response = try put(request, &writes)
         finish(writes)
         return response
     }
 
     mutating func deleteRange(
-        _ request: DeleteRangeRequest
+        _ request: DeleteRangeRequest,
+        returnsValues: Bool
     ) throws(KeyspaceError) -> DeleteRangeResponse {
         try Self.check(request)
-        var writes = Writes(after: revision)
-        let response = deleteRange(request, &writes)
+        var writes = Writes(after: revision, returnsValues: returnsValues)
+        let response = try deleteRange(request, &writes)
         finish(writes)
         return response
     }
@@ -39,19 +43,26 @@ extension Keyspace {
     }
 
     /// Writes a key; the request must already be validated.
-    mutating func put(_ request: PutRequest, _ writes: inout Writes) -> PutResponse {
+    mutating func put(
+        _ request: PutRequest,
+        _ writes: inout Writes
+    ) throws(KeyspaceError) -> PutResponse {
         let position = writes.nextPosition()
         let isCopying = writes.isCopyingBytes
         let key = isCopying ? request.key.compacted : request.key
         // Capturing the whole request would add reference counting at every tree level.
-        let value = request.ignoreValue ? nil : isCopying ? request.value.compacted : request.value
+        var given = isCopying ? request.value.compacted : request.value
+        if request.ignoreValue, let kept = history.liveVersion(of: key) {
+            given = try history.value(of: kept).compacted
+        }
+        let value = VersionValue.resident(given)
         let givenLease = request.ignoreLease ? nil : LeaseID(request.lease)
         var lease = LeaseID.none
         let replaced = history.add(key) { newest, ancestry in
             let previous = newest?.isTombstone == false ? newest : nil
             let version = KeyVersion(
                 key: key,
-                value: value ?? previous?.value ?? .empty,
+                value: value,
                 position: position,
                 createRevision: previous?.createRevision ?? position.revision,
                 version: previous.map { $0.version + 1 } ?? 1,
@@ -68,13 +79,16 @@ extension Keyspace {
             leaseTable.attach(key, to: lease)
         }
         let header = ResponseHeader(revision: position.revision.number)
-        return PutResponse(header: header, prevKv: request.prevKv ? previous?.keyValue : nil)
+        guard request.prevKv, writes.returnsValues, let previous else {
+            return PutResponse(header: header)
+        }
+        return PutResponse(header: header, prevKv: try history.keyValue(of: previous))
     }
 
     mutating func deleteRange(
         _ request: DeleteRangeRequest,
         _ writes: inout Writes
-    ) -> DeleteRangeResponse {
+    ) throws(KeyspaceError) -> DeleteRangeResponse {
         var doomed: [KeyVersion] = []
         history.newest.visit(KeyRange(key: request.key, rangeEnd: request.rangeEnd)) { version in
             if !version.isTombstone { doomed.append(version) }
@@ -84,7 +98,10 @@ extension Keyspace {
         return DeleteRangeResponse(
             header: ResponseHeader(revision: writes.visibleRevision.number),
             deleted: Int64(doomed.count),
-            prevKvs: request.prevKv ? doomed.map(\.keyValue) : []
+            prevKvs: request.prevKv && writes.returnsValues
+                ? try doomed.map { (version) throws(KeyspaceError) in
+                    try history.keyValue(of: version)
+                } : []
         )
     }
 
@@ -92,8 +109,11 @@ extension Keyspace {
     mutating func delete(_ version: KeyVersion, _ writes: inout Writes) {
         precondition(!version.isTombstone, "deleting a key that is already deleted")
         let position = writes.nextPosition()
-        _ = history.add(version.key) { newest, ancestry in
-            KeyVersion(tombstoneOf: version.key, at: position, ancestry: ancestry)
+        // A tombstone must not keep the buffer of an evictable value alive.
+        let isCopying = history.residency.isEvictable(byteCount: version.value.byteCount)
+        let key = isCopying ? version.key.compacted : version.key
+        _ = history.add(key) { newest, ancestry in
+            KeyVersion(tombstoneOf: key, at: position, ancestry: ancestry)
         }
         leaseTable.detach(version.key, from: version.lease)
     }

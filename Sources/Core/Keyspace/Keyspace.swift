@@ -62,7 +62,7 @@ public struct Keyspace: Sendable {
     /// The number of indexed keys, including unswept tombstones, which bounds a scan.
     public var keysHeld: Int { history.newest.count }
 
-    /// About how much memory all of it takes, without an unfinished replacement.
+    /// The size that the quota counts: all versions, in memory or not, but no unfinished replacement.
     public var byteCount: Int {
         if isImporting { return importedByteCount }
         return history.byteCount + leaseTable.byteCount
@@ -72,33 +72,57 @@ public struct Keyspace: Sendable {
     ///
     /// A failure changes only the time, except that an invalid import chunk discards its import.
     /// All checks except size limits are repeated, because the proposing node may have checked
-    /// less.
+    /// less. Without `returnsValues`, the response has no ranges or previous values.
+    ///
+    /// The command must need no evicted value, which `isQuick` establishes.
     public mutating func apply(
         _ command: consuming KeyspaceCommand,
         at time: GroupTime,
-        by login: Login = .none
+        by login: Login = .none,
+        returnsValues: Bool = true
     ) -> Result<KeyspaceResponse, KeyspaceError> {
         self.time = max(self.time, time)
-        if isCompacting { sweep(limit: Limits.changesSweptByCommandMax) }
+        if isCompacting { sweep(limit: Limits.changesSweptByCommandMin) }
+        let versionCount = history.log.count
+        defer { sweep(afterAdding: history.log.count - versionCount) }
         do throws(KeyspaceError) {
             if access.isEnabled { try authorize(command, by: login) }
             if !alarms.isEmpty { try refuseAlarmed(command) }
             if isImporting { try rejectDuringImport(command) }
             if isMirror { try rejectInMirror(command) }
-            return .success(try execute(command))
+            return .success(try execute(command, returnsValues: returnsValues))
         } catch {
+            precondition(error != .value(.evicted), "a command needs an evicted value")
             return .failure(error)
         }
     }
 
+    /// Applies any command to a copy, reading evicted values from this keyspace's source.
+    ///
+    /// A failed read has no outcome, so it cannot decide a comparison. The new state has no source.
+    public func applying(
+        _ command: KeyspaceCommand,
+        at time: GroupTime,
+        by login: Login = .none,
+        returnsValues: Bool = true
+    ) throws(ValueError) -> (keyspace: Keyspace, result: Result<KeyspaceResponse, KeyspaceError>) {
+        var copy = self
+        let result = copy.apply(command, at: time, by: login, returnsValues: returnsValues)
+        if case .failure(.value(let error)) = result { throw error }
+        return (copy.reading(from: nil), result)
+    }
+
     private mutating func execute(
-        _ command: consuming KeyspaceCommand
+        _ command: consuming KeyspaceCommand,
+        returnsValues: Bool
     ) throws(KeyspaceError) -> KeyspaceResponse {
         switch consume command {
-        case .put(let request): .put(try put(request))
-        case .deleteRange(let request): .deleteRange(try deleteRange(request))
-        case .txn(let request): .txn(try transact(request))
-        case .mirrorTxn(let request): .txn(try transactAsMirror(request))
+        case .put(let request): .put(try put(request, returnsValues: returnsValues))
+        case .deleteRange(let request):
+            .deleteRange(try deleteRange(request, returnsValues: returnsValues))
+        case .txn(let request): .txn(try transact(request, returnsValues: returnsValues))
+        case .mirrorTxn(let request):
+            .txn(try transactAsMirror(request, returnsValues: returnsValues))
         case .compact(let request), .expireHistory(let request):
             .compaction(try compact(request))
         case .leaseGrant(let request): .leaseGrant(try grantLease(request))
@@ -106,6 +130,7 @@ public struct Keyspace: Sendable {
         case .leaseKeepAlive(let request): .leaseKeepAlive(keepLeaseAlive(request))
         case .expireLeases(let leases): expireLeases(leases)
         case .advanceTime: .none
+        case .useValueFiles(let layout): useValueFiles(layout)
         case .alarm(let request): .alarm(try alarm(request))
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
         case .importKeyspace(let request): .imported(try applyImport(request, from: .client))

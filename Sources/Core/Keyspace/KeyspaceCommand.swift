@@ -20,6 +20,9 @@ public enum KeyspaceCommand: Sendable {
     /// Advances the time of an idle keyspace; proposed by the leader.
     case advanceTime
 
+    /// Lets replicas keep the versions in files and evict their values; proposed by the leader.
+    case useValueFiles(ValueLayout)
+
     /// A transaction that writes a mirror's checkpoint, and so starts, continues or ends the read-only mode.
     case mirrorTxn(TxnRequest)
 

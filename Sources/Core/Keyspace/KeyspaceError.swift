@@ -56,4 +56,7 @@ public enum KeyspaceError: Error, Sendable, Equatable {
 
     /// An import is in progress, or one of its steps is rejected.
     case importing(ImportError)
+
+    /// This replica cannot supply a value that the request needs.
+    case value(ValueError)
 }

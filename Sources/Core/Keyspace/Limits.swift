@@ -48,7 +48,13 @@ enum Limits {
     static let changesSweptByCompactionMax = 1_000
 
     /// The changes that each later command sweeps; more than a typical command writes.
-    static let changesSweptByCommandMax = 32
+    static let changesSweptByCommandMin = 32
+
+    /// The changes that a larger command sweeps for each version that it adds.
+    static let changesSweptPerVersion = 4
+
+    /// The evicted values that a sort keeps in memory.
+    static let sortedValueBytesMax = 32 << 20
 
     /// What a version costs beside its key and value, for `Keyspace.byteCount`.
     ///

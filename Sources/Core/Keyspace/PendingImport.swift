@@ -15,7 +15,7 @@ public struct PendingImport: Sendable {
     public private(set) var chunkCount: UInt64
 
     /// What has been added, with the snapshot's final revision.
-    public private(set) var content: Keyspace
+    public internal(set) var content: Keyspace
 
     /// Continues an import that a replica's snapshot holds.
     public init(id: UInt64, chunkCount: UInt64, content: Keyspace) {

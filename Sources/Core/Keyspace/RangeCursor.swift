@@ -45,7 +45,7 @@ public struct RangeCursor: Sendable {
         left = request.limit > 0 && !request.rangeEnd.isEmpty ? request.limit : .max
         guard request.isInOrderOfKeys || request.rangeEnd.isEmpty else {
             var budget = StepBudget.unlimited
-            let selected = keyspace.select(
+            let selected = try keyspace.select(
                 request,
                 at: revision,
                 seeing: keyspace.revision,
@@ -58,7 +58,24 @@ public struct RangeCursor: Sendable {
     }
 
     /// Passes keys to `body` until it returns false, and returns whether more may remain.
-    public mutating func next(_ body: (KeyValue) -> Bool) -> Bool {
+    ///
+    /// The cursor is unusable after an error, which is always `KeyspaceError.value`.
+    public mutating func next(_ body: (KeyValue) -> Bool) throws(KeyspaceError) -> Bool {
+        let (history, keysOnly) = (keyspace.history, request.keysOnly)
+        var failure: KeyspaceError?
+        let mayHaveMore = advance { version in
+            do throws(KeyspaceError) {
+                return body(try history.keyValue(of: version, keysOnly: keysOnly))
+            } catch {
+                failure = error
+                return false
+            }
+        }
+        if let failure { throw failure }
+        return mayHaveMore
+    }
+
+    private mutating func advance(_ body: (KeyVersion) -> Bool) -> Bool {
         switch source {
         case .tree(let lower): walk(from: lower, body)
         case .list(let versions, let next): give(versions, from: next, body)
@@ -69,7 +86,7 @@ public struct RangeCursor: Sendable {
     }
 
     /// Walks the tree one key ahead, so that the end is detected with the last key.
-    private mutating func walk(from lower: ByteSlice, _ body: (KeyValue) -> Bool) {
+    private mutating func walk(from lower: ByteSlice, _ body: (KeyVersion) -> Bool) {
         var rest = left
         var isFull = false
         var following: ByteSlice?
@@ -82,7 +99,7 @@ public struct RangeCursor: Sendable {
                 return false
             }
             rest -= 1
-            isFull = !body(value(of: version))
+            isFull = !body(version)
             return rest > 0
         }
         left = rest
@@ -92,18 +109,14 @@ public struct RangeCursor: Sendable {
     private mutating func give(
         _ versions: [KeyVersion],
         from first: Int,
-        _ body: (KeyValue) -> Bool
+        _ body: (KeyVersion) -> Bool
     ) {
         var next = first
         while next < versions.count {
             next += 1
-            if !body(value(of: versions[next - 1])) { break }
+            if !body(versions[next - 1]) { break }
         }
         source = next < versions.count ? .list(versions, next: next) : .end
-    }
-
-    private func value(of version: KeyVersion) -> KeyValue {
-        request.keysOnly ? version.keyValueWithoutValue : version.keyValue
     }
 
     /// Returns the response's `count` and `more` fields after `given` keys were returned.
@@ -111,13 +124,16 @@ public struct RangeCursor: Sendable {
         keyspace.extent(of: request, at: revision, given: given)
     }
 
-    /// Scans the remaining keys without advancing the cursor.
-    public func summary(measuring measure: (KeyValue) -> Int) -> Summary {
+    /// Scans the remaining keys without advancing the cursor or reading a value.
+    ///
+    /// `measure` gets each key without its value, and the length of the value that `next` would return.
+    public func summary(measuring measure: (KeyValue, _ valueBytes: Int) -> Int) -> Summary {
         var summary = Summary()
         var cursor = self
         var given: Int64 = 0
-        _ = cursor.next { value in
-            summary.measure += measure(value)
+        _ = cursor.advance { version in
+            let valueBytes = request.keysOnly ? 0 : version.value.byteCount
+            summary.measure += measure(version.keyValue(with: .empty), valueBytes)
             given += 1
             return true
         }

@@ -49,7 +49,7 @@ extension Keyspace {
         let revision = try revisionToRead(by: request, seeing: visible)
         var response = RangeResponse(header: ResponseHeader(revision: visible.number))
         guard !request.rangeEnd.isEmpty else {
-            read(request, at: revision, into: &response)
+            try read(request, at: revision, into: &response)
             return response
         }
         guard !request.countOnly else {
@@ -57,15 +57,13 @@ extension Keyspace {
             response.count = count(range, at: revision, seeing: visible, &budget)
             return response
         }
-        let selected = select(request, at: revision, seeing: visible, &budget)
+        let selected = try select(request, at: revision, seeing: visible, &budget)
         guard !budget.isExceeded else { return response }
         response.count = selected.count
         response.more = selected.more
         response.kvs.reserveCapacity(selected.versions.count)
         for version in selected.versions {
-            response.kvs.append(
-                request.keysOnly ? version.keyValueWithoutValue : version.keyValue
-            )
+            response.kvs.append(try history.keyValue(of: version, keysOnly: request.keysOnly))
         }
         return response
     }
@@ -76,7 +74,7 @@ extension Keyspace {
         at revision: Revision,
         seeing visible: Revision,
         _ budget: inout StepBudget
-    ) -> (versions: [KeyVersion], count: Int64, more: Bool) {
+    ) throws(KeyspaceError) -> (versions: [KeyVersion], count: Int64, more: Bool) {
         var versions: [KeyVersion] = []
         guard !request.countOnly else { return (versions, 0, false) }
         let count = collect(
@@ -88,7 +86,7 @@ extension Keyspace {
             into: &versions
         )
         if request.isFiltered { versions.removeAll { !request.admits($0) } }
-        request.sort(&versions)
+        try request.sort(&versions, of: history)
         guard request.limit > 0, Int64(versions.count) > request.limit else {
             return (versions, count, false)
         }
@@ -101,12 +99,12 @@ extension Keyspace {
         _ request: RangeRequest,
         at revision: Revision,
         into response: inout RangeResponse
-    ) {
+    ) throws(KeyspaceError) {
         guard let version = history.version(of: request.key, at: revision), !version.isTombstone
         else { return }
         response.count = 1
         guard !request.countOnly, request.admits(version) else { return }
-        response.kvs = [request.keysOnly ? version.keyValueWithoutValue : version.keyValue]
+        response.kvs = [try history.keyValue(of: version, keysOnly: request.keysOnly)]
     }
 
     /// How many keys to fetch: one more than asked for, to know whether there are more.
@@ -204,7 +202,7 @@ extension RangeRequest {
     }
 
     /// Stably sorts versions that are in key order; the default direction is ascending.
-    func sort(_ versions: inout [KeyVersion]) {
+    func sort(_ versions: inout [KeyVersion], of history: KeyHistory) throws(KeyspaceError) {
         let isDescending = sortOrder == .descend
         switch sortTarget {
         case .key:
@@ -212,12 +210,7 @@ extension RangeRequest {
         case .version: sort(&versions, isDescending) { $0.version }
         case .create: sort(&versions, isDescending) { $0.createRevision.number }
         case .mod: sort(&versions, isDescending) { $0.position.revision.number }
-        case .value:
-            versions.sort {
-                let order = $0.value.order(against: $1.value)
-                if order == 0 { return $0.key < $1.key }
-                return isDescending ? order > 0 : order < 0
-            }
+        case .value: try ValueOrder(history: history).sort(&versions, isDescending: isDescending)
         case .unrecognized: break
         }
     }

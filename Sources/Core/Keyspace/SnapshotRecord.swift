@@ -33,12 +33,12 @@ public struct SnapshotRecord: Sendable, Equatable {
 }
 
 extension SnapshotRecord {
-    init(of version: KeyVersion) {
+    init(of version: KeyVersion, value: ByteSlice) {
         self.init(
             position: version.position,
             key: version.key,
             isTombstone: version.isTombstone,
-            value: version.value,
+            value: value,
             createRevision: version.createRevision,
             version: version.version,
             lease: version.lease
@@ -55,13 +55,14 @@ extension SnapshotRecord {
     }
 
     /// Builds the stored version, copying the value out of the snapshot chunk.
-    func keyVersion(of key: ByteSlice, _ ancestry: KeyAncestry) -> KeyVersion {
+    func keyVersion(of key: ByteSlice, _ ancestry: KeyAncestry, digest: ValueDigest?) -> KeyVersion
+    {
         guard !isTombstone else {
             return KeyVersion(tombstoneOf: key, at: position, ancestry: ancestry)
         }
         return KeyVersion(
             key: key,
-            value: value.compacted,
+            value: digest.map { .evicted($0) } ?? .resident(value.compacted),
             position: position,
             createRevision: createRevision,
             version: version,

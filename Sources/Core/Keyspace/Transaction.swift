@@ -31,16 +31,19 @@ extension Keyspace {
     ) throws(KeyspaceError) -> TxnResponse {
         if access.isEnabled { try authorize(request, by: login) }
         var copy = self
-        return try copy.transact(request)
+        return try copy.transact(request, returnsValues: true)
     }
 
-    mutating func transact(_ request: TxnRequest) throws(KeyspaceError) -> TxnResponse {
+    mutating func transact(
+        _ request: TxnRequest,
+        returnsValues: Bool
+    ) throws(KeyspaceError) -> TxnResponse {
         try Self.check(request)
         var branches: [Bool] = []
-        chooseBranches(of: request, into: &branches)
+        try chooseBranches(of: request, into: &branches)
         var choice = branches.startIndex
         try check(request, branches, &choice)
-        var writes = Writes(after: revision)
+        var writes = Writes(after: revision, returnsValues: returnsValues)
         choice = branches.startIndex
         var response = try run(request, branches, &choice, &writes)
         finish(writes)
@@ -48,12 +51,15 @@ extension Keyspace {
         return response
     }
 
-    private func chooseBranches(of request: TxnRequest, into branches: inout [Bool]) {
-        let succeeded = request.compare.allSatisfy(holds)
+    private func chooseBranches(
+        of request: TxnRequest,
+        into branches: inout [Bool]
+    ) throws(KeyspaceError) {
+        let succeeded = try history.satisfies(request.compare)
         branches.append(succeeded)
         for operation in succeeded ? request.success : request.failure {
             if case .requestTxn(let nested)? = operation.request {
-                chooseBranches(of: nested, into: &branches)
+                try chooseBranches(of: nested, into: &branches)
             }
         }
     }
@@ -95,8 +101,9 @@ extension Keyspace {
         let succeeded = branches[choice]
         choice += 1
         let operations = succeeded ? request.success : request.failure
-        writes.isCopyingBytes =
-            writes.isCopyingBytes || operations.count > Limits.writesSharingBytesMax
+        // Evicting a value frees nothing while another version shares its buffer.
+        let sharingMax = valueLayout == nil ? Limits.writesSharingBytesMax : 1
+        writes.isCopyingBytes = writes.isCopyingBytes || operations.count > sharingMax
         // A nested transaction's header is there and empty; the outermost gets its revision last.
         var response = TxnResponse(header: ResponseHeader(), succeeded: succeeded)
         response.responses.reserveCapacity(operations.count)
@@ -114,10 +121,12 @@ extension Keyspace {
         _ writes: inout Writes
     ) throws(KeyspaceError) -> ResponseOp.Response? {
         switch operation.request {
+        case .requestRange where !writes.returnsValues: .responseRange(RangeResponse())
         case .requestRange(let request):
             .responseRange(try range(request, seeing: writes.visibleRevision))
-        case .requestPut(let request): .responsePut(put(request, &writes))
-        case .requestDeleteRange(let request): .responseDeleteRange(deleteRange(request, &writes))
+        case .requestPut(let request): .responsePut(try put(request, &writes))
+        case .requestDeleteRange(let request):
+            .responseDeleteRange(try deleteRange(request, &writes))
         case .requestTxn(let request):
             .responseTxn(try run(request, branches, &choice, &writes))
         case nil: nil
@@ -125,28 +134,35 @@ extension Keyspace {
     }
 }
 
-extension Keyspace {
+extension KeyHistory {
+    func satisfies(_ compares: [Compare]) throws(KeyspaceError) -> Bool {
+        for compare in compares where try !holds(compare) { return false }
+        return true
+    }
+
     /// Whether the compare holds for every key in its range.
     ///
     /// An empty range compares as zero, except that value compares fail: protobuf cannot
     /// distinguish a missing value from an empty one.
-    private func holds(_ compare: Compare) -> Bool {
+    private func holds(_ compare: Compare) throws(KeyspaceError) -> Bool {
         var isEmpty = true
         var holds = true
-        history.newest.visit(KeyRange(key: compare.key, rangeEnd: compare.rangeEnd)) { version in
+        let range = KeyRange(key: compare.key, rangeEnd: compare.rangeEnd)
+        try newest.tryVisit(range) { (version) throws(KeyspaceError) in
             guard !version.isTombstone else { return true }
             isEmpty = false
-            holds = compare.holds(for: version)
+            let value = compare.target == .value ? try value(of: version) : .empty
+            holds = compare.holds(for: version, value: value)
             return holds
         }
         guard isEmpty else { return holds }
-        return compare.target != .value && compare.holds(for: nil)
+        return compare.target != .value && compare.holds(for: nil, value: .empty)
     }
 }
 
 extension Compare {
-    func holds(for version: KeyVersion?) -> Bool {
-        let order = order(of: version)
+    func holds(for version: KeyVersion?, value: ByteSlice) -> Bool {
+        let order = order(of: version, value: value)
         return switch result {
         case .equal: order == 0
         case .notEqual: order != 0
@@ -157,7 +173,7 @@ extension Compare {
     }
 
     /// Orders the version's field against the operand, which defaults to zero.
-    private func order(of version: KeyVersion?) -> Int {
+    private func order(of version: KeyVersion?, value: ByteSlice) -> Int {
         switch target {
         case .version:
             var given: Int64 = 0
@@ -178,7 +194,7 @@ extension Compare {
         case .value:
             var given = ByteSlice.empty
             if case .value(let bytes)? = targetUnion { given = bytes }
-            return (version?.value ?? .empty).order(against: given)
+            return value.order(against: given)
         case .unrecognized: return 0
         }
     }

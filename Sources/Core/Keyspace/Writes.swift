@@ -8,7 +8,13 @@ struct Writes: Sendable {
     /// Whether keys and values are copied out of the request's buffer.
     var isCopyingBytes = false
 
-    init(after revision: Revision) { before = revision }
+    /// False if nobody waits for the response, which then has no ranges or previous values.
+    let returnsValues: Bool
+
+    init(after revision: Revision, returnsValues: Bool) {
+        before = revision
+        self.returnsValues = returnsValues
+    }
 
     /// The revision that reads within the transaction see and report.
     var visibleRevision: Revision { count == 0 ? before : before.next }

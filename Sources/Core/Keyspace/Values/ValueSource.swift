@@ -1,0 +1,19 @@
+public import MartletBytes
+
+/// Supplies the values that a keyspace has evicted; it may block, so a shard never calls one.
+public protocol ValueSource: AnyObject, Sendable {
+    /// Returns bytes that match the handle's digest.
+    func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice
+}
+
+/// Why this replica cannot supply a value; never the outcome of a committed command.
+public enum ValueError: Error, Sendable, Equatable {
+    /// The keyspace has no source: repeat the request off the shard, with `Keyspace.reading(from:)`.
+    case evicted
+
+    /// The read failed or found damage.
+    case unreadable(ValueHandle)
+
+    /// The response would hold more values in memory than the source allows.
+    case tooLarge(bytesMax: Int)
+}
