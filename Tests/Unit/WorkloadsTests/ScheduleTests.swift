@@ -87,7 +87,7 @@ struct ScheduleTests {
             timeoutSeconds: 3_600
         ) { _, _, intended in
             intendedTimes.all.withLock { $0.append(intended) }
-            while recorder.now < stallsUntil { _ = await Retry.pause() }
+            while recorder.now < stallsUntil { _ = await Failover.pause() }
         }
         #expect(await driver.run() == 0)
         let puts = try #require(recorder.state.withLock { $0.operations[.put] })

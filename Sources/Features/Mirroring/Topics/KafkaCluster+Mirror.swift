@@ -28,20 +28,6 @@ extension KafkaErrorCode {
 }
 
 extension KafkaCluster {
-    /// The coordinator of a group, or of a transactional ID.
-    func findCoordinator(
-        _ key: String,
-        isTransaction: Bool = false
-    ) async throws -> Int32 {
-        try await retrying {
-            let response: FindCoordinatorResponse = try await call(
-                FindCoordinatorRequest(key: ByteSlice(key), keyType: isTransaction ? 1 : 0)
-            )
-            try response.errorCode.require("coordinator of '\(key)'", response.errorMessage)
-            return response.nodeID
-        }
-    }
-
     /// A group's offsets in one partition, or in all.
     ///
     /// For one partition, it waits until no transaction has a pending offset there.
@@ -57,7 +43,10 @@ extension KafkaCluster {
             requireStable: partition != nil
         )
         return try await retrying {
-            let response: OffsetFetchResponse = try await call(request, at: findCoordinator(group))
+            let response: OffsetFetchResponse = try await call(
+                request,
+                at: locateCoordinator(of: group)
+            )
             try response.errorCode.require("offsets of group '\(group)'")
             var offsets: [TopicPartition: GroupOffset] = [:]
             for topic in response.topics {
@@ -97,7 +86,7 @@ extension KafkaCluster {
             try await retrying {
                 let response: OffsetCommitResponse = try await call(
                     OffsetCommitRequest(groupID: ByteSlice(group), topics: topics),
-                    at: findCoordinator(group)
+                    at: locateCoordinator(of: group)
                 )
                 for partition in response.topics.flatMap(\.partitions) {
                     try partition.errorCode.require("offsets of group '\(group)'")

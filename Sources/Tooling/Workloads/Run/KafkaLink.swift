@@ -49,7 +49,7 @@ actor KafkaLink {
                 throw KafkaClientError.refused(answer.errorCode, message)
             }
         } catch {
-            if Retry.isTransient(error), leaders[topic] == lookup { leaders[topic] = nil }
+            if Failover.isTransient(error), leaders[topic] == lookup { leaders[topic] = nil }
             throw error
         }
     }

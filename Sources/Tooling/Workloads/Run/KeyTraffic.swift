@@ -175,7 +175,7 @@ struct KeyTraffic: Sendable {
         link: Int = 0
     ) async throws -> Response {
         // Twice the timeout, so that a request to a silent node is repeated on another.
-        try await Retry.run(for: 2 * timeoutSeconds) {
+        try await Failover.retry(for: 2 * timeoutSeconds) {
             try await links[link % links.count].attempt(method, request)
         }
     }

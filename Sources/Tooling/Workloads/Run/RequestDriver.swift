@@ -74,7 +74,7 @@ struct RequestDriver: Sendable {
         func countRetry() { recorder.update(request.operation) { $0.retries += 1 } }
         do {
             // Twice the timeout, so that a request to a silent node is repeated on another.
-            try await Retry.run(for: 2 * timeoutSeconds, onRetry: countRetry) {
+            try await Failover.retry(for: 2 * timeoutSeconds, onRetry: countRetry) {
                 try await send(request, link, intended)
             }
             let latency = max(recorder.now, intended) - intended
@@ -83,7 +83,7 @@ struct RequestDriver: Sendable {
                 $0.latency.record(latency)
             }
         } catch {
-            recorder.update(request.operation) { $0.fail(Retry.reason(error)) }
+            recorder.update(request.operation) { $0.fail(Failover.reason(error)) }
         }
     }
 }

@@ -62,7 +62,7 @@ struct TopicTraffic: Sendable {
     func create(_ index: Int) async throws {
         let topic = topics[index]
         var isRepeated = false
-        try await Retry.run(for: patienceSeconds, onRetry: { isRepeated = true }) {
+        try await Failover.retry(for: patienceSeconds, onRetry: { isRepeated = true }) {
             do {
                 _ = try await admin.topics.create(
                     names[index],
@@ -79,11 +79,11 @@ struct TopicTraffic: Sendable {
     /// Waits until every partition has a leader that serves it, and connects to the leaders.
     func connect() async throws {
         for name in names {
-            try await Retry.run(for: patienceSeconds) {
+            try await Failover.retry(for: patienceSeconds) {
                 _ = try await admin.partitions.offsets(of: .end, in: name)
             }
             for link in links {
-                try await Retry.run(for: patienceSeconds) { try await link.connect(to: name) }
+                try await Failover.retry(for: patienceSeconds) { try await link.connect(to: name) }
             }
         }
     }
@@ -122,7 +122,7 @@ struct TopicTraffic: Sendable {
                 }
             } catch {
                 // After the join, a failure that lasts is counted as records that never arrived.
-                guard !report(error), await Retry.pause() else { return }
+                guard !report(error), await Failover.pause() else { return }
                 recorder.update(.consume) { $0.retries += 1 }
             }
         }
@@ -163,7 +163,7 @@ struct TopicTraffic: Sendable {
     }
 
     func deleteTopic(_ name: String) async throws {
-        try await Retry.run(for: patienceSeconds) {
+        try await Failover.retry(for: patienceSeconds) {
             do {
                 try await admin.topics.delete(name)
             } catch KafkaClientError.refused(.unknownTopicOrPartition, _) {
@@ -173,7 +173,7 @@ struct TopicTraffic: Sendable {
     }
 
     func deleteGroup(_ name: String) async throws {
-        try await Retry.run(for: patienceSeconds) {
+        try await Failover.retry(for: patienceSeconds) {
             do {
                 try await admin.groups.delete(name)
             } catch KafkaClientError.refused(.groupIDNotFound, _) {

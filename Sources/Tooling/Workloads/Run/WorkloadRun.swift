@@ -116,7 +116,7 @@ public struct WorkloadRun: Sendable {
                         created.append(name)
                     } catch {
                         // After a timeout, the topic may exist.
-                        if Retry.isTransient(error) { created.append(name) }
+                        if Failover.isTransient(error) { created.append(name) }
                         throw error
                     }
                 }
@@ -213,7 +213,7 @@ public struct WorkloadRun: Sendable {
                 fewest = missing
                 deadline = .now + .seconds(2 * timeoutSeconds + 2)
             }
-            guard await Retry.pause() else { return }
+            guard await Failover.pause() else { return }
         } while ContinuousClock.now < deadline
     }
 
@@ -228,7 +228,7 @@ public struct WorkloadRun: Sendable {
             do {
                 try await body()
             } catch {
-                observer.leftBehind(what, reason: Retry.reason(error), command: command)
+                observer.leftBehind(what, reason: Failover.reason(error), command: command)
             }
         }
         await attempt("the keys under \(keyPrefix)", "martlet kv del --prefix \(keyPrefix)") {

@@ -3,19 +3,19 @@ internal import MartletKafkaWire
 internal import MartletResilience
 
 /// Repeats requests that fail because a node is down or a leader is changing.
-enum Retry {
+enum Failover {
     private static let interval = Duration.milliseconds(100)
 
     /// Calls `body` until it succeeds, fails permanently, or `seconds` have passed.
     ///
     /// A write whose response was lost may be applied twice.
-    static func run<Value>(
+    static func retry<Value>(
         for seconds: Int64,
         onRetry: () -> Void = {},
         _ body: () async throws -> Value
     ) async throws -> Value {
         var isRetry = false
-        return try await MartletResilience.Retry.run(
+        return try await Retry.run(
             for: .seconds(seconds),
             backoff: .constant(interval),
             while: isTransient
