@@ -52,7 +52,10 @@ public struct FeatureLevel: Identifier {
     /// Repair of damaged blocks from peers, accepted losses of records, and seven control voters.
     public static let integrity = FeatureLevel(14)
 
-    public static let newest = integrity
+    /// Keyspaces that keep their values in files.
+    public static let valueFiles = FeatureLevel(15)
+
+    public static let newest = valueFiles
 }
 
 extension MetadataImage {

@@ -39,7 +39,7 @@ extension KeyspaceCommand {
             default: 0
             }
         case .deleteRange, .compact, .leaseRevoke, .leaseKeepAlive, .expireLeases, .expireHistory,
-            .advanceTime, .alarm:
+            .advanceTime, .useValueFiles, .alarm:
             0
         }
     }

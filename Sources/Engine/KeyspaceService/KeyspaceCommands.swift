@@ -50,6 +50,9 @@ extension CommandKind {
 
     /// Proposed by the leader: `advanceTime` with a `ClockReading`.
     public static let recordClock = CommandKind(26)
+
+    /// Proposed by the leader: assigns the layout with which snapshots write values to files.
+    public static let useValueFiles = CommandKind(27)
 }
 
 extension KeyspaceCommand {
@@ -68,6 +71,7 @@ extension KeyspaceCommand {
         case .expireHistory: self = .expireHistory(try CompactionRequest(decoding: body))
         case .expireLeases: self = .expireLeases(try LeaseListCodec.decode(body))
         case .advanceTime, .recordClock: self = .advanceTime
+        case .useValueFiles: self = .useValueFiles(try InitialLayoutCodec.decode(body))
         case .alarm: self = .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
@@ -76,6 +80,24 @@ extension KeyspaceCommand {
         case .mirrorImport: self = .mirrorImport(try ImportKeyspaceRequest(decoding: body))
         default: throw .malformed("not a keyspace command")
         }
+    }
+}
+
+/// The body of `useValueFiles`: the history's seed and the inline size.
+public enum InitialLayoutCodec {
+    public static func encode(seed: UInt64, inlineBytesMax: Int) -> ByteSlice {
+        var writer = ByteWriter(capacity: 12)
+        writer.integer(seed)
+        writer.integer(UInt32(inlineBytesMax))
+        return writer.slice
+    }
+
+    static func decode(_ body: ByteSlice) throws(DecodeError) -> ValueLayout {
+        var reader = ByteReader(body)
+        let history = HistoryID(seed: try reader.integer())
+        let inlineBytesMax: UInt32 = try reader.integer()
+        guard reader.isAtEnd else { throw .malformed("unexpected bytes after a value layout") }
+        return ValueLayout(history: history, inlineBytesMax: Int(inlineBytesMax))
     }
 }
 

@@ -33,7 +33,7 @@ public struct KeyspaceCounters: Sendable, Equatable {
         case .leaseRevoke: leasesRevoked += 1
         case .txn, .mirrorTxn, .leaseGrant, .leaseKeepAlive: count(response)
         case .compact, .expireHistory, .expireLeases, .advanceTime, .alarm, .changeAccess,
-            .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport:
+            .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport, .useValueFiles:
             return
         }
     }

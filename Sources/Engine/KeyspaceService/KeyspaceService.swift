@@ -25,6 +25,8 @@ public struct KeyspaceSettings: Sendable {
     /// The interval at which the leader of a keyspace with leases logs the time.
     public var advanceTimeTicks: Int
 
+    public var values = ValueSettings()
+
     public init(quotaBytes: Int?, historyRetention: HistoryRetention?, advanceTimeTicks: Int) {
         self.quotaBytes = quotaBytes
         self.historyRetention = historyRetention

@@ -24,6 +24,9 @@ public struct FrontContext {
     /// Normal-priority threads for work on the write path, such as validating compressed batches.
     public let codecWorkers: any Workers
 
+    /// Threads that wait for the disk, for work on `KeyspaceMachine.readable`.
+    public let readers: any Workers
+
     /// This shard's pipeline, through which every request passes.
     public let pipeline: RequestPipeline
 
@@ -55,6 +58,7 @@ public struct FrontContext {
         random: any RandomSource,
         workers: any Workers,
         codecWorkers: any Workers,
+        readers: (any Workers)? = nil,
         quotas: QuotaEnforcer,
         audit: AuditQueue,
         tokens: (any TokenVerifier)?,
@@ -71,6 +75,7 @@ public struct FrontContext {
         self.random = random
         self.workers = workers
         self.codecWorkers = codecWorkers
+        self.readers = readers ?? workers
         self.quotas = quotas
         self.audit = audit
         self.tokens = tokens
