@@ -47,6 +47,8 @@ public struct ShardSettings: Sendable {
     /// What each keyspace keeps of its history; nil: all, until somebody compacts it.
     public var historyRetention: HistoryRetention?
 
+    public var values = ValueSettings()
+
     /// Free disk space that records may not use, in bytes; zero reserves nothing.
     public var diskReserveBytes = 0
 
@@ -65,11 +67,13 @@ public struct ShardSettings: Sendable {
     }
 
     var keyspaces: KeyspaceSettings {
-        KeyspaceSettings(
+        var settings = KeyspaceSettings(
             quotaBytes: quotaBytes,
             historyRetention: historyRetention,
             advanceTimeTicks: advanceTimeTicks
         )
+        settings.values = values
+        return settings
     }
 
     var partitions: PartitionSettings {
