@@ -94,6 +94,19 @@ public enum KeyspaceCodec {
         writer.varint(UInt64(bitPattern: record.lease.number))
     }
 
+    /// The bytes that `encode` writes for a record with its value.
+    public static func encodedLength(of indexed: IndexRecord) -> Int {
+        func length(_ number: Int64) -> Int { ByteWriter.varintLength(UInt64(bitPattern: number)) }
+        func prefixed(_ count: Int) -> Int { length(Int64(count)) + count }
+        let record = indexed.record
+        let position = length(record.position.revision.number) + length(record.position.sub)
+        let common = 1 + position + prefixed(record.key.count)
+        guard !record.isTombstone else { return common }
+        let value = prefixed(indexed.digest.map { Int($0.byteCount) } ?? record.value.count)
+        return common + value + length(record.createRevision.number) + length(record.version)
+            + length(record.lease.number)
+    }
+
     public static func record(from reader: inout ByteReader) throws(DecodeError) -> SnapshotRecord {
         let flags = try reader.byte()
         guard flags <= 1 else { throw .malformed("invalid record flags \(flags)") }

@@ -15,6 +15,14 @@ public import MartletBytes
 
 /// The layout of a saved keyspace.
 public enum KeyspaceFile {
+    /// The first byte of the chunks that a saved keyspace has, as in a replica's snapshot.
+    public enum ChunkKind: UInt8, Sendable {
+        case header = 2
+        case records = 3
+        case leases = 4
+        case access = 9
+    }
+
     public static let magic: ByteSlice = "MRTLKEYS"
     public static let format: UInt32 = 1
     public static let headByteCount = 16
@@ -30,6 +38,8 @@ public enum KeyspaceFile {
         writer.integer(UInt32(0))
         return writer.slice
     }
+
+    static func padding(after count: Int) -> Int { (alignment - count % alignment) % alignment }
 
     /// Checks the first 20 bytes of a file.
     public static func checkHead(_ bytes: ByteSlice) throws(KeyspaceFileError) {

@@ -1,47 +1,55 @@
 public import MartletBytes
-internal import MartletCryptography
 public import MartletKeyspace
 internal import MartletKeyspaceWire
 
-/// A keyspace as the bytes of its file, made block by block from a copy.
-///
-/// What it holds at a time is one chunk, however large the keyspace.
+/// Exports a copy of a keyspace as the bytes of its file, holding one chunk of values at a time.
 public struct KeyspaceFileWriter: Sendable {
     /// Bytes that are still to come, without the digest.
     public private(set) var remaining: Int
 
-    private var chunks: KeyspaceChunks
-    private var digest = SHA256()
+    private let keyspace: Keyspace
+    private var preamble: ArraySlice<ByteSlice>
+    private var cursor: SnapshotCursor? = SnapshotCursor()
+    private var framer = KeyspaceFileFramer()
+    private var pending: [ByteSlice] = []
+    private var isEnded = false
     private var isDigestTaken = false
 
-    /// Bytes on their way, the next ones first.
-    private var pending: [ByteSlice] = [KeyspaceFile.head]
-    private var isEnded = false
-
-    /// Goes through the whole keyspace, to tell the length beforehand: not for an event loop.
+    /// Measures the file from the whole index, which reads no value but is too slow for a shard.
     public init(_ keyspace: Keyspace) {
-        chunks = KeyspaceChunks(keyspace, forThisCluster: false)
-        var measured = chunks
-        var count = KeyspaceFile.headByteCount + 4
-        while let chunk = measured.next() { count += 4 + chunk.count }
-        remaining = count + Self.padding(after: count)
-    }
-
-    private static func padding(after count: Int) -> Int {
-        (KeyspaceFile.alignment - count % KeyspaceFile.alignment) % KeyspaceFile.alignment
+        self.keyspace = keyspace
+        preamble = KeyspaceChunks.exportPreamble(of: keyspace)[...]
+        var (chunkCount, chunkBytes) = (preamble.count, preamble.reduce(0) { $0 + $1.count })
+        var next: SnapshotCursor? = SnapshotCursor()
+        while let start = next {
+            let page = keyspace.indexRecords(
+                from: start,
+                limit: Limits.snapshotRecordsPerChunk,
+                bytes: Limits.snapshotChunkBytesWanted
+            )
+            chunkCount += 1
+            chunkBytes += page.records.reduce(1) { $0 + KeyspaceCodec.encodedLength(of: $1) }
+            next = page.next
+        }
+        remaining = KeyspaceFileFramer.byteCount(chunkCount: chunkCount, chunkBytes: chunkBytes)
     }
 
     /// The next `count` bytes, fewer only at the end; then the digest; then nil.
-    public mutating func next(_ count: Int) -> ByteSlice? {
+    ///
+    /// - Throws: `KeyspaceError.value` if a value cannot be read. No bytes are skipped in that case.
+    public mutating func next(_ count: Int) throws(KeyspaceError) -> ByteSlice? {
         guard remaining > 0 else {
-            guard !isDigestTaken else { return nil }
-            isDigestTaken = true
-            return digest.digest
+            precondition(
+                isEnded && pending.isEmpty,
+                "a keyspace's file exceeds its measured length"
+            )
+            defer { isDigestTaken = true }
+            return isDigestTaken ? nil : framer.digest
         }
         let wanted = min(count, remaining)
+        while pending.reduce(0, { $0 + $1.count }) < wanted { try refill() }
         var block = ByteWriter(capacity: wanted)
         while block.count < wanted {
-            if pending.isEmpty { refill() }
             let taken = min(wanted - block.count, pending[0].count)
             block.slice(pending[0][0..<taken])
             if taken == pending[0].count {
@@ -51,21 +59,27 @@ public struct KeyspaceFileWriter: Sendable {
             }
         }
         remaining -= wanted
-        digest.add(block.slice)
         return block.slice
     }
 
-    private mutating func refill() {
-        precondition(!isEnded, "a keyspace's file is longer than it was measured")
-        var head = ByteWriter(capacity: 4)
-        if let chunk = chunks.next() {
-            head.integer(UInt32(chunk.count))
-            pending = [head.slice, chunk]
+    private mutating func refill() throws(KeyspaceError) {
+        precondition(!isEnded, "a keyspace's file ends before its measured length")
+        if let chunk = preamble.popFirst() {
+            pending += framer.frame(chunk)
+        } else if let start = cursor {
+            let page = try keyspace.snapshotRecords(
+                from: start,
+                limit: Limits.snapshotRecordsPerChunk,
+                bytes: Limits.snapshotChunkBytesWanted
+            )
+            var chunk = ByteWriter()
+            chunk.byte(KeyspaceFile.ChunkKind.records.rawValue)
+            for record in page.records { KeyspaceCodec.encode(record, into: &chunk) }
+            pending += framer.frame(chunk.slice)
+            cursor = page.next
         } else {
+            pending.append(framer.end())
             isEnded = true
-            head.integer(KeyspaceFile.endSign)
-            let zeros = [UInt8](repeating: 0, count: KeyspaceFile.alignment)
-            pending = [head.slice, ByteSlice(zeros)]
         }
     }
 }
