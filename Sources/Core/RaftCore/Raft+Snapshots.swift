@@ -69,6 +69,22 @@ extension Raft {
         acknowledge(commitIndex, to: leader)
     }
 
+    /// Reports that the host has installed a durable snapshot in place of applying committed entries.
+    ///
+    /// Its sender need not lead, so the term and the role stay as they are.
+    public mutating func skipCommitted(to metadata: SnapshotMetadata) {
+        precondition(
+            appliedIndex < metadata.index && metadata.index <= commitIndex,
+            "entry \(metadata.index) must be committed and not applied"
+        )
+        log.compact(to: metadata.index)
+        configurations.forget(before: metadata.index)
+        snapshot = metadata
+        deliveredIndex = metadata.index
+        appliedIndex = metadata.index
+        finishRepair()
+    }
+
     private mutating func restore(_ metadata: SnapshotMetadata) {
         // A leader has all committed entries, so this transfer started before it was elected.
         if leadership != nil { becomeFollower(of: nil) }

@@ -9,10 +9,14 @@ public enum GroupMessage: Sendable {
     /// Asks for a copy of damaged records, or answers.
     case recordCopy
 
+    /// Asks for copies of a keyspace's damaged values, or answers.
+    case valueRepair
+
     private var kind: ShardNoteKind {
         switch self {
         case .snapshotRequest: .snapshotRequest
         case .recordCopy: .recordCopy
+        case .valueRepair: .valueRepair
         }
     }
 

@@ -22,6 +22,9 @@ public final class PeerInbox {
     /// Handles `GroupMessage.recordCopy`, which belongs to the partition service.
     public var receiveRecordCopy: (ByteSlice, NodeID) throws(DecodeError) -> Void = { _, _ in }
 
+    /// Handles `GroupMessage.valueRepair`, which belongs to the keyspace service.
+    public var receiveValueRepair: (ByteSlice, NodeID) throws(DecodeError) -> Void = { _, _ in }
+
     init(
         _ plane: ControlPlane,
         engine: ReplicationEngine,
@@ -93,6 +96,7 @@ public final class PeerInbox {
         case .snapshotRequest where engine.peers.isEnabled:
             try plane.restorer.receive(note, from: node)
         case .recordCopy where engine.peers.isEnabled: try receiveRecordCopy(note, node)
+        case .valueRepair where engine.peers.isEnabled: try receiveValueRepair(note, node)
         case _: return
         }
     }
@@ -124,7 +128,7 @@ public final class PeerInbox {
         case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
-        case .snapshotRequest, .recordCopy:
+        case .snapshotRequest, .recordCopy, .valueRepair:
             var reader = ByteReader(note)
             try reader.skip(1)
             send(

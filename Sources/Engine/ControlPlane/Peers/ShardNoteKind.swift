@@ -11,6 +11,9 @@ enum ShardNoteKind: UInt8 {
     /// The replicas of one shard that cannot vote or lack records.
     case impairedReplicas = 0x52
 
+    /// See `GroupMessage`.
+    case valueRepair = 0x53
+
     case diskPressure = 0xd5
 
     /// The watermarks of the sender's journals other than the home shard's.

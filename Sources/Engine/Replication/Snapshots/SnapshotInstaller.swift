@@ -1,5 +1,5 @@
 internal import MartletBytes
-internal import MartletModel
+public import MartletModel
 internal import MartletPeerWire
 public import MartletRaftCore
 
@@ -8,6 +8,9 @@ public import MartletRaftCore
 /// Chunks are written in order. The replica's state is replaced only after the whole snapshot is durable
 /// and has been verified.
 public final class SnapshotInstaller {
+    /// Whether the disk can take so many more bytes of a `FileBackedStateMachine`'s files.
+    public var hasSpace: (_ byteCount: Int, Replica) -> Bool = { _, _ in true }
+
     private let context: ReplicationContext
     private let journal: JournalWriter
     private let peers: PeerMessenger
@@ -26,6 +29,11 @@ public final class SnapshotInstaller {
         self.peers = peers
         self.scheduler = scheduler
         self.repair = repair
+    }
+
+    /// Accepts a snapshot of committed entries from `node`, as long as the replica applies nothing.
+    public func expectBypass(from node: NodeID, in replica: Replica) {
+        replica.snapshots.bypass = (node, replica.raft.appliedIndex)
     }
 
     /// A chunk was written.
@@ -53,7 +61,10 @@ public final class SnapshotInstaller {
         in replica: Replica
     ) {
         guard let incoming = takeIncoming(metadata, in: replica) else { return }
-        guard metadata.index > replica.raft.commitIndex else {
+        // A restart would load this snapshot, so older ones must not decide which files are deleted.
+        let isFileBacked = replica.machine is any FileBackedStateMachine
+        let reached = isFileBacked ? replica.raft.appliedIndex : replica.raft.commitIndex
+        guard metadata.index > reached else {
             return reply(.done, to: incoming, in: replica)
         }
         guard restore(replica, from: snapshot) else {
@@ -66,7 +77,7 @@ public final class SnapshotInstaller {
         replica.snapshots.savedAt = nil
         // A bulk machine's next snapshot does not rewrite the files that came with this one.
         replica.snapshots.lastBytes =
-            replica.bulkMachine == nil ? Int(clamping: incoming.received) : 0
+            replica.bulkMachine == nil ? Int(clamping: incoming.fileEnd ?? incoming.received) : 0
         guard !replica.isRestoring else {
             repair.finishRestoration(of: replica, at: metadata)
             return reply(.done, to: incoming, in: replica)
@@ -74,7 +85,11 @@ public final class SnapshotInstaller {
         // As in Raft, a log that agrees with the snapshot at its index keeps its later entries.
         let isInLog = replica.raft.term(at: metadata.index) == metadata.term
         journal.dropEntries(of: replica.id, upTo: isInLog ? metadata.index : LogIndex(.max))
-        replica.raft.snapshotReceived(metadata, from: incoming.leader, term: incoming.term)
+        if metadata.index > replica.raft.commitIndex {
+            replica.raft.snapshotReceived(metadata, from: incoming.leader, term: incoming.term)
+        } else {
+            replica.raft.skipCommitted(to: metadata)
+        }
         precondition(replica.raft.appliedIndex == metadata.index, "Raft must adopt the snapshot")
         journal.add(metadata, replacesLog: !isInLog, of: replica)
         reply(.done, to: incoming, in: replica)
@@ -89,7 +104,7 @@ public final class SnapshotInstaller {
             replica.restoration?.request = (node, context.tick)
             replica.restoration?.ignoredCount = 0
         } else if chunk.leader != ReplicaID(node.number) || chunk.term < replica.raft.term
-            || chunk.metadata.index <= replica.raft.commitIndex
+            || chunk.metadata.index <= reachedIndex(of: replica, for: node)
         {
             return reply(.done, chunk.metadata, received: chunk.totalBytes, to: node, in: replica)
         }
@@ -100,6 +115,15 @@ public final class SnapshotInstaller {
         guard var incoming = replica.snapshots.incoming, incoming.metadata == chunk.metadata,
             incoming.leader == chunk.leader, incoming.received == chunk.offset
         else { return }
+        if let fileEnd = incoming.fileEnd, chunk.offset >= fileEnd, !incoming.isSpaceChecked {
+            // By now the transfer has skipped the files that this disk has.
+            let byteCount = Int(clamping: chunk.totalBytes - min(chunk.offset, chunk.totalBytes))
+            guard hasSpace(byteCount, replica) else {
+                abandonForSpace(chunk, in: replica)
+                return reply(.refused, to: incoming, in: replica)
+            }
+            incoming.isSpaceChecked = true
+        }
         incoming.received += UInt64(chunk.bytes.count)
         incoming.lastProgress = context.tick
         incoming.isWriting = true
@@ -129,14 +153,13 @@ public final class SnapshotInstaller {
     private func begin(_ chunk: SnapshotChunk, in replica: Replica) -> Bool {
         if let machine = replica.bulkMachine {
             guard machine.hasSpace(forCopyOf: Int(clamping: chunk.totalBytes)) else {
-                let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
-                context.report(.snapshotFailed(replica.id, reason))
-                // An earlier, unfinished transfer must not block the snapshots that free space.
-                replica.snapshots.incoming = nil
+                abandonForSpace(chunk, in: replica)
                 return false
             }
             saveBeforeReceiving(replica)
         }
+        let head = replica.machine is any FileBackedStateMachine ? BundleHead(of: chunk.bytes) : nil
+        if head != nil { saveBeforeReceiving(replica) }
         // No snapshot is taken during a transfer, and the journal would keep everything for the owed one.
         guard !replica.owesSnapshot else {
             scheduler.request(replica)
@@ -148,9 +171,24 @@ public final class SnapshotInstaller {
             term: chunk.term,
             received: 0,
             lastProgress: context.tick,
-            isWriting: false
+            isWriting: false,
+            fileEnd: head?.fileEnd
         )
         return true
+    }
+
+    /// The index up to which the replica has no use for a snapshot from `node`.
+    private func reachedIndex(of replica: Replica, for node: NodeID) -> LogIndex {
+        guard let bypass = replica.snapshots.bypass, bypass == (node, replica.raft.appliedIndex)
+        else { return replica.raft.commitIndex }
+        return bypass.applied
+    }
+
+    private func abandonForSpace(_ chunk: SnapshotChunk, in replica: Replica) {
+        let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
+        context.report(.snapshotFailed(replica.id, reason))
+        // An unfinished transfer must not block the snapshots that free space.
+        replica.snapshots.incoming = nil
     }
 
     /// A bulk transfer may take hours, during which unsaved data would hold memory and journal files.

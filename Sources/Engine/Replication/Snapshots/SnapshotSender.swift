@@ -69,6 +69,13 @@ public final class SnapshotSender {
         if let machine = replica.bulkMachine, range.offset == 0 {
             let storedBytes = min(UInt64(machine.storedByteCount), range.totalBytes)
             replica.snapshots.outgoing[index].fileEnd = range.totalBytes - storedBytes
+        } else if range.offset == 0, let head = BundleHead(of: bytes),
+            let machine = replica.machine as? any FileBackedStateMachine
+        {
+            // Completions arrive in order, so the machine's files are those of the snapshot that was read.
+            replica.snapshots.outgoing[index].pin = machine.pinFiles()
+            replica.snapshots.outgoing[index].fileEnd = head.fileEnd
+            replica.snapshots.catchingUp.removeAll { $0.target == target }
         }
         let chunk = SnapshotChunk(
             metadata: range.metadata,
@@ -114,6 +121,21 @@ public final class SnapshotSender {
             if case .queued = $0.stage { $0.target == target } else { false }
         }
         if !isQueued { begin(replica.raft.snapshot, to: target, in: replica) }
+    }
+
+    /// Sends a snapshot to a peer that has committed `indexes` but cannot apply the first of them.
+    ///
+    /// This replica need not lead. The peer asks again, so this may only prepare the snapshot.
+    public func bypass(_ indexes: ClosedRange<LogIndex>, on node: NodeID, from replica: Replica) {
+        guard !replica.raft.isDamaged, !replica.snapshots.isSaving,
+            replica.raft.appliedIndex >= indexes.lowerBound
+        else { return }
+        let metadata = replica.raft.snapshot
+        guard metadata.index >= indexes.lowerBound else { return scheduler.request(replica) }
+        // The peer takes the sender of a snapshot beyond its commit index for the leader.
+        guard metadata.index <= indexes.upperBound || replica.isLeader else { return }
+        context.replicas.touch(replica)
+        begin(metadata, to: ReplicaID(node.number), in: replica)
     }
 
     func begin(_ metadata: SnapshotMetadata, to target: ReplicaID, in replica: Replica) {
@@ -282,6 +304,7 @@ public final class SnapshotSender {
     /// Delays the retry, which Raft would start with its next heartbeat and which would fail again.
     private func pause(_ index: Int, in replica: Replica) {
         replica.snapshots.outgoing[index].stage = .paused
+        replica.snapshots.outgoing[index].pin = nil
         replica.snapshots.outgoing[index].lastProgress = context.tick
     }
 }

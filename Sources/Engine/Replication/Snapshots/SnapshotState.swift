@@ -29,6 +29,9 @@ public struct SnapshotState {
     /// After a failure, optional snapshots wait until this tick.
     public internal(set) var retryAt = Tick.zero
 
+    /// The peer that was asked for a snapshot because the entry after `applied` cannot be applied here.
+    var bypass: (source: NodeID, applied: LogIndex)?
+
     var isSnapshotRequested = false
     var isFlushRequested = false
     var outgoing: [OutgoingSnapshot] = []
@@ -53,10 +56,16 @@ public struct SnapshotState {
     /// Whether a transfer is reading this replica's files.
     public var isStreaming: Bool { outgoing.contains(where: \.isStreaming) }
 
-    /// Whether a transfer is reading the snapshot file itself, which a new snapshot would replace.
+    /// Whether the next snapshot must wait for a transfer, whose snapshot file it would replace.
     ///
-    /// A bulk machine's other files do not count: sending them may take hours, and memory would fill.
-    var isFileInUse: Bool { outgoing.contains { $0.isStreaming && $0.received < $0.fileEnd } }
+    /// Sending the other files may take hours, so a snapshot that memory or the journal needs goes ahead.
+    /// One that is merely due waits for pinned files, since it discards entries that the follower needs next.
+    var isFileInUse: Bool {
+        let isNeeded = isSnapshotRequested || isFlushRequested
+        return outgoing.contains {
+            $0.isStreaming && ($0.received < $0.fileEnd || $0.pin != nil && !isNeeded)
+        }
+    }
 
     var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil && catchingUp.isEmpty }
 }
@@ -104,8 +113,11 @@ struct OutgoingSnapshot {
     /// The bytes that the follower has.
     var received: UInt64 = 0
 
-    /// The offset at which the snapshot file ends and a bulk machine's other files begin.
+    /// The offset at which the snapshot file ends and the machine's other files begin.
     var fileEnd = UInt64.max
+
+    /// See `FileBackedStateMachine.pinFiles`.
+    var pin: (any Sendable)?
 
     var isStreaming: Bool {
         switch stage {
@@ -125,4 +137,8 @@ struct IncomingSnapshot {
 
     /// Whether a chunk is being written; no other is accepted meanwhile.
     var isWriting: Bool
+
+    /// The offset of a `FileBackedStateMachine`'s files, if any follow the snapshot.
+    var fileEnd: UInt64?
+    var isSpaceChecked = false
 }
