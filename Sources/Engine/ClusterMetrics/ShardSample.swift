@@ -28,6 +28,7 @@ struct ReplicaSample: Sendable {
 
     /// Zero unless the group is a keyspace.
     var keyCount: UInt64 = 0
+    var memoryBytes: UInt64 = 0
     var isImporting = false
 }
 
@@ -49,6 +50,7 @@ extension ReplicaSample {
         } else if let machine = shard.keyspace(group) {
             sizeBytes = UInt64(clamping: machine.keyspace.byteCount)
             keyCount = UInt64(machine.keyspace.keyCount)
+            memoryBytes = UInt64(clamping: machine.keyspace.indexByteCount)
             isImporting = machine.isImporting
         }
     }

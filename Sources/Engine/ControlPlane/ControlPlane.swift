@@ -367,6 +367,8 @@ public final class ControlPlane {
 extension ControlPlane: ClusterPolicy {
     public func support(for payload: ByteSlice) -> CommandSupport { features.support(for: payload) }
 
+    public var supportsMemoryRefusal: Bool { cluster.commonLevel >= .valueFiles }
+
     public func canApply(_ payload: ByteSlice) -> Bool { features.canApply(payload) }
 
     public func isSilent(_ node: NodeID) -> Bool { monitor.isSilent(node) }

@@ -4,4 +4,6 @@ public import MartletKeyspaceService
 
 extension KeyspaceMachine: SizedStateMachine {
     public var dataByteCount: Int { keyspace.byteCount }
+
+    public var indexByteCount: Int? { inspect { $0.valueLayout == nil ? nil : $0.indexByteCount } }
 }

@@ -137,7 +137,7 @@ extension Shard {
     public var observations: ClusterObservations {
         var observations = livenessObservations
         observations.groupSizes = controlPlane.observations.groupSizes
-        observations.reportedSizes = controlPlane.loads.reportedSizes
+        observations.memorySizes = controlPlane.loads.reported.mapValues(\.memoryBytes)
         observations.viewBytes = controlPlane.loads.viewBytes
         return observations
     }

@@ -141,8 +141,14 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         return try lend(&keyspace)
     }
 
-    public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
-        account?.admit(payload) ?? true
+    public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
+        // The rest of the disk reserve is for small keyspaces, deletions and cleaning.
+        if service.plane.monitor.isMajorityOutOfSpace(in: replica), keyspace.valueLayout != nil,
+            KeyspaceCommand.mayGrow(payload)
+        {
+            return .storageFull
+        }
+        return account?.admit(payload) == false ? .memoryFull : nil
     }
 
     public func snapshot() -> any MachineSnapshot { keyspace }

@@ -117,7 +117,7 @@ public final class KeyspaceService {
             var claims: [GroupID: KeyMemory.Claim] = [:]
             for (group, load) in plane.loads.reported
             where image.keyspace(of: group)?.placed != nil {
-                claims[group] = KeyMemory.Claim(load.bytes, of: group, in: image)
+                claims[group] = KeyMemory.Claim(load.memoryBytes, of: group, in: image)
                 claims[group]?.viewBytes = load.viewBytes
             }
             memory.setReported(claims)

@@ -121,8 +121,8 @@ final class PartitionMachine: BulkStateMachine {
         return true
     }
 
-    func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
-        service.diskSpace.reserve(for: payload, in: replica)
+    func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
+        service.diskSpace.reserve(for: payload, in: replica) ? nil : .storageFull
     }
 
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {

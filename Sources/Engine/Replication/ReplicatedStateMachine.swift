@@ -22,8 +22,8 @@ public protocol ReplicatedStateMachine: AnyObject {
     /// Replaces the state with the leader's. Returns false if the snapshot is of another machine type.
     func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool
 
-    /// Accounts for the disk space of a proposal. Returns false to reject it with `Refusal.storageFull`.
-    func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool
+    /// Accounts for the disk space and memory of a proposal, or returns the reason to reject it.
+    func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal?
 
     /// Returns the reason to keep a command out of the log, if any. It is also called on followers.
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal?
@@ -63,7 +63,7 @@ extension ReplicatedStateMachine {
     public var canLead: Bool { true }
     public var needsStep: Bool { false }
 
-    public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool { true }
+    public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool { true }
     public func isIdle(in replica: Replica) -> Bool { true }

@@ -2474,6 +2474,7 @@ components:
         revision: {type: integer, description: 0 if no replica has answered.}
         bytes: {type: integer, description: Keys and values with their history; omitted if no replica has answered.}
         quota_bytes: {type: integer, description: The size at which it raises NOSPACE; omitted if there is none.}
+        memory_bytes: {type: integer, description: What it takes of a node's memory for keys; omitted if unknown.}
         alarms: {type: array, description: Omitted if unknown., items: {type: string, enum: [NOSPACE, CORRUPT]}}
         leader: {type: string, description: A node ID.}
         nodes: {type: array, description: The IDs of the nodes that hold it; empty if all do., items: {type: string}}

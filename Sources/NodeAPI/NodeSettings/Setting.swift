@@ -53,7 +53,8 @@ public struct Setting: Sendable, Hashable {
         dnsDomain, resolveDomains,
         backupStore, backupInterval, backupKeep, backupOldKeyFile,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
-        heartbeat, electionTimeout, shards, memory, recordMemory, cacheMemory, cacheEviction,
+        heartbeat, electionTimeout, shards, memory, recordMemory, valueCache, cacheMemory,
+        cacheEviction,
         diskReserve, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,
         traceRateLimit,
@@ -334,7 +335,7 @@ public struct Setting: Sendable, Hashable {
         "quota-backend-bytes",
         "size",
         default: "\(SettingLimits.quotaBytesDefault)",
-        "The size at which a keyspace rejects writes; -1 for no limit."
+        "The size at which a keyspace rejects writes, whatever the memory; -1 for no limit."
     )
     static let compactionMode = Setting(
         "auto-compaction-mode",
@@ -393,6 +394,11 @@ public struct Setting: Sendable, Hashable {
         "record-memory-bytes",
         "size",
         "The memory for recent records of all partitions. By default an eighth of --memory, up to 128 MiB."
+    )
+    static let valueCache = Setting(
+        "value-cache-bytes",
+        "size",
+        "The memory for values of all large keyspaces; the rest are read from disk. By default an eighth of --memory."
     )
     static let cacheMemory = Setting(
         "cache-memory",

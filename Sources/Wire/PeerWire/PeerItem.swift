@@ -70,6 +70,9 @@ public enum ProposalRefusal: UInt8, Sendable, CaseIterable {
 
     /// The learner that is to be promoted has not caught up.
     case learnerNotReady = 4
+
+    /// From feature level 15; before it, `storageFull` stands for this too.
+    case memoryFull = 5
 }
 
 /// A part of a snapshot's file, as the leader streams it to a follower.

@@ -75,7 +75,11 @@ import Testing
     @Test func aLoadReportSurvivesTheWire() throws {
         var load = GroupLoad(bytes: 0, copiedPercent: 0)
         load.viewBytes = 300
-        let report = LoadReport([GroupID(1024): GroupLoad(bytes: 1 << 40), GroupID(1025): load])
+        var large = GroupLoad(bytes: 1 << 40)
+        large.indexBytes = 1 << 30
+        let report = LoadReport([
+            GroupID(1023): GroupLoad(bytes: 7), GroupID(1024): large, GroupID(1025): load,
+        ])
         #expect(try LoadReport(decoding: report.encoded) == report)
         #expect(throws: DecodeError.self) { try LoadReport(decoding: InSyncReport().encoded) }
     }

@@ -230,7 +230,7 @@ import Testing
             cluster.apply(.placedKeyspaceCreated("k\(number)", PlacementPolicy(replicas: 3)))
         }
         for keyspace in cluster.image.keyspaces where keyspace.placed != nil {
-            cluster.observations.reportedSizes[keyspace.group] = KeyBudget.limitBytes(
+            cluster.observations.memorySizes[keyspace.group] = KeyBudget.limitBytes(
                 replicaCapacity: 400
             )
         }

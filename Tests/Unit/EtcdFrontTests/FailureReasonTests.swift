@@ -21,7 +21,8 @@ import Testing
             .access(.permissionDenied),
         ]
         let ofGroups: [Refusal] = [
-            .noLeader, .groupDamaged, .timedOut, .tooManyRequests, .storageFull, .learnerNotReady,
+            .noLeader, .groupDamaged, .timedOut, .tooManyRequests, .storageFull, .memoryFull,
+            .learnerNotReady,
         ]
         var statuses: [GRPCStatus] = [
             Errors.authenticationOff, Errors.authenticationFailed, Errors.throttled,

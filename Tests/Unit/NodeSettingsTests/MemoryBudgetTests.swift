@@ -28,6 +28,7 @@ import Testing
         #expect(memory.limit == MemoryLimit(bytes: 256 << 20, source: .setting))
         #expect(mebibytes(memory) == [32, 16, 32, 32])
         #expect(memory.replicaCapacity == 8_192)
+        #expect(memory.valueCacheBytes == 32 << 20)
     }
 
     @Test func budgetsHaveCeilingsAndFloors() {
@@ -44,7 +45,7 @@ import Testing
         #expect(mebibytes(node.memory) == [64, 64, 32, 32] && node.warnings.isEmpty)
     }
 
-    @Test(arguments: ["--memory", "--record-memory-bytes"])
+    @Test(arguments: ["--memory", "--record-memory-bytes", "--value-cache-bytes"])
     func aSettingThatDoesNotFitIsAWarning(_ flag: String) throws {
         #expect(try configured("\(flag) 2GiB").warnings.map(\.setting) == [flag])
     }

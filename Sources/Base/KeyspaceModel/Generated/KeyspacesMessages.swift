@@ -11,7 +11,7 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var leader: UInt64
     /// As that node has applied it; 0 if no node with a replica answered.
     public var revision: Int64
-    /// Of its keys and values with their history, in that node's memory.
+    /// Of its keys and values with their history, as its quota counts them.
     public var bytes: Int64
     /// The members that are to hold it, the preferred leader first; empty if it is on every member.
     public var replicas: [UInt64]
@@ -25,6 +25,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var alarms: [String]
     /// The answering node's limit on its bytes, or -1 for none; 0 from a version that reports no alarms.
     public var quotaBytes: Int64
+    /// What it takes of a node's memory for keys, which excludes values in files; 0 if unknown.
+    public var memoryBytes: Int64
 
     public init(
         name: String = "",
@@ -37,7 +39,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
         isImporting: Bool = false,
         identity: String = "",
         alarms: [String] = [],
-        quotaBytes: Int64 = 0
+        quotaBytes: Int64 = 0,
+        memoryBytes: Int64 = 0
     ) {
         self.name = name
         self.group = group
@@ -50,6 +53,7 @@ public struct KeyspaceSummary: Sendable, Equatable {
         self.identity = identity
         self.alarms = alarms
         self.quotaBytes = quotaBytes
+        self.memoryBytes = memoryBytes
     }
 }
 

@@ -146,7 +146,8 @@ extension Keyspaces {
     /// One row of `keyspace list`.
     private struct Row {
         static let header = [
-            "KEYSPACE", "GROUP", "LEADER", "REVISION", "SIZE", "QUOTA USED", "REPLICAS", "POLICY",
+            "KEYSPACE", "GROUP", "LEADER", "REVISION", "SIZE", "QUOTA USED", "MEMORY", "REPLICAS",
+            "POLICY",
         ]
 
         let keyspace: KeyspaceSummary
@@ -178,6 +179,7 @@ extension Keyspaces {
                 keyspace.isImporting
                     ? "importing" : keyspace.revision > 0 ? "\(keyspace.revision)" : "-",
                 NumberText.size(keyspace.knownBytes), quotaUse,
+                NumberText.size(keyspace.knownMemoryBytes),
                 replicas?.joined(separator: ",") ?? "all",
                 keyspace.policy?.text ?? "-",
             ]
@@ -192,6 +194,7 @@ extension Keyspaces {
                 "policy": (keyspace.policy ?? KeyspacePolicy()).value,
                 "importing": .flag(keyspace.isImporting),
                 "quota_bytes": .integer(keyspace.knownQuotaBytes),
+                "memory_bytes": .integer(keyspace.knownMemoryBytes),
                 "alarms": keyspace.knownAlarms.map(OutputValue.texts) ?? .null,
             ]
         }

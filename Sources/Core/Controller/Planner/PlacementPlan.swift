@@ -14,8 +14,8 @@ public struct ClusterObservations: Sendable, Equatable {
     /// The sizes of all groups that are not negligible; empty while a node's report is missing.
     public var groupSizes: [GroupID: Int]
 
-    /// Like `groupSizes`, but with what is known while a report is missing, such as that of a new node.
-    public var reportedSizes: [GroupID: Int] = [:]
+    /// The memory that keyspaces take; unlike `groupSizes`, also while a node's report is missing.
+    public var memorySizes: [GroupID: Int] = [:]
 
     /// What every node sets aside for the views of services.
     public var viewBytes = 0

@@ -65,7 +65,7 @@ public struct PlacementPlanner {
         if kind == .keyspace {
             assignment.keyBudget = KeyBudget(
                 self.image,
-                sizes: observations.reportedSizes,
+                sizes: observations.memorySizes,
                 viewBytes: observations.viewBytes
             )
         }

@@ -9,6 +9,7 @@ struct KeyspaceSection {
     /// The gauges of one keyspace, or of all those without a name, on the node that reports them.
     private struct Gauges {
         var size: (bytes: UInt64, keys: UInt64)?
+        var memoryBytes: UInt64 = 0
         var health = HealthCounts()
         var importCount: UInt64 = 0
 
@@ -16,6 +17,7 @@ struct KeyspaceSection {
             health.add(state)
             guard let leader = state.leader else { return }
             size = ((size?.bytes ?? 0) + leader.sizeBytes, (size?.keys ?? 0) + leader.keyCount)
+            memoryBytes += leader.memoryBytes
             if leader.isImporting { importCount += 1 }
         }
     }
@@ -75,6 +77,7 @@ struct KeyspaceSection {
         if let size = gauges.size {
             builder[.keyspaceSize].add(labels, size.bytes)
             builder[.keyspaceKeys].add(labels, size.keys)
+            builder[.keyspaceMemory].add(labels, gauges.memoryBytes)
         }
         if gauges.importCount > 0 { builder[.keyspaceImporting].add(labels, gauges.importCount) }
         builder[.keyspaceUnderReplicated].add(labels, gauges.health.underReplicated)

@@ -22,7 +22,9 @@ struct PeerDiskPressure {
     private static let lifetimeTicks = 200
 
     private var reports: [(node: NodeID, pressure: DiskPressure, expiry: Tick)] = []
-    private var sent = DiskPressure.normal
+
+    /// This node's own pressure.
+    private(set) var sent = DiskPressure.normal
     private var repeatAt = Tick.zero
 
     /// Whether no peer is under pressure.

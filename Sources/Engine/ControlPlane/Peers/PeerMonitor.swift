@@ -3,7 +3,7 @@ public import MartletController
 public import MartletModel
 internal import MartletPeerWire
 internal import MartletRaftCore
-internal import MartletReplication
+public import MartletReplication
 
 /// Tracks which peers are alive and how full their disks are, and wakes the groups that a change affects.
 ///
@@ -67,6 +67,15 @@ public final class PeerMonitor {
     public var hasPeerUnderDiskPressure: Bool { !diskPressure.isEmpty }
 
     public func diskPressure(of node: NodeID) -> DiskPressure { diskPressure[node] }
+
+    /// Whether the group can commit only with a node whose disk reserve is exhausted.
+    public func isMajorityOutOfSpace(in replica: Replica) -> Bool {
+        guard hasPeerUnderDiskPressure || diskPressure.sent == .exhausted else { return false }
+        let (own, voters) = (engine.context.node, replica.raft.configuration.voters)
+        let live = voters.map { NodeID($0.number) }.filter { $0 == own || !isSilent($0) }
+        let full = live.count { ($0 == own ? diskPressure.sent : diskPressure[$0]) == .exhausted }
+        return full > 0 && live.count - full <= voters.count / 2
+    }
 
     /// Tells the peers of this node's disk pressure, if it has changed or a reminder is due.
     public func announce(_ pressure: DiskPressure) {

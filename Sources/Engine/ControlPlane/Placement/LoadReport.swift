@@ -13,6 +13,12 @@ public struct GroupLoad: Equatable, Sendable {
     /// For a service's keyspace, the most that its view takes; zero from nodes that do not measure it.
     public var viewBytes = 0
 
+    /// For a keyspace with value files, the part that stays in memory.
+    public var indexBytes: Int?
+
+    /// What a keyspace takes of the budget for keys.
+    public var memoryBytes: Int { indexBytes ?? bytes }
+
     public init(bytes: Int, copiedPercent: Int? = nil) {
         self.bytes = bytes
         self.copiedPercent = copiedPercent
@@ -23,6 +29,7 @@ public struct GroupLoad: Equatable, Sendable {
 ///
 /// It travels as a peer note: its `ShardNoteKind`, a count, then each group's ID, size and percentage.
 /// From `FeatureLevel.isolation` on, the ID and view size of each group with a view follow.
+/// A keyspace with value files always has that pair, and then a second one with the size of its index.
 public struct LoadReport: Equatable, Sendable {
     /// Stands for the percentage of a group that is not moving.
     private static let notMoving = UInt8.max
@@ -48,9 +55,15 @@ public struct LoadReport: Equatable, Sendable {
                 copiedPercent: percent > 100 ? nil : Int(percent)
             )
         }
+        var previous: GroupID?
         while !reader.isAtEnd {
-            let (group, bytes) = try (GroupID(reader.varint()), reader.varint())
-            loads[group]?.viewBytes = Int(min(bytes, 1 << 42))
+            let (group, bytes) = try (GroupID(reader.varint()), Int(min(reader.varint(), 1 << 42)))
+            if group == previous {
+                loads[group]?.indexBytes = bytes
+            } else {
+                loads[group]?.viewBytes = bytes
+            }
+            previous = group
         }
     }
 
@@ -64,8 +77,9 @@ public struct LoadReport: Equatable, Sendable {
             writer.varint(UInt64(load.bytes))
             writer.byte(load.copiedPercent.map { UInt8($0) } ?? Self.notMoving)
         }
-        for (group, load) in sorted where load.viewBytes > 0 {
+        for (group, load) in sorted where load.viewBytes > 0 || load.indexBytes != nil {
             writer.varints(group.number, UInt64(load.viewBytes))
+            if let index = load.indexBytes { writer.varints(group.number, UInt64(index)) }
         }
         return writer.slice
     }

@@ -8,6 +8,9 @@ internal import MartletReplication
 public protocol SizedStateMachine: AnyObject {
     var dataByteCount: Int { get }
 
+    /// The part of the data that stays in memory; nil if all of it does.
+    var indexByteCount: Int? { get }
+
     /// The memory that any node may spend on a decoded view of the data.
     var viewByteCount: Int { get }
 }
@@ -76,11 +79,13 @@ public final class LoadTracker {
             let isMoving = replica.placement.move != nil
             guard isMoving || isFull else { continue }
             let bytes = Self.bytes(of: replica)
-            let view = (replica.machine as? any SizedStateMachine)?.viewByteCount ?? 0
+            let sized = replica.machine as? any SizedStateMachine
+            let view = sized?.viewByteCount ?? 0
             guard isMoving || bytes + view >= Limits.reportedBytesMin else { continue }
             let percent = isMoving ? Self.copiedPercent(of: replica, bytes: bytes) : nil
             report.loads[replica.id] = GroupLoad(bytes: bytes, copiedPercent: percent)
             if cluster.commonLevel >= .isolation { report.loads[replica.id]?.viewBytes = view }
+            report.loads[replica.id]?.indexBytes = sized?.indexByteCount
         }
         guard !report.loads.isEmpty || isFull && cluster.isHome else { return }
         let note = report.encoded

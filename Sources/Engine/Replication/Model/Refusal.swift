@@ -14,8 +14,11 @@ public enum Refusal: Sendable, Equatable {
     /// A limit on pending requests was reached; retry later.
     case tooManyRequests
 
-    /// The leader's disk is full.
+    /// A disk that the command needs is full.
     case storageFull
+
+    /// The command exceeds the budget for keys on the node of one of the replicas.
+    case memoryFull
 
     /// The command does not decode. A front that validates its requests never sees this.
     case malformedCommand

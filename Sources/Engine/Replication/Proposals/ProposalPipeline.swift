@@ -56,7 +56,7 @@ public final class ProposalPipeline {
         guard payload.count <= ReplicationLimits.commandBytesMax else {
             return fail(waiter, .commandTooLarge)
         }
-        guard hasSpace(for: payload, in: replica) else { return fail(waiter, .storageFull) }
+        if let refusal = reserveSpace(for: payload, in: replica) { return fail(waiter, refusal) }
         guard !repair.isHalted(replica) else { return fail(waiter, .groupDamaged) }
         guard replica.proposals.openCount < ReplicationLimits.proposalsInFlightMax else {
             return fail(waiter, .tooManyRequests)
@@ -203,8 +203,8 @@ public final class ProposalPipeline {
         }
     }
 
-    private func hasSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
-        !journal.isFull && replica.machine.reserveSpace(for: payload, in: replica)
+    private func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
+        journal.isFull ? .storageFull : replica.machine.reserveSpace(for: payload, in: replica)
     }
 
     private func takesProposals(_ replica: Replica) -> Bool {
@@ -294,13 +294,17 @@ extension ProposalPipeline {
         case .notLeader: fail(sequence, in: replica, .noLeader)
         case .tooManyUncommittedBytes: fail(sequence, in: replica, .tooManyRequests)
         case .storageFull: fail(sequence, in: replica, .storageFull)
+        case .memoryFull: fail(sequence, in: replica, .memoryFull)
         case .learnerNotReady: fail(sequence, in: replica, .learnerNotReady)
         }
     }
 
-    /// The peer protocol has only four reasons; any other sends the client to the leader.
+    /// The peer protocol has only five reasons; any other sends the client to the leader.
     private func refusal(of payload: ByteSlice, in replica: Replica) -> ProposalRefusal? {
-        guard hasSpace(for: payload, in: replica) else { return .storageFull }
+        if let refusal = reserveSpace(for: payload, in: replica) {
+            return refusal == .memoryFull && context.cluster.supportsMemoryRefusal
+                ? .memoryFull : .storageFull
+        }
         guard journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
             return .tooManyUncommittedBytes
         }

@@ -3,7 +3,7 @@ extension Metric {
     public static var keyspaces: [Metric] {
         [
             keyspaceReads, keyspaceWrites, keyspaceBytesIn, keyspaceBytesOut, keyspaceFailures,
-            keyspaceLatency, keyspaceSize, keyspaceKeys, keyspaceImporting,
+            keyspaceLatency, keyspaceSize, keyspaceMemory, keyspaceKeys, keyspaceImporting,
             keyspaceUnderReplicated, keyspaceOffline,
         ]
     }
@@ -56,7 +56,13 @@ extension Metric {
         "martlet_keyspace_size_bytes",
         .gauge,
         labels: ["tenant", "keyspace"],
-        "Approximate memory used by one replica, including its history."
+        "The size of one replica with its history, as its quota counts it."
+    )
+    public static let keyspaceMemory = Metric(
+        "martlet_keyspace_memory_bytes",
+        .gauge,
+        labels: ["tenant", "keyspace"],
+        "What one replica takes of the budget for keys: its size without the values that go to files."
     )
     public static let keyspaceKeys = Metric(
         "martlet_keyspace_keys",

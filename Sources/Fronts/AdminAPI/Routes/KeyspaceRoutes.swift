@@ -15,6 +15,7 @@ enum KeyspaceRoutes {
         let revision: Int64
         let bytes: Int64?
         let quotaBytes: Int64?
+        let memoryBytes: Int64?
         let alarms: [String]?
         let leader: String?
         let nodes: [String]
@@ -25,6 +26,7 @@ enum KeyspaceRoutes {
         init(_ keyspace: KeyspaceSummary) {
             (name, revision, bytes) = (keyspace.name, keyspace.revision, keyspace.knownBytes)
             (quotaBytes, alarms) = (keyspace.knownQuotaBytes, keyspace.knownAlarms)
+            memoryBytes = keyspace.knownMemoryBytes
             leader = keyspace.leader == 0 ? nil : keyspace.leader.hex
             nodes = keyspace.replicas.map(\.hex)
             replicas = keyspace.policy.flatMap { $0.replicas == 0 ? nil : $0.replicas }

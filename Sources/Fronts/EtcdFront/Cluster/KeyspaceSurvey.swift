@@ -101,7 +101,8 @@ extension KeyspaceSummary {
             bytes: report.byteCount,
             isImporting: report.isImporting,
             alarms: report.alarms,
-            quotaBytes: Int64(quotaBytes ?? -1)
+            quotaBytes: Int64(quotaBytes ?? -1),
+            memoryBytes: report.memoryByteCount
         )
         if let identity, let origin = report.origin { self.identity = "\(identity)/\(origin)" }
     }

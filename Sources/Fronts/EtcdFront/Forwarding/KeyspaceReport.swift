@@ -23,6 +23,12 @@ struct KeyspaceReport: Equatable, Sendable {
     ///
     /// It is nil while `isImporting`, and below feature level 12.
     var origin: UInt64?
+
+    /// Nil unless the keyspace has value files, which need feature level 15; encoded only after `origin`.
+    var indexByteCount: Int64?
+
+    /// Zero if it is unknown.
+    var memoryByteCount: Int64 { indexByteCount ?? (isImporting ? 0 : byteCount) }
 }
 
 extension KeyspaceReport {
@@ -33,6 +39,7 @@ extension KeyspaceReport {
         let keyspace = machine.keyspace
         revision = keyspace.revision.number
         byteCount = Int64(keyspace.byteCount)
+        indexByteCount = machine.indexByteCount.map { Int64($0) }
         alarms = keyspace.alarms.names
         isImporting = machine.isImporting
         if shard.metadata?.identity != nil, !isImporting { origin = keyspace.contentImportID ?? 0 }
@@ -47,6 +54,7 @@ extension KeyspaceReport {
         readFailure = try reader.optionalBytes()?.text
         if !reader.isAtEnd { isImporting = try reader.flag() }
         if !reader.isAtEnd { origin = try reader.varint() }
+        if !reader.isAtEnd { indexByteCount = Int64(truncatingIfNeeded: try reader.varint()) }
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -56,6 +64,8 @@ extension KeyspaceReport {
         for name in alarms { writer.lengthPrefixed(ByteSlice(name)) }
         writer.optionalBytes(readFailure.map { ByteSlice($0) })
         if isImporting || origin != nil { writer.flag(isImporting) }
-        if let origin { writer.varint(origin) }
+        guard let origin else { return }
+        writer.varint(origin)
+        if let indexByteCount { writer.varint(UInt64(truncatingIfNeeded: indexByteCount)) }
     }
 }

@@ -17,7 +17,7 @@ extension Refusal {
         switch self {
         case .noLeader, .unknownGroup, .notLeader, .notTransferred: .notLeaderOrFollower
         // THROTTLING_QUOTA_EXCEEDED would fit too many requests, but librdkafka drops the records for it.
-        case .groupDamaged, .storageFull, .tooManyRequests: .kafkaStorageError
+        case .groupDamaged, .storageFull, .memoryFull, .tooManyRequests: .kafkaStorageError
         case .timedOut: .requestTimedOut
         case .malformedCommand: .corruptMessage
         case .commandTooLarge: .messageTooLarge

@@ -16,7 +16,7 @@ struct KeyShares: Sendable {
         guard image.tenancy.dividesBudgets else { return }
         let loads = shard.id == .home ? shard.controlPlane.loads.reported : [:]
         for record in image.keyspaces {
-            let stored = shard.keyspace(record.group)?.keyspace.byteCount ?? 0
+            let stored = shard.keyspace(record.group)?.keyspace.indexByteCount ?? 0
             let bytes = stored + (loads[record.group]?.viewBytes ?? 0)
             guard bytes > 0, let tenant = image.tenancy.owner(of: record.name) else { continue }
             held[tenant.id, default: 0] += bytes

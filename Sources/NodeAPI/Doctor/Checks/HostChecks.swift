@@ -62,12 +62,14 @@ extension HostReport {
     func diskVerdict(_ thresholds: Thresholds) -> HostVerdict {
         let fix =
             "enlarge the disk, or find the largest topics with 'martlet topic list' and run "
-            + "'martlet topic trim TOPIC --before 1d'; see docs/operations/disk-full.md"
+            + "'martlet topic trim TOPIC --before 1d', or compact the largest keyspaces; "
+            + "see docs/operations/disk-full.md"
         let space = disk.map {
             "\(Format.bytes($0.freeBytes)) of \(Format.bytes($0.totalBytes)) free"
         }
         if storageFull || diskPressure != "normal" {
-            let effect = storageFull ? "all writes are rejected" : "producers are rejected"
+            let keys = diskPressure == "exhausted" ? "; puts to large keyspaces may be too" : ""
+            let effect = storageFull ? "all writes are rejected" : "producers are rejected\(keys)"
             let finding = "\(space ?? "the disk is full"), and \(effect)"
             return HostVerdict(verdict: Verdict(.critical, finding, fix: fix))
         }
@@ -87,7 +89,7 @@ extension HostReport {
 
     var memoryVerdict: HostVerdict {
         let fix =
-            "add memory, or find the largest keyspaces with 'martlet keyspace list', delete keys and "
+            "add memory, or see which keyspaces take it with 'martlet keyspace list', delete keys and "
             + "run 'martlet keyspace compact NAME'; see docs/operations/memory.md"
         var (finding, share) = ("its version has no budget for keys", 0.0)
         if let keys = keyMemory {

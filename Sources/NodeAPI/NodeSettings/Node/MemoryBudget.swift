@@ -41,6 +41,9 @@ public struct MemoryBudget: Sendable, Equatable {
     /// Recent records of all partitions.
     public let recordBytes: Int
 
+    /// Values of the keyspaces that keep them in files.
+    public let valueCacheBytes: Int
+
     /// The log that a keyspace keeps before it takes a snapshot, and so replays after a crash.
     public let logBytes: Int
 
@@ -56,18 +59,19 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The number of replicas above which creations are rejected.
     public let replicaCapacity: Int
 
-    /// The keys, history, leases and users of all keyspaces; other nodes derive it in the same way.
+    /// The indexes, leases and users of all keyspaces; other nodes derive it in the same way.
     public var keyBytes: Int { KeyBudget.limitBytes(replicaCapacity: replicaCapacity) }
 
     /// The part of `kafkaBufferBytes` above which fetches return no records.
     public var kafkaResponseBytes: Int { kafkaBufferBytes / 2 }
 
-    /// `recordBytes` overrides the share of records.
+    /// `recordBytes` and `valueCacheBytes` override their shares.
     ///
     /// Two etcd requests of `requestBytesMax` always fit.
     public init(
         _ limit: MemoryLimit,
         recordBytes: Int? = nil,
+        valueCacheBytes: Int? = nil,
         requestBytesMax: Int = SettingLimits.requestBytesDefault
     ) {
         // A smaller cgroup limit cannot be met, and must not make a budget zero.
@@ -75,6 +79,7 @@ public struct MemoryBudget: Sendable, Equatable {
         self.limit = limit
         // The journal grows to several times the record memory, so more is not the default.
         self.recordBytes = recordBytes ?? min(total / 8, Limits.recordMemoryBytes)
+        self.valueCacheBytes = valueCacheBytes ?? total / 8
         logBytes = min(total / 8, ShardSettings().snapshotBytes)
         etcdRequestBytes = max(min(total / 16, Self.bufferBytesMax), 2 * requestBytesMax)
         etcdResponseBytes = min(total / 8, Self.bufferBytesMax)

@@ -148,9 +148,14 @@ extension Settings {
         let limit = given.map { MemoryLimit(bytes: $0, source: .setting) } ?? available
         let range = Limits.recordMemoryBytesMin...Limits.recordMemoryBytesMax
         let records = try self[.recordMemory]?.bytes(in: range, example: "128MiB")
+        let values = try self[.valueCache]?.bytes(
+            in: SettingLimits.valueCacheBytes,
+            example: "1GiB"
+        )
         node.memory = MemoryBudget(
             limit,
             recordBytes: records,
+            valueCacheBytes: values,
             requestBytesMax: node.requestBytesMax
         )
         node.cache = try CacheSettings(self, nodeMemory: limit)
@@ -161,6 +166,12 @@ extension Settings {
             node.warnings.append(
                 SettingWarning(setting: Setting.cacheMemory.flag, message: message)
             )
+        }
+        if let values, values > limit.bytes / 2 {
+            let message =
+                "cached values and keys together may exceed the node's \(limit.bytes >> 20) MiB: "
+                + "lower the cache's size, or give the node more memory"
+            node.warnings.append(SettingWarning(setting: Setting.valueCache.flag, message: message))
         }
         if limit.bytes > available.bytes {
             let message =

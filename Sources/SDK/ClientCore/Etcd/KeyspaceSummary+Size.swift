@@ -4,6 +4,9 @@ extension KeyspaceSummary {
     /// Nil if no replica has answered; revisions start at 1.
     public var knownBytes: Int64? { revision > 0 ? bytes : nil }
 
+    /// Nil if it was not reported; a keyspace with any content takes some memory.
+    public var knownMemoryBytes: Int64? { memoryBytes > 0 || knownBytes == 0 ? memoryBytes : nil }
+
     /// Nil if there is no quota, or the server is too old to report it.
     public var knownQuotaBytes: Int64? { quotaBytes > 0 ? quotaBytes : nil }
 

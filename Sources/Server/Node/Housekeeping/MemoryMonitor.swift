@@ -52,7 +52,7 @@ extension MemoryBudget {
     fileprivate var parts: [(use: String, bytes: Int)] {
         [
             ("records", recordBytes), ("keys", keyBytes), ("keyspace_log", logBytes),
-            ("etcd_requests", etcdRequestBytes),
+            ("value_cache", valueCacheBytes), ("etcd_requests", etcdRequestBytes),
             ("etcd_responses", etcdResponseBytes), ("kafka_buffers", kafkaBufferBytes),
         ]
     }

@@ -25,6 +25,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
             case 74: try reader.read(&identity)
             case 82: try reader.read(&alarms)
             case 88: try reader.read(&quotaBytes)
+            case 96: try reader.read(&memoryBytes)
             default: try reader.skip(tag)
             }
         }
@@ -43,6 +44,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, identity)
         length += WireLength.field(1, alarms)
         length += WireLength.field(1, quotaBytes)
+        length += WireLength.field(1, memoryBytes)
         return length
     }
 
@@ -58,6 +60,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         writer.field(74, identity)
         writer.field(82, alarms)
         writer.field(88, quotaBytes)
+        writer.field(96, memoryBytes)
     }
 }
 

@@ -559,7 +559,7 @@ extension ProtoFile {
                 PurgeTrashRequest PurgeTrashResponse
                 """,
             content: """
-                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{ea}\u{1}\n\u{f}KeyspaceSummary\
+                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{80}\u{2}\n\u{f}KeyspaceSummary\
                 \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
                 \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\
                 \u{4}\u{12}\u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
@@ -568,56 +568,57 @@ extension ProtoFile {
                 tlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}is_importing\u{18}\u{8}\u{20}\u{1}(\
                 \u{8}\u{12}\u{10}\n\u{8}identity\u{18}\u{9}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\
                 \u{6}alarms\u{18}\n\u{20}\u{3}(\u{9}\u{12}\u{13}\n\u{b}quota_bytes\u{18}\
-                \u{b}\u{20}\u{1}(\u{3}\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\
-                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\
-                \u{9}\u{12}\u{15}\n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}\
-                CreateKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\
-                \u{16}CreateKeyspaceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\
-                \u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\
-                \"G\n\u{15}ListKeyspacesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\
-                \u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\
-                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspa\
-                ceResponse\"W\n\u{1b}CreatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\
-                \u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\
-                \u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyReques\
-                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\
-                \u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\
-                \u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\
-                \u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\
-                \u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\
-                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\"\u{ab}\u{1}\n\
-                \u{c}TrashSummary\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{c}\n\
-                \u{4}kind\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}name\u{18}\u{3}\u{20}\
-                \u{1}(\u{9}\u{12}\u{12}\n\ndeleted_ms\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\
-                \u{12}\n\nexpires_ms\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}is_paused\
-                \u{18}\u{6}\u{20}\u{1}(\u{8}\u{12}\u{12}\n\npartitions\u{18}\u{7}\u{20}\u{1}\
-                (\u{3}\u{12}\u{d}\n\u{5}bytes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{15}\n\u{d}\
-                is_name_taken\u{18}\u{9}\u{20}\u{1}(\u{8}\"D\n\u{10}ListTrashRequest\u{12}0\
-                \n\u{7}dry_run\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1f}.martlet.v1.DropKeyspaceReq\
-                uest\"R\n\u{11}ListTrashResponse\u{12}'\n\u{5}items\u{18}\u{1}\u{20}\u{3}(\
-                \u{b}2\u{18}.martlet.v1.TrashSummary\u{12}\u{14}\n\u{c}retention_ms\u{18}\
-                \u{2}\u{20}\u{1}(\u{3}\"Y\n\u{13}RestoreTrashRequest\u{12}\n\n\u{2}id\u{18}\
-                \u{1}\u{20}\u{1}(\u{4}\u{12}\u{c}\n\u{4}name\u{18}\u{2}\u{20}\u{1}(\u{9}\
-                \u{12}\u{17}\n\u{f}rename_existing\u{18}\u{3}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\
-                \u{7}dry_run\u{18}\u{4}\u{20}\u{1}(\u{8}\">\n\u{14}RestoreTrashResponse\
-                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{18}\n\u{10}rename\
-                d_existing\u{18}\u{2}\u{20}\u{1}(\u{9}\"0\n\u{11}PurgeTrashRequest\u{12}\n\n\
-                \u{2}id\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{f}\n\u{7}dry_run\u{18}\u{2}\
-                \u{20}\u{1}(\u{8}\"<\n\u{12}PurgeTrashResponse\u{12}&\n\u{4}item\u{18}\u{1}\
-                \u{20}\u{1}(\u{b}2\u{18}.martlet.v1.TrashSummary2\u{d4}\u{3}\n\u{9}Keyspaces\
-                \u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\"\
-                .martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.ma\
-                rtlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\
-                \n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.m\
-                artlet.v1.DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.mar\
-                tlet.v1.CreatePlacedKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceRespons\
-                e\u{12}`\n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\
-                \u{1a}%.martlet.v1.SetKeyspacePolicyResponse2\u{f1}\u{1}\n\u{5}Trash\u{12}H\
-                \n\u{9}ListTrash\u{12}\u{1c}.martlet.v1.ListTrashRequest\u{1a}\u{1d}.martlet\
-                .v1.ListTrashResponse\u{12}Q\n\u{c}RestoreTrash\u{12}\u{1f}.martlet.v1.Resto\
-                reTrashRequest\u{1a}\u{20}.martlet.v1.RestoreTrashResponse\u{12}K\n\nPurgeTr\
-                ash\u{12}\u{1d}.martlet.v1.PurgeTrashRequest\u{1a}\u{1e}.martlet.v1.PurgeTra\
-                shResponseb\u{6}proto3
+                \u{b}\u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}memory_bytes\u{18}\u{c}\u{20}\u{1}(\
+                \u{3}\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\u{18}\u{1}\u{20}\
+                \u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{15}\
+                \n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}CreateKeyspaceReq\
+                uest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeysp\
+                aceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet\
+                .v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspa\
+                cesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martle\
+                t.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\
+                \u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse\"W\n\u{1b}C\
+                reatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\
+                \u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspaceP\
+                olicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyRequest\u{12}\u{c}\n\u{4}name\
+                \u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}\
+                2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}set_replicas\u{18}\u{3}\
+                \u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\u{18}\u{4}\u{20}\u{1}(\u{8}\
+                \u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\u{20}\u{1}(\u{8}\"G\n\u{19}\
+                SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\u{18}\u{1}\u{20}\u{1}(\u{b}2\
+                \u{1a}.martlet.v1.KeyspacePolicy\"\u{ab}\u{1}\n\u{c}TrashSummary\u{12}\n\n\
+                \u{2}id\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{c}\n\u{4}kind\u{18}\u{2}\u{20}\
+                \u{1}(\u{9}\u{12}\u{c}\n\u{4}name\u{18}\u{3}\u{20}\u{1}(\u{9}\u{12}\u{12}\n\
+                \ndeleted_ms\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\nexpires_ms\u{18}\
+                \u{5}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}is_paused\u{18}\u{6}\u{20}\u{1}(\
+                \u{8}\u{12}\u{12}\n\npartitions\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
+                \u{5}bytes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{15}\n\u{d}is_name_taken\u{18}\
+                \u{9}\u{20}\u{1}(\u{8}\"D\n\u{10}ListTrashRequest\u{12}0\n\u{7}dry_run\u{18}\
+                \u{1}\u{20}\u{1}(\u{b}2\u{1f}.martlet.v1.DropKeyspaceRequest\"R\n\u{11}ListT\
+                rashResponse\u{12}'\n\u{5}items\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{18}.martlet.v\
+                1.TrashSummary\u{12}\u{14}\n\u{c}retention_ms\u{18}\u{2}\u{20}\u{1}(\u{3}\"Y\
+                \n\u{13}RestoreTrashRequest\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\u{1}(\u{4}\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}\u{17}\n\u{f}rename_\
+                existing\u{18}\u{3}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}dry_run\u{18}\u{4}\
+                \u{20}\u{1}(\u{8}\">\n\u{14}RestoreTrashResponse\u{12}\u{c}\n\u{4}name\u{18}\
+                \u{1}\u{20}\u{1}(\u{9}\u{12}\u{18}\n\u{10}renamed_existing\u{18}\u{2}\u{20}\
+                \u{1}(\u{9}\"0\n\u{11}PurgeTrashRequest\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\u{12}\u{f}\n\u{7}dry_run\u{18}\u{2}\u{20}\u{1}(\u{8}\"<\n\u{12}P\
+                urgeTrashResponse\u{12}&\n\u{4}item\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{18}.martl\
+                et.v1.TrashSummary2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\
+                \u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceRe\
+                sponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.ListKeyspacesReques\
+                t\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}DropKeyspace\u{12}\
+                \u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1.DropKeyspaceRes\
+                ponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.CreatePlacedKeysp\
+                aceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\n\u{11}SetKeyspa\
+                cePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.martlet.v1.SetKey\
+                spacePolicyResponse2\u{f1}\u{1}\n\u{5}Trash\u{12}H\n\u{9}ListTrash\u{12}\
+                \u{1c}.martlet.v1.ListTrashRequest\u{1a}\u{1d}.martlet.v1.ListTrashResponse\
+                \u{12}Q\n\u{c}RestoreTrash\u{12}\u{1f}.martlet.v1.RestoreTrashRequest\u{1a}\
+                \u{20}.martlet.v1.RestoreTrashResponse\u{12}K\n\nPurgeTrash\u{12}\u{1d}.mart\
+                let.v1.PurgeTrashRequest\u{1a}\u{1e}.martlet.v1.PurgeTrashResponseb\u{6}prot\
+                o3
                 """
         ),
         ProtoFile(

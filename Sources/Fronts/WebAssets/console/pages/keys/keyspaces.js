@@ -1,6 +1,6 @@
 import { api } from "../../core/api.js";
 import { h } from "../../core/dom.js";
-import { count } from "../../core/format.js";
+import { count, size } from "../../core/format.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
 import { formDialog, planDialog } from "../../ui/dialog.js";
@@ -37,6 +37,7 @@ export function keyspacesPage({ session, signal }) {
       numberColumn("Replicas", ({ nodes }) => nodes.length || "All nodes"),
       numberColumn("Revision", ({ revision }) => count(revision || undefined)),
       numberColumn("Size", ({ bytes, quota_bytes: quota }) => sizeMeter("Quota", bytes, quota)),
+      numberColumn("Memory", ({ memory_bytes: memory }) => size(memory)),
       controlsColumn(({ name }) => name.split("/").at(-1) !== "default" &&
         iconButton("trash", `Delete ${name}`, () => deleteKeyspace(name, list.refresh))),
     ].filter(Boolean),
