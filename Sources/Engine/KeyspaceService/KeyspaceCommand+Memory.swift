@@ -24,15 +24,28 @@ extension KeyspaceCommand {
         }
     }
 
+    /// Whether the encoded command may add to its keyspace, other than tombstones.
+    static func mayGrow(_ payload: ByteSlice) -> Bool {
+        guard !payload.isEmpty else { return false }
+        let kind = CommandHeader.kind(payload[0])
+        let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
+        return command?.growth(byteCount: payload.count, inlineBytesMax: .max) ?? 0 > 0
+    }
+
     /// The memory that the command adds; tombstones do not count, so that keys can always be deleted.
-    func growth(byteCount: Int) -> Int {
+    ///
+    /// Values above `inlineBytesMax` go to files, and do not count either.
+    func growth(byteCount: Int, inlineBytesMax: Int) -> Int {
         switch self {
-        case .put(let request): Keyspace.cost(of: request)
-        case .txn(let request), .mirrorTxn(let request): Keyspace.cost(of: request)
+        case .put(let request): request.growth(inlineBytesMax: inlineBytesMax)
+        case .txn(let request), .mirrorTxn(let request):
+            request.growth(inlineBytesMax: inlineBytesMax)
         case .leaseGrant: Self.itemBytes
         case .importKeyspace(let request), .restoreKeyspace(let request),
             .replaceKeyspace(let request), .mirrorImport(let request):
-            Keyspace.cost(of: request)
+            request.addedItems.versions.reduce(Keyspace.cost(of: request)) { total, version in
+                total - (version.value.count > inlineBytesMax ? version.value.count : 0)
+            }
         case .changeAccess(let request):
             switch request.change {
             case .addUser, .addRole, .grantRole, .grantPermission: byteCount + Self.itemBytes
@@ -58,6 +71,10 @@ extension KeyspaceCommand {
 }
 
 extension PutRequest {
+    fileprivate func growth(inlineBytesMax: Int) -> Int {
+        Keyspace.cost(of: self) - (value.count > inlineBytesMax ? value.count : 0)
+    }
+
     /// Nil if the put may share its command's storage.
     fileprivate func detached(from byteCount: Int) -> PutRequest? {
         guard key.count + value.count < byteCount / 2 else { return nil }
@@ -68,6 +85,19 @@ extension PutRequest {
 }
 
 extension TxnRequest {
+    fileprivate func growth(inlineBytesMax: Int) -> Int {
+        func sum(_ operations: [RequestOp]) -> Int {
+            operations.reduce(0) { total, operation in
+                switch operation.request {
+                case .requestPut(let put): total + put.growth(inlineBytesMax: inlineBytesMax)
+                case .requestTxn(let nested): total + nested.growth(inlineBytesMax: inlineBytesMax)
+                case .requestRange, .requestDeleteRange, nil: total
+                }
+            }
+        }
+        return max(sum(success), sum(failure))
+    }
+
     fileprivate func detached(from byteCount: Int) -> TxnRequest {
         func detach(_ operations: inout [RequestOp]) {
             for index in operations.indices {
