@@ -9,8 +9,8 @@ internal import MartletReplication
 
 /// Charges one replica of a keyspace to the node's `KeyMemory`, and admits the commands that fit.
 ///
-/// Its claim covers the keyspace, the admitted commands that are not applied yet, and some spare bytes that
-/// the next tick returns.
+/// Its claim covers the keyspace's index, the admitted commands that are not applied yet, and some spare
+/// bytes that the next tick returns. Values that go to files belong to the value cache instead.
 struct MemoryAccount {
     /// A service's writes up to this size may use the reserve, because its deletions are puts too.
     private static let reservedWriteBytesMax = 4 << 10
@@ -29,6 +29,7 @@ struct MemoryAccount {
     private var storedBytes = 0
     private var publishedStoredBytes = 0
     private var accessBytes = 0
+    private var inlineBytesMax = Int.max
 
     /// The growth of admitted commands: those in the log up to an index, and all later ones.
     private var earlier = (bytes: 0, viewBytes: 0, index: LogIndex.zero)
@@ -67,7 +68,7 @@ struct MemoryAccount {
             return true
         }
         let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
-        let growth = command?.growth(byteCount: payload.count) ?? 0
+        let growth = command?.growth(byteCount: payload.count, inlineBytesMax: inlineBytesMax) ?? 0
         let usesReserve = view != nil && growth <= Self.reservedWriteBytesMax
         let viewGrowth = command.flatMap { view?.growth(by: $0) } ?? 0
         if growth == 0 || take(growth, viewGrowth: viewGrowth, usesReserve: usesReserve) {
@@ -100,8 +101,8 @@ struct MemoryAccount {
     func close() { memory.set(nil, of: group) }
 
     private mutating func measure(_ keyspace: borrowing Keyspace) {
-        let replacement = keyspace.isImporting ? 0 : keyspace.importedByteCount
-        storedBytes = keyspace.byteCount + replacement + accessBytes
+        storedBytes = keyspace.indexByteCount + accessBytes
+        inlineBytesMax = keyspace.valueLayout?.inlineBytesMax ?? .max
         view?.follow(keyspace)
     }
 

@@ -139,6 +139,15 @@ struct CapacityPlannerTests {
         #expect(busy.nodes == 3 && !busy.fits && busy.limiting.resource == .keyspaceCore)
     }
 
+    @Test func largeValuesNeedQuotaAndDiskButLittleMemory() throws {
+        let workload = try Self.puts(10, "keys: {count: 2_000_000, value-size: 8KiB}")
+        let fitting = plan(workload) { $0.memoryBytes = 2 << 30 }
+        #expect(fitting.fits)
+        #expect(fitting.warnings.contains { $0.contains("--quota-backend-bytes") })
+        let short = plan(workload) { $0.diskBytes = 16 << 30 }
+        #expect(!short.fits && short.limiting.resource == .disk)
+    }
+
     @Test func aHotPartitionIsLimitedToOneCore() throws {
         let fields = "partitions: 64, value-size: 10, retention: 1m, distribution: "
         #expect(plan(try Self.topic(150_000, fields + "uniform")).fits)

@@ -82,14 +82,14 @@ public struct CapacityPlanner {
             }
             return isBurst ? at(workload.peakRate) : workload.mean(of: at)
         }
-        let footprint = NodeFootprint(workload, on: topology, role, age: options.ageSeconds)
+        let footprint = NodeFootprint(workload, on: topology, role, options)
         let journal = value(calibration.journalBytes)
         let segments = value { $0.recordBytes }
         let keyLog = workload.usesKeys ? value { max(0, $0.journalBytes - $0.recordBytes) } : 0
         return CapacityPlan.Usage(
             cores: value(calibration.cores) * (role == .busiest ? calibration.imbalance : 1),
             journalRate: journal,
-            diskRate: journal + segments + keyLog * footprint.snapshotAmplification,
+            diskRate: journal + segments + keyLog * NodeFootprint.valueFileAmplification,
             peerReceivedRate: value { calibration.peerBytes($0).received },
             peerSentRate: value { calibration.peerBytes($0).sent },
             clientReceivedRate: value { calibration.clientBytes($0).received },
@@ -113,10 +113,10 @@ public struct CapacityPlanner {
         let budget = MemoryBudget(MemoryLimit(bytes: options.memoryBytes, source: .setting))
         let replicas = require(.replicas, limit: budget.replicaCapacity) { $0.footprint.replicas }
         var memory = require(.memory, limit: options.memoryBytes) { $0.footprint.memoryBytes }
-        // Keyspaces should stay below half of the memory, and replicas are limited to a quarter.
+        // Keys are limited to 3/8 of the memory, and replicas to a quarter.
         memory.provision = max(
             memory.provision,
-            2 * usages[0].footprint.keyspaceMemoryBytes,
+            usages[0].footprint.keyBudgetBytes * 8 / 3,
             4 * replicas.provision * Double(MemoryBudget.replicaBytes),
             Double(SettingLimits.memoryBytes.lowerBound)
         )
@@ -125,7 +125,7 @@ public struct CapacityPlanner {
         return [
             cpu, memory,
             require(.disk, limit: options.diskBytes) {
-                fixedDisk + $0.footprint.recordBytes + $0.footprint.snapshotBytes
+                fixedDisk + $0.footprint.recordBytes + $0.footprint.valueFileBytes
             },
             require(.diskThroughput, limit: options.diskRate) { $0.diskRate },
             require(.network, limit: options.networkRate) {

@@ -13,6 +13,12 @@ public struct NodeFootprint: Sendable, Equatable {
     private static let versionQuotaBytes = 240.0
     private static let versionFileBytes = 58.0
 
+    /// Larger values leave memory.
+    private static let inlineValueBytesMax = 128.0
+
+    /// Bytes written to value files for each byte of the keyspace's log: one flush, and some cleaning.
+    static let valueFileAmplification = 1.5
+
     /// A keyspace takes a snapshot after this many entries, or after its log budget.
     private static let snapshotEntries = 200_000.0
 
@@ -32,26 +38,33 @@ public struct NodeFootprint: Sendable, Equatable {
 
     /// The keyspace's size as its quota counts it.
     public private(set) var keyspaceBytes = 0.0
+
+    /// The index and the values that are part of it.
     public private(set) var keyspaceMemoryBytes = 0.0
 
-    /// The keyspace's last snapshot and the one being written.
-    public private(set) var snapshotBytes = 0.0
+    /// The same as the budget for keys counts it.
+    private(set) var keyBudgetBytes = 0.0
+
+    /// The keyspace's files if nothing compresses, and half of them awaits cleaning.
+    public private(set) var valueFileBytes = 0.0
 
     /// The records of topics.
     public private(set) var recordBytes = 0.0
     public private(set) var replicas = 0.0
     public private(set) var memoryBytes = processBytes
 
-    /// Bytes of snapshots written for each byte of the keyspace's log.
-    private(set) var snapshotAmplification = 0.0
-
-    /// `age` is how long the workload has run on an empty cluster; nil for the steady state.
-    init(_ workload: Workload, on topology: Topology, _ role: NodeTraffic.Role, age: Double?) {
-        let budget = MemoryBudget(.unlimited)
+    init(
+        _ workload: Workload,
+        on topology: Topology,
+        _ role: NodeTraffic.Role,
+        _ options: PlanOptions
+    ) {
+        let (budget, age) = (MemoryBudget(.unlimited), options.ageSeconds)
         replicas = Self.coordinators * min(1, 3 / topology.live)
         if workload.usesKeys {
             let holds = role == .mean ? topology.copies(of: workload.keys) / topology.live : 1
-            addKeys(of: workload, holds: holds, age: age, logBytesMax: Double(budget.logBytes))
+            let node = MemoryBudget(MemoryLimit(bytes: options.memoryBytes, source: .setting))
+            addKeys(of: workload, holds: holds, age: age, budget: node)
         }
         func stored(_ topic: Workload.Topic) -> Double {
             let rate = workload.meanRate * workload.share(of: topic) * topic.batchBytes
@@ -72,7 +85,7 @@ public struct NodeFootprint: Sendable, Equatable {
         of workload: Workload,
         holds: Double,
         age: Double?,
-        logBytesMax: Double
+        budget: MemoryBudget
     ) {
         let keys = workload.keys
         let puts = workload.share(of: .put) + workload.share(of: .txn)
@@ -88,14 +101,16 @@ public struct NodeFootprint: Sendable, Equatable {
                 + history * (changeBytes + overhead)
         }
         let entryBytes = changeBytes + Self.versionFileBytes
-        let snapshot = size(overhead: Self.versionFileBytes)
-        let logBytes = max(min(logBytesMax, Self.snapshotEntries * entryBytes), snapshot / 4)
+        let isInline = keys.valueBytes.mean <= Self.inlineValueBytesMax
+        let evictable = isInline ? 0 : current * keys.valueBytes.mean + history * value
+        let logBytes = min(Double(budget.logBytes), Self.snapshotEntries * entryBytes)
         // Entries in the log share their bytes with the history, until it is compacted.
         let logged = rate > 0 ? min(logBytes, rate * entryBytes * (age ?? .infinity)) : 0
         keyspaceBytes = holds * size(overhead: Self.versionQuotaBytes)
-        keyspaceMemoryBytes = holds * size(overhead: Self.versionMemoryBytes)
-        snapshotBytes = holds * 2 * snapshot
-        snapshotAmplification = snapshot / logBytes
+        keyBudgetBytes = keyspaceBytes - holds * evictable
+        keyspaceMemoryBytes = holds * (size(overhead: Self.versionMemoryBytes) - evictable)
+        valueFileBytes = holds * 2 * size(overhead: Self.versionFileBytes)
+        memoryBytes += holds * min(evictable, Double(budget.valueCacheBytes))
         replicas += holds
         memoryBytes += keyspaceMemoryBytes + holds * max(0, logged - history * entryBytes)
     }

@@ -65,10 +65,12 @@ struct PlanNotes {
                     "one partition cannot use more than one core; add partitions, or spread the "
                         + "records more evenly"
                 case .memory where keyspaceDominatesMemory:
-                    "more nodes do not divide a keyspace; shorten its history, split it into several "
-                        + "keyspaces, or raise --node-memory"
+                    "a keyspace's index must fit in memory, and more nodes do not divide a keyspace; "
+                        + "shorten its history, split it into several keyspaces, or raise --node-memory"
                 case .memory, .replicas: moreNodes + "use fewer partitions, or raise --node-memory"
                 case .cpu: moreNodes + "spread the load more evenly, or raise --node-cores"
+                case .disk where footprint.valueFileBytes > footprint.recordBytes:
+                    "shorten the keyspace's history, split it into several keyspaces, or raise --node-disk"
                 case .disk: moreNodes + "add partitions, shorten retention, or raise --node-disk"
                 case .diskThroughput:
                     moreNodes + "spread the writes more evenly, or raise --node-disk-throughput"
@@ -79,9 +81,10 @@ struct PlanNotes {
         }
     }
 
+    private var footprint: NodeFootprint { plan.scenarios[0].busiestNode.footprint }
+
     private var keyspaceDominatesMemory: Bool {
-        let footprint = plan.scenarios[0].busiestNode.footprint
-        return 2 * footprint.keyspaceMemoryBytes > footprint.memoryBytes
+        2 * footprint.keyspaceMemoryBytes > footprint.memoryBytes
     }
 
     private var differences: [String] {
@@ -157,7 +160,7 @@ struct PlanNotes {
 
     private var settings: [String] {
         var notes: [String] = []
-        let size = plan.scenarios[0].busiestNode.footprint.keyspaceBytes
+        let size = footprint.keyspaceBytes
         if size > options.utilization * Double(SettingLimits.quotaBytesDefault) {
             notes.append(
                 "the keyspace grows to \(Units.bytes(size)); raise --quota-backend-bytes to at least "
