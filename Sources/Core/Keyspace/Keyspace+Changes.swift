@@ -11,41 +11,58 @@ extension Keyspace {
         from revision: Revision,
         limit: Int
     ) throws(KeyspaceError) -> [Change] {
+        try watchChanges(from: revision, through: self.revision, limit: limit)
+            .map { (change) throws(KeyspaceError) in
+                let events = try change.events.map(\.version).map(history.event)
+                return Change(revision: change.revision, events: events)
+            }
+    }
+
+    /// Like `changes`, but reads no value, and so throws only `compacted`.
+    func watchChanges(
+        from revision: Revision,
+        through last: Revision,
+        limit: Int
+    ) throws(KeyspaceError) -> [WatchChange] {
         guard revision >= compactRevision else { throw .compacted }
-        var versions: [KeyVersion] = []
-        history.log.visit(from: ChangePosition(revision: revision), to: nil) { position, version in
+        var changes: [WatchChange] = []
+        var count = 0
+        let end = ChangePosition.end(of: last)
+        history.log.visit(from: ChangePosition(revision: revision), to: end) { position, version in
             // Hide compacted versions that this replica has not swept yet.
             guard history.keeps(version, compactedAt: compactRevision) else { return true }
-            guard versions.count < limit || versions.last?.position.revision == position.revision
-            else { return false }
-            versions.append(version)
-            return true
-        }
-        var changes: [Change] = []
-        for version in versions {
-            let (event, revision) = (try history.event(of: version), version.position.revision)
-            if let last = changes.indices.last, changes[last].revision == revision {
-                changes[last].events.append(event)
-            } else {
-                changes.append(Change(revision: revision, events: [event]))
+            if changes.last?.revision != position.revision {
+                guard count < limit else { return false }
+                changes.append(WatchChange(revision: position.revision, events: []))
             }
+            changes[changes.count - 1].events.append(WatchEvent(version: version))
+            count += 1
+            return true
         }
         return changes
     }
 
     /// Returns an event's `prev_kv`; as in etcd, nil for a creation, even after a deletion in the
     /// same transaction.
-    func valueBefore(_ event: Event, at revision: Revision) -> KeyValue? {
-        guard let pair = event.kv, event.type == .delete || pair.createRevision != pair.modRevision
-        else { return nil }
-        return previous(of: pair.key, before: revision)
+    func version(before event: WatchEvent) -> KeyVersion? {
+        guard event.version.isTombstone || event.version.createRevision != event.revision else {
+            return nil
+        }
+        return event.previous ?? version(of: event.version.key, before: event.revision)
     }
 
     /// The key as it was before `revision`; nil if it did not exist or that is compacted.
-    public func previous(of key: ByteSlice, before revision: Revision) -> KeyValue? {
+    public func previous(
+        of key: ByteSlice,
+        before revision: Revision
+    ) throws(KeyspaceError) -> KeyValue? {
+        guard let version = version(of: key, before: revision) else { return nil }
+        return try history.keyValue(of: version)
+    }
+
+    private func version(of key: ByteSlice, before revision: Revision) -> KeyVersion? {
         guard revision > compactRevision, revision.number > 0 else { return nil }
         let version = history.version(of: key, at: Revision(revision.number - 1))
-        guard let version, !version.isTombstone else { return nil }
-        return try? history.keyValue(of: version)
+        return version?.isTombstone == false ? version : nil
     }
 }

@@ -24,6 +24,9 @@ struct Watch: Sendable {
     /// Whether the watch began on another replica, so that it may read `RetainedChanges`.
     var isResumed = false
 
+    /// The loads that have failed since the watch last caught up or received events.
+    var failedLoads: UInt8 = 0
+
     var state = WatchState.future(start: .zero)
 
     init(_ request: WatchCreateRequest, id: Int64, range: WatchRange, on stream: Int) {

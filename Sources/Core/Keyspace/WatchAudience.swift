@@ -25,10 +25,10 @@ struct WatchAudience: Sendable {
     init(key: Key) { self.key = key }
 
     /// Returns how many bytes are pending.
-    mutating func append(_ event: Event, at revision: Revision) -> Int {
-        if pending.isEmpty { pendingFrom = revision }
-        pending.append(event)
-        pendingBytes += event.watchedBytes
+    mutating func append(_ event: WatchEvent) -> Int {
+        if pending.isEmpty { pendingFrom = event.revision }
+        pending.append(event.message)
+        pendingBytes += event.byteCount
         return pendingBytes
     }
 

@@ -6,6 +6,8 @@ internal import MartletModel
 ///
 /// Single keys use a dictionary, which is never iterated, and ranges use an interval tree.
 struct WatchAudiences: Sendable {
+    typealias Match = (audience: Int, event: WatchEvent)
+
     var slots = WatchSlots<WatchAudience>()
     private var byKey: [WatchAudience.Key: Int] = [:]
     private var singles: [ByteSlice: [Int]] = [:]
@@ -17,7 +19,7 @@ struct WatchAudiences: Sendable {
     /// The largest pending size of any audience.
     private(set) var largestPendingBytes = 0
 
-    /// A scratch buffer for `gather`.
+    /// A scratch buffer for `match`.
     private var found: [Int] = []
 
     var isEmpty: Bool { slots.count == 0 }
@@ -41,30 +43,22 @@ struct WatchAudiences: Sendable {
         return last
     }
 
-    /// Queues a revision's events for every matching audience.
-    mutating func gather(_ change: Change, from keyspace: Keyspace) {
+    /// Replaces `matches` with a revision's events, once for each audience that receives them.
+    mutating func match(_ change: WatchChange, in keyspace: Keyspace, into matches: inout [Match]) {
+        matches.removeAll(keepingCapacity: true)
         for event in change.events {
-            guard let key = event.kv?.key else { continue }
+            let key = event.version.key
             found.removeAll(keepingCapacity: true)
             if let audiences = singles[key] { found += audiences }
             ranges.find(key, into: &found)
-            var previous: KeyValue?
-            var isPreviousKnown = false
+            var full = event
             for audience in found {
                 guard let options = slots.elements[audience]?.key.options,
                     options.lets(event.type)
                 else { continue }
-                guard options.contains(.previousValues) else {
-                    append(event, at: change.revision, to: audience)
-                    continue
-                }
-                if !isPreviousKnown {
-                    previous = keyspace.valueBefore(event, at: change.revision)
-                    isPreviousKnown = true
-                }
-                var full = event
-                full.prevKv = previous
-                append(full, at: change.revision, to: audience)
+                let wantsPrevious = options.contains(.previousValues)
+                if wantsPrevious { full.previous = keyspace.version(before: full) }
+                matches.append((audience, wantsPrevious ? full : event))
             }
         }
     }
@@ -81,9 +75,10 @@ struct WatchAudiences: Sendable {
         slots.elements[audience]?.takePending() ?? ([], .zero)
     }
 
-    private mutating func append(_ event: Event, at revision: Revision, to audience: Int) {
+    /// Queues an event, unless the audience has lost its last member.
+    mutating func append(_ event: WatchEvent, to audience: Int) {
         if slots.elements[audience]?.pending.isEmpty == true { touched.append(audience) }
-        let bytes = slots.elements[audience]?.append(event, at: revision) ?? 0
+        let bytes = slots.elements[audience]?.append(event) ?? 0
         largestPendingBytes = max(largestPendingBytes, bytes)
     }
 
@@ -114,15 +109,5 @@ struct WatchAudiences: Sendable {
         case .none:
             ranges.remove(audience, lower: key.range.lower, upper: nil)
         }
-    }
-}
-
-extension Event {
-    /// About how large the event is on the wire.
-    var watchedBytes: Int {
-        var count = 32
-        if let kv { count += kv.key.count + kv.value.count }
-        if let prevKv { count += prevKv.key.count + prevKv.value.count + 32 }
-        return count
     }
 }

@@ -16,6 +16,9 @@ public struct WatchDelivery: Sendable, Equatable {
     public var stream: WatchStreamID
     public var response: WatchResponse
 
+    /// The bytes that were read from files for this delivery alone, and so are not shared with the keyspace.
+    public var loadedBytes = 0
+
     public init(stream: WatchStreamID, response: WatchResponse) {
         self.stream = stream
         self.response = response

@@ -9,10 +9,15 @@ internal import MartletModel
 extension WatchHub {
     mutating func lag(_ number: Int, from next: Revision) {
         guard let stream = watches.elements[number]?.stream else { return }
+        streams.elements[stream]?.laggingCount += 1
+        enqueue(issueTicket(to: number, from: next), of: stream)
+    }
+
+    /// Makes the watch's earlier ticket stale.
+    mutating func issueTicket(to number: Int, from next: Revision) -> WatchTicket {
         lastTicket &+= 1
         watches.elements[number]?.state = .lagging(next: next, ticket: lastTicket)
-        streams.elements[stream]?.laggingCount += 1
-        enqueue(WatchTicket(watch: number, number: lastTicket), of: stream)
+        return WatchTicket(watch: number, number: lastTicket)
     }
 
     /// Returns the next revision that the watch needs, or nil if the ticket is stale.
@@ -75,7 +80,8 @@ extension WatchHub {
         {
             return advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
         }
-        guard let changes = try? keyspace.changes(from: next, limit: pace.eventsPerPassMax)
+        let limit = pace.eventsPerPassMax
+        guard let changes = try? keyspace.watchChanges(from: next, through: position, limit: limit)
         else { return end(ticket, in: keyspace, into: &deliveries) }
         let pass = WatchPass(
             changes: changes,
@@ -104,7 +110,7 @@ extension WatchHub {
         deliveries.append(compacted(watch.watchID, on: id, in: keyspace))
     }
 
-    /// Delivers a watch's events from a pass, and makes it live if it has caught up.
+    /// Delivers a watch's events from a pass, now or when their values have been loaded.
     private mutating func advance(
         _ ticket: WatchTicket,
         through pass: WatchPass,
@@ -112,21 +118,43 @@ extension WatchHub {
         _ budget: inout WatchBudget,
         into deliveries: inout [WatchDelivery]
     ) {
-        guard let watch = watches.elements[ticket.watch], let next = next(of: ticket),
+        guard let watch = watches.elements[ticket.watch], let next = next(of: ticket) else {
+            return
+        }
+        var found = pass.events(for: watch.audience, from: next, in: keyspace)
+        // A watch that must wait for its turn to load sends nothing.
+        if found.evictedBytes > 0, !loads.catchUp.isIdle { found.bytes = 0 }
+        spend(found, on: watch.stream, &budget)
+        if let reason = obstacle(to: watch, receiving: found, in: keyspace) {
+            cancel(ticket, because: reason, into: &deliveries)
+        } else if found.evictedBytes > 0 {
+            awaitValues(of: found, ticket)
+        } else {
+            deliver(found, to: ticket, into: &deliveries)
+        }
+    }
+
+    /// Delivers resident events, and makes the watch live if it has caught up.
+    mutating func deliver(
+        _ found: WatchPass.Found,
+        to ticket: WatchTicket,
+        into deliveries: inout [WatchDelivery]
+    ) {
+        guard let watch = watches.elements[ticket.watch],
             let id = streams.elements[watch.stream]?.id
         else { return }
-        var found = pass.events(for: watch.audience, from: next, in: keyspace)
-        spend(found, on: watch.stream, &budget)
         let isCaughtUp = found.end >= position
+        if isCaughtUp || !found.events.isEmpty { watches.elements[ticket.watch]?.failedLoads = 0 }
         if !found.events.isEmpty {
             watches.elements[ticket.watch]?.hadEvents = true
             let response = WatchResponse(
                 header: ResponseHeader(revision: found.end.number),
                 watchID: watch.watchID,
-                events: found.events
+                events: found.events.map(\.message)
             )
-            deliveries.append(WatchDelivery(stream: id, response: response))
-            found.events = []
+            var delivery = WatchDelivery(stream: id, response: response)
+            delivery.loadedBytes = found.evictedBytes
+            deliveries.append(delivery)
         }
         guard isCaughtUp else {
             watches.elements[ticket.watch]?.state = .lagging(
@@ -164,7 +192,7 @@ struct WatchBudget: Sendable {
 
 /// A span of history that is read once for several watches.
 struct WatchPass: Sendable {
-    let changes: [Change]
+    let changes: [WatchChange]
 
     /// The last revision that it covers.
     let end: Revision
@@ -174,8 +202,9 @@ struct WatchPass: Sendable {
 
     /// One watch's matching events and their cost.
     struct Found: Sendable {
-        var events: [Event] = []
+        var events: [WatchEvent] = []
         var bytes = 0
+        var evictedBytes = 0
         var comparisons = 0
 
         /// The last revision scanned for this watch.
@@ -191,17 +220,14 @@ struct WatchPass: Sendable {
         for change in changes[changes.firstPlace { $0.revision >= next }...] {
             for event in change.events {
                 found.comparisons += 1
-                guard let key = event.kv?.key, audience.options.lets(event.type),
-                    audience.range.contains(key)
+                guard audience.options.lets(event.type), audience.range.contains(event.version.key)
                 else { continue }
                 var event = event
-                if !audience.options.contains(.previousValues) {
-                    event.prevKv = nil
-                } else if event.prevKv == nil {
-                    event.prevKv = keyspace.valueBefore(event, at: change.revision)
-                }
+                let wantsPrevious = audience.options.contains(.previousValues)
+                event.previous = wantsPrevious ? keyspace.version(before: event) : nil
                 found.events.append(event)
-                found.bytes += event.watchedBytes
+                found.bytes += event.byteCount
+                found.evictedBytes += event.evictedByteCount
             }
             if found.bytes >= bytesMax {
                 found.end = change.revision

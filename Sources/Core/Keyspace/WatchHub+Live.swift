@@ -2,31 +2,102 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension WatchHub {
-    /// Delivers all events through the keyspace's revision to live watches.
+    /// Delivers events to live watches, through the keyspace's revision or until a value must be loaded.
     mutating func follow(_ keyspace: Keyspace, into deliveries: inout [WatchDelivery]) {
-        guard position < keyspace.revision else { return }
-        if !audiences.isEmpty { tell(from: keyspace, into: &deliveries) }
-        position = keyspace.revision
+        guard !isPositionHeld else { return }
+        let values = loads.live.takeValues() ?? LoadedValues()
+        guard position < keyspace.revision, loads.live.isIdle else { return }
+        if !audiences.isEmpty
+            || keyspace.history.hasEvictedValues && hasFuture(by: keyspace.revision)
+        {
+            tell(from: keyspace, values, into: &deliveries)
+        }
+        if loads.live.isIdle { position = keyspace.revision }
         reachFutures()
     }
 
-    private mutating func tell(from keyspace: Keyspace, into deliveries: inout [WatchDelivery]) {
-        while position < keyspace.revision {
-            let limit = pace.eventsPerPassMax
-            guard let changes = try? keyspace.changes(from: position.next, limit: limit)
+    private mutating func tell(
+        from keyspace: Keyspace,
+        _ values: LoadedValues,
+        into deliveries: inout [WatchDelivery]
+    ) {
+        let (end, limit) = (keyspace.revision, pace.eventsPerPassMax)
+        var matches: [WatchAudiences.Match] = []
+        while position < end {
+            guard
+                let changes = try? keyspace.watchChanges(
+                    from: position.next,
+                    through: end,
+                    limit: limit
+                )
             else {
                 // The history was compacted; catch-up cancels the affected watches.
                 deliverPending(upTo: position, into: &deliveries)
                 return lagAllLive(from: position.next)
             }
-            guard let last = changes.last else { break }
-            for change in changes {
-                audiences.gather(change, from: keyspace)
+            guard !changes.isEmpty else { break }
+            for (index, change) in changes.enumerated() {
+                // As a lagging watch, it could be overtaken by a compaction while its values load.
+                if keyspace.history.hasEvictedValues, hasFuture(by: position.next) {
+                    deliverPending(upTo: position, into: &deliveries)
+                    reachFutures()
+                }
+                audiences.match(change, in: keyspace, into: &matches)
+                if !matches.allSatisfy(\.event.isResident) {
+                    if !matches.allSatisfy({ values.covers($0.event) }),
+                        requestLoad(for: changes[index...], in: keyspace)
+                    {
+                        return deliverPending(upTo: position, into: &deliveries)
+                    }
+                    fill(&matches, from: values, into: &deliveries)
+                }
+                for (audience, event) in matches { audiences.append(event, to: audience) }
+                position = change.revision
                 deliverLarge(upTo: change.revision, into: &deliveries)
             }
-            position = last.revision
         }
         deliverPending(upTo: keyspace.revision, into: &deliveries)
+    }
+
+    /// Requests what live watches need of the first revisions; false if the very first is too large.
+    private mutating func requestLoad(
+        for changes: ArraySlice<WatchChange>,
+        in keyspace: Keyspace
+    ) -> Bool {
+        var (events, byteCount) = ([WatchEvent](), 0)
+        var matches: [WatchAudiences.Match] = []
+        for change in changes where byteCount < pace.bytesPerLoadMax {
+            audiences.match(change, in: keyspace, into: &matches)
+            var distinct: [WatchEvent] = []
+            for (_, event) in matches {
+                if distinct.last?.version !== event.version {
+                    distinct.append(event)
+                } else if event.previous != nil {
+                    distinct[distinct.count - 1] = event
+                }
+            }
+            if distinct.reduce(0, { $0 + $1.evictedByteCount }) > pace.loadedBytesMax { break }
+            byteCount += distinct.reduce(0) { $0 + $1.byteCount }
+            events += distinct
+        }
+        if !events.isEmpty { loads.live = .requested(events) }
+        return !events.isEmpty
+    }
+
+    /// Completes a revision's events; the watches that lack a value lag, so that the others go on.
+    private mutating func fill(
+        _ matches: inout [WatchAudiences.Match],
+        from values: LoadedValues,
+        into deliveries: inout [WatchDelivery]
+    ) {
+        for index in matches.indices { matches[index].event = values.fill(matches[index].event) }
+        for (audience, event) in matches where !event.isResident {
+            deliverPending(upTo: position, into: &deliveries)
+            for member in audiences.slots.elements[audience]?.members ?? [] {
+                watches.elements[member]?.failedLoads = 1
+                stopLive(member, needing: event.revision)
+            }
+        }
     }
 
     /// Delivers what has become large enough, so that no response grows without bound.
@@ -85,6 +156,10 @@ extension WatchHub {
 
     private mutating func lagAllLive(from next: Revision) {
         for number in watches.elements.indices { stopLive(number, needing: next) }
+    }
+
+    private func hasFuture(by revision: Revision) -> Bool {
+        futures.last.map { $0.start <= revision } ?? false
     }
 
     /// Activates future watches whose start revision is next or has passed.

@@ -18,7 +18,9 @@ extension WatchHub {
             streams.elements[number]?.watches.isEmpty == false
         else { return nil }
         if position == keyspace.revision, isSynced(number) { return progress(of: number) }
+        streams.elements[number]?.progressRevisions.newest = keyspace.revision
         if streams.elements[number]?.awaitsProgress == false {
+            streams.elements[number]?.progressRevisions.oldest = keyspace.revision
             streams.elements[number]?.awaitsProgress = true
             progressWaiters.append(number)
         }
@@ -54,9 +56,14 @@ extension WatchHub {
         for number in progressWaiters {
             if streams.elements[number]?.watches.isEmpty == true {
                 streams.elements[number]?.awaitsProgress = false
-            } else if isSynced(number), let delivery = progress(of: number) {
-                streams.elements[number]?.awaitsProgress = false
+            } else if let (oldest, newest) = streams.elements[number]?.progressRevisions,
+                position >= oldest, isSynced(number), let delivery = progress(of: number)
+            {
                 deliveries.append(delivery)
+                // While values load, the position can be too old for the later requests.
+                streams.elements[number]?.awaitsProgress = position < newest
+                streams.elements[number]?.progressRevisions.oldest = newest
+                if position < newest { waiting.append(number) }
             } else {
                 waiting.append(number)
             }

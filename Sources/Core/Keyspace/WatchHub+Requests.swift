@@ -103,6 +103,7 @@ extension WatchHub {
         }
         guard state.awaitsProgress else { return true }
         streams.elements[number]?.awaitsProgress = true
+        streams.elements[number]?.progressRevisions = (keyspace.revision, keyspace.revision)
         progressWaiters.append(number)
         expectProgress(of: number)
         return true

@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import MartletModel
+public import MartletModel
 
 // Watches are local to a node and not replicated. As in etcd, a watch receives every change in its
 // range from its start revision exactly once and in order, and a revision is never split across
@@ -21,11 +21,11 @@ internal import MartletModel
 public struct WatchHub: Sendable {
     public var pace = WatchPace()
 
-    /// The owner extends these before a compaction, and drops them once no handoff can need them.
+    /// `prepareCompaction` extends these, and the owner drops them once no handoff can need them.
     public var retained = RetainedChanges()
 
     /// The revision through which live watches have received all events.
-    var position = Revision.zero
+    public internal(set) var position = Revision.zero
 
     var watches = WatchSlots<Watch>()
     var streams = WatchSlots<WatchStream>()
@@ -36,6 +36,7 @@ public struct WatchHub: Sendable {
     var futures: [WatchFuture] = []
 
     var queue = Deque<WatchTicket>()
+    var loads = WatchLoads()
     var lastTicket: UInt64 = 0
     var collectNumber: UInt64 = 0
 
@@ -49,8 +50,8 @@ public struct WatchHub: Sendable {
 
     /// Whether `collect` has work even without new changes; check it after every call.
     ///
-    /// Work that waits for an unwritable stream does not count.
-    public var hasBacklog: Bool { !queue.isEmpty || isProgressDue }
+    /// Work that waits for an unwritable stream or a load does not count.
+    public var hasBacklog: Bool { !queue.isEmpty || isProgressDue || loads.hasResults }
 
     public var watchCount: Int { watches.count }
 
@@ -70,8 +71,10 @@ public struct WatchHub: Sendable {
         into deliveries: inout [WatchDelivery]
     ) {
         collectNumber &+= 1
+        deliverLoaded(into: &deliveries)
         follow(keyspace, into: &deliveries)
         catchUp(from: keyspace, into: &deliveries)
+        requestCatchUpLoad()
         answerProgress(into: &deliveries)
     }
 
@@ -108,6 +111,7 @@ public struct WatchHub: Sendable {
         }
         audiences = WatchAudiences()
         futures = []
+        queue += loads.abandon()
         retained = RetainedChanges()
         position = keyspace.revision
         for (number, start) in waiting { place(number, from: start) }

@@ -9,9 +9,12 @@ enum WatchLimits {
     static let retainedRevisionsMax: Int64 = 2_048
     static let retainedEventsMax = 8_192
     static let retainedBytesMax = 2 << 20
+
+    /// The failed loads that cancel a watch: about half a minute, which leaves time for a repair.
+    static let failedLoadsMax = 30
 }
 
-/// The hub's work limits, each at least 1; they affect batching, never which events are delivered.
+/// The hub's work limits, each at least 1; all but the last affect only batching.
 public struct WatchPace: Sendable {
     /// Events read from the history at once, in whole revisions; etcd's 1,000 revisions a batch.
     public var eventsPerPassMax = 1_000
@@ -31,6 +34,12 @@ public struct WatchPace: Sendable {
     /// The size at which a delivery ends after the current revision; gRPC clients accept 4 MiB by
     /// default.
     public var bytesPerDeliveryMax = 1 << 20
+
+    /// The size at which a load for live watches ends after the current revision.
+    public var bytesPerLoadMax = 4 << 20
+
+    /// The evicted bytes that one delivery may need; a revision cannot be split, so more cancels the watch.
+    public var loadedBytesMax = 256 << 20
 
     public init() {}
 }

@@ -22,6 +22,9 @@ struct WatchStream: Sendable {
     /// Whether a progress request is pending.
     var awaitsProgress = false
 
+    /// The keyspace's revision at the oldest and at the newest pending progress request.
+    var progressRevisions = (oldest: Revision.zero, newest: Revision.zero)
+
     /// The `collect` call that `servedBytes` refers to.
     var servedIn: UInt64 = 0
     var servedBytes = 0
