@@ -91,14 +91,14 @@ struct CompactionTests {
         #expect(keyspace.revision == Revision(11) && keyspace.keyCount == 0)
     }
 
-    @Test func previousValuesEndAtTheCompaction() {
+    @Test func previousValuesEndAtTheCompaction() throws {
         var keyspace = Self.filled()
-        #expect(keyspace.previous(of: "a", before: Revision(3))?.value == "1")
-        #expect(keyspace.previous(of: "a", before: Revision(5)) == nil)
-        #expect(keyspace.previous(of: "a", before: .zero) == nil)
+        #expect(try keyspace.previous(of: "a", before: Revision(3))?.value == "1")
+        #expect(try keyspace.previous(of: "a", before: Revision(5)) == nil)
+        #expect(try keyspace.previous(of: "a", before: .zero) == nil)
         keyspace.compact(3)
-        #expect(keyspace.previous(of: "a", before: Revision(3)) == nil)
-        #expect(keyspace.previous(of: "a", before: Revision(4))?.value == "2")
+        #expect(try keyspace.previous(of: "a", before: Revision(3)) == nil)
+        #expect(try keyspace.previous(of: "a", before: Revision(4))?.value == "2")
     }
 
     @Test func nobodyCanTellHowFarASweepHasCome() throws {

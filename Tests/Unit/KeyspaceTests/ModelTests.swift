@@ -85,7 +85,7 @@ struct ModelComparison {
         let hash = try? keyspace.hash(at: Revision(revision))
         guard hash?.hash == naive.hash(at: revision) else { return "hash at \(revision)" }
         let key = generator.key()
-        let previous = keyspace.previous(of: key, before: Revision(revision))
+        let previous = try? keyspace.previous(of: key, before: Revision(revision))
         let seen = naive.newest(key, at: revision - 1)
         let expected =
             revision > naive.compactRevision && seen?.isTombstone == false ? seen?.kv : nil
