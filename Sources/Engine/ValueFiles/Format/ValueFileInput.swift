@@ -1,0 +1,76 @@
+internal import MartletBytes
+internal import MartletEnvironment
+
+/// An open value file, which returns only verified bytes; a missing or short file is damaged.
+struct ValueFileInput<Storage: Disk>: ~Copyable {
+    private let disk: Storage
+    private let path: String
+    private let id: FileID
+
+    init(_ path: String, on disk: Storage) throws(StorageError) {
+        id = try Self.open(path, on: disk)
+        self.disk = disk
+        self.path = path
+    }
+
+    deinit { disk.close(id) }
+
+    private static func open(_ path: String, on disk: Storage) throws(StorageError) -> FileID {
+        do throws(DiskError) {
+            return try disk.open(path, .read)
+        } catch .notFound {
+            throw .damaged(path: path, offset: 0, reason: "the file is missing")
+        } catch {
+            throw .failed(error)
+        }
+    }
+
+    /// Reads the footer and the directory, which must have `checksum` if that is given.
+    func describe(number: UInt64, checksum: UInt32?) throws(StorageError) -> ValueFile {
+        let size = try disk.attempt { [id] (disk) throws(DiskError) in try disk.size(of: id) }
+        let end = max(0, size - FileFooter.byteCount)
+        let footer = try read(at: end, count: FileFooter.byteCount, FileFooter.init(decoding:))
+        let supported = FileFooter.currentFormat
+        guard footer.format <= supported else {
+            throw .newerFormat(path: path, found: footer.format, supported: supported)
+        }
+        let (count, found) = (footer.directoryBytes, footer.directoryChecksum)
+        guard count <= min(end, Limits.frameBytesMax), checksum ?? found == found else {
+            throw .damaged(path: path, offset: end, reason: "the footer is that of another file")
+        }
+        let directory = try read(at: end - count, count: count, checksum: found) {
+            (bytes) throws(DecodeError) in
+            try FileDirectory(decoding: bytes, blockBytes: end - count)
+        }
+        return ValueFile(number: number, byteCount: size, checksum: found, directory: directory)
+    }
+
+    func read<Value>(
+        _ block: BlockLocation,
+        _ decode: (ByteSlice) throws(DecodeError) -> Value
+    ) throws(StorageError) -> Value {
+        try read(at: block.offset, count: Int(block.byteCount), checksum: block.checksum, decode)
+    }
+
+    private func read<Value>(
+        at offset: Int,
+        count: Int,
+        checksum: UInt32? = nil,
+        _ decode: (ByteSlice) throws(DecodeError) -> Value
+    ) throws(StorageError) -> Value {
+        let bytes = try disk.attempt { [id] (disk) throws(DiskError) in
+            ByteSlice(try disk.read(id, at: offset, count: count))
+        }
+        guard bytes.count == count else {
+            throw .damaged(path: path, offset: offset, reason: "the file is truncated")
+        }
+        if let checksum, CRC32C.of(bytes) != checksum {
+            throw .damaged(path: path, offset: offset, reason: "checksum mismatch")
+        }
+        do throws(DecodeError) {
+            return try decode(bytes)
+        } catch {
+            throw .damaged(path: path, offset: offset, reason: "\(error)")
+        }
+    }
+}

@@ -1,0 +1,83 @@
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletKeyspace
+
+/// Encodes versions as one value file, holding one block of values and the compressed index.
+struct ValueFileWriter<Storage: Disk> {
+    private let output: ValueFileOutput<Storage>
+    private let settings: ValueFileSettings
+    private let inlineBytesMax: Int
+    private var directory: FileDirectory
+    private var positions = PositionSet()
+    private var values = BlockBuilder()
+    private var index = BlockBuilder()
+    private var sealedIndex: [BlockBuilder.Sealed] = []
+
+    init(to output: ValueFileOutput<Storage>, layout: ValueLayout, settings: ValueFileSettings) {
+        self.output = output
+        self.settings = settings
+        inlineBytesMax = layout.inlineBytesMax
+        directory = FileDirectory(history: layout.history)
+    }
+
+    var isFull: Bool {
+        directory.versionBytes >= settings.fileBytes || positions.count >= Limits.versionsPerFileMax
+    }
+
+    /// Adds the next version; one that has a digest instead of its value is recorded as missing.
+    mutating func append(_ version: IndexRecord) throws(StorageError) {
+        var indexed = version
+        let (position, value) = (version.record.position, version.record.value)
+        if version.digest != nil {
+            directory.missing.append(position)
+        } else if value.count > inlineBytesMax {
+            indexed.digest = ValueDigest(of: value)
+            values.add(at: position) { $0.lengthPrefixed(value) }
+        }
+        index.add(at: position, indexed.encode)
+        positions.append(position)
+        directory.versionBytes += version.versionBytes
+        try sealBlocks(ofAtLeast: settings.blockBytes)
+    }
+
+    /// Returns the durable file, all of whose versions are retained.
+    mutating func finish() throws(StorageError) -> ValueManifest.Entry {
+        precondition(
+            (1...Limits.versionsPerFileMax).contains(positions.count),
+            "a value file has an invalid number of versions"
+        )
+        try sealBlocks(ofAtLeast: 0)
+        for block in sealedIndex { directory.indexBlocks.append(try write(block)) }
+        directory.positions = positions.bounds
+        let encoded = directory.encoded
+        let footer = FileFooter(directory: encoded)
+        try output.append([encoded, footer.encoded])
+        try output.finish()
+        let file = ValueFile(
+            number: output.number,
+            byteCount: output.byteCount,
+            checksum: footer.directoryChecksum,
+            directory: directory
+        )
+        return ValueManifest.Entry(file: file, retained: positions, liveBytes: file.versionBytes)
+    }
+
+    private mutating func sealBlocks(ofAtLeast byteCount: Int) throws(StorageError) {
+        if values.byteCount >= byteCount, let block = values.seal() {
+            directory.valueBlocks.append(try write(block))
+        }
+        if index.byteCount >= byteCount, let block = index.seal() { sealedIndex.append(block) }
+    }
+
+    /// One write for each block gives it its own frames on an encrypted disk, which confines damage.
+    private func write(_ block: BlockBuilder.Sealed) throws(StorageError) -> BlockLocation {
+        let offset = output.byteCount
+        try output.append(block.stored)
+        return BlockLocation(
+            first: block.first,
+            offset: offset,
+            byteCount: UInt32(output.byteCount - offset),
+            checksum: block.stored.reduce(into: CRC32C()) { $0.add($1) }.value
+        )
+    }
+}

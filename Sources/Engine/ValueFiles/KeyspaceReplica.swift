@@ -1,0 +1,44 @@
+public import MartletBytes
+public import MartletKeyspace
+
+/// A keyspace with the files that hold its evicted values, and what its snapshot is to do to them.
+public struct KeyspaceReplica: Sendable {
+    public var keyspace: Keyspace
+    public var files: ValueManifest
+
+    /// Writes the newest versions to a file however few they are, so that they can be evicted.
+    public var flushesTail = false
+
+    /// Files with lower numbers are cleaned if they have any dead data, not only if most of it is.
+    public var cleansFilesBelow: UInt64 = 0
+
+    /// A repair has succeeded if the saved manifest no longer lists its file.
+    public var repairs: [ValueFileRepair] = []
+
+    public init(_ keyspace: Keyspace = Keyspace(), files: ValueManifest = ValueManifest()) {
+        self.keyspace = keyspace
+        self.files = files
+    }
+}
+
+/// A request to rewrite a damaged file from the index in memory.
+public struct ValueFileRepair: Sendable, Equatable {
+    public var number: UInt64
+
+    /// Replacements for evicted values; one that does not match its digest is ignored.
+    public var values: [ChangePosition: ByteSlice]
+
+    /// Whether a value that is corrupt and has no replacement is recorded as missing, instead of
+    /// failing the repair.
+    public var allowsMissing: Bool
+
+    public init(
+        number: UInt64,
+        values: [ChangePosition: ByteSlice] = [:],
+        allowsMissing: Bool = false
+    ) {
+        self.number = number
+        self.values = values
+        self.allowsMissing = allowsMissing
+    }
+}

@@ -1,0 +1,20 @@
+/// The sizes of value files, before compression; they affect only writing, and may differ by replica.
+public struct ValueFileSettings: Sendable, Equatable {
+    /// A block or a file ends with the version that makes it reach this size.
+    public var blockBytes = Limits.blockBytes
+    public var fileBytes = Limits.fileBytes
+
+    /// The newest versions stay in the snapshot until they reach this size.
+    public var flushBytesMin = Limits.flushBytesMin
+
+    /// Adjacent small files are merged once a keyspace has more of them.
+    public var smallFilesMax = Limits.smallFilesMax
+
+    /// A snapshot cleans no further file once it has copied this much.
+    public var bytesCleanedAtOnce = Limits.bytesCleanedAtOnce
+
+    public init() {}
+
+    /// A file with fewer live bytes is small.
+    var smallFileBytes: Int { max(fileBytes / 32, min(fileBytes / 2, 4 * flushBytesMin)) }
+}

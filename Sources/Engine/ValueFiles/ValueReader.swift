@@ -1,0 +1,122 @@
+public import MartletBytes
+public import MartletEnvironment
+public import MartletKeyspace
+public import MartletModel
+
+/// Reads and verifies values, for one thread at a time; calls block, and leave no file open.
+///
+/// Corrupt, truncated and missing files throw `StorageError.damaged`, and I/O errors `.failed`.
+public final class ValueReader<Storage: Disk> {
+    private struct BlockID: Hashable {
+        let group: GroupID
+        let file: UInt64
+        let offset: Int
+        let checksum: UInt32
+    }
+
+    private let disk: Storage
+    private let directory: String
+    private var blocks = LRUTable<BlockID, [Block.Value]>(
+        countMax: Limits.readerBlocksMax,
+        costMax: Limits.readerBytesMax
+    )
+
+    /// `directory` holds the folders of a shard's groups.
+    public init(on disk: Storage, in directory: String) {
+        self.disk = disk
+        self.directory = directory
+    }
+
+    /// Returns bytes that match the handle's digest, and share no buffer with other values.
+    public func value(
+        of handle: ValueHandle,
+        in manifest: ValueManifest,
+        group: GroupID
+    ) throws(StorageError) -> ByteSlice {
+        let file = manifest.file(holding: handle)
+        if let file, let value = try value(at: handle.position, handle.digest, in: file, of: group)
+        {
+            return value.compacted
+        }
+        let folder = ValueFolder(in: directory, of: group)
+        throw .damaged(
+            path: file.map { folder.path(of: $0.number) } ?? folder.path,
+            offset: 0,
+            reason: "a value of revision \(handle.position.revision) is missing"
+        )
+    }
+
+    /// Checks one of `file.blockCount` blocks on the disk, and returns its stored size.
+    @discardableResult
+    public func verify(
+        block index: Int,
+        of file: ValueFile,
+        group: GroupID
+    ) throws(StorageError) -> Int {
+        try open(file, of: group).read(file.block(at: index)) { $0.count }
+    }
+
+    /// Checks the bytes that follow the last block.
+    public func verifyDirectory(of file: ValueFile, group: GroupID) throws(StorageError) {
+        _ = try open(file, of: group).describe(number: file.number, checksum: file.checksum)
+    }
+
+    /// Checks every byte of a file.
+    public func verify(_ file: ValueFile, group: GroupID) throws(StorageError) {
+        let input = try open(file, of: group)
+        _ = try input.describe(number: file.number, checksum: file.checksum)
+        for index in 0..<file.blockCount { try input.read(file.block(at: index)) { _ in } }
+    }
+
+    /// Nil if the file is intact there, but has no such value.
+    func value(
+        at position: ChangePosition,
+        _ digest: ValueDigest,
+        in file: ValueFile,
+        of group: GroupID
+    ) throws(StorageError) -> ByteSlice? {
+        guard let block = file.valueBlock(for: position) else { return nil }
+        let found = try values(in: block, of: file, group).lastOfPrefix { $0.position <= position }
+        guard let found, found.position == position else { return nil }
+        guard ValueDigest(of: found.bytes) == digest else {
+            throw .damaged(
+                path: path(of: file, group),
+                offset: block.offset,
+                reason: "a value of revision \(position.revision) does not match the index"
+            )
+        }
+        return found.bytes
+    }
+
+    private func values(
+        in block: BlockLocation,
+        of file: ValueFile,
+        _ group: GroupID
+    ) throws(StorageError) -> [Block.Value] {
+        let id = BlockID(
+            group: group,
+            file: file.number,
+            offset: block.offset,
+            checksum: block.checksum
+        )
+        if let values = blocks.use(id) { return values }
+        let values = try open(file, of: group).read(block) { (stored) throws(DecodeError) in
+            try Block(stored: stored).values()
+        }
+        // A block above the limit is kept alone, as the small values in it would each read it again.
+        let byteCount = values.reduce(0) { $0 + $1.bytes.count }
+        blocks.insert(values, for: id, cost: min(byteCount, Limits.readerBytesMax))
+        return values
+    }
+
+    private func open(
+        _ file: ValueFile,
+        of group: GroupID
+    ) throws(StorageError) -> ValueFileInput<Storage> {
+        try ValueFileInput(path(of: file, group), on: disk)
+    }
+
+    private func path(of file: ValueFile, _ group: GroupID) -> String {
+        ValueFolder(in: directory, of: group).path(of: file.number)
+    }
+}
