@@ -21,6 +21,9 @@ public enum BackupLimits {
     /// Small chunks at the end of a partition; beyond this the next backup merges them.
     static let smallChunksMax = 16
 
+    /// How long new backups share a keyspace's chunk that holds versions which were compacted away.
+    static let partialChunkMilliseconds: Int64 = 7 * 24 * 3_600_000
+
     /// Damaged objects that an error names.
     static let reportedObjectsMax = 5
 

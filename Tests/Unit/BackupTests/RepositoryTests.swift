@@ -70,6 +70,9 @@ import Testing
             #expect(try await repository.ids() == [first.id])
         }
         store.state.withLock { $0.writesLeft = .max }
+        // The manifest's write may still take effect, so its lease stays until it expires.
+        #expect(try await repository.delete([]) == nil)
+        store.state.withLock { $0.time += BackupLimits.leaseMilliseconds }
         try await repository.delete([])
         #expect(dataKeys == kept)
     }
@@ -278,11 +281,11 @@ import Testing
         var manifest = BackupManifest(
             summary: BackupSummary(cluster: "c", created: 0, isScheduled: false)
         )
-        manifest.summary.format = 2
+        manifest.summary.format = 3
         let bytes = try manifest.encoded()
         let error = #expect(throws: CLIError.self) {
             try BackupManifest(decoding: bytes, id: manifest.summary.id)
         }
-        #expect(error?.failure.hasSuffix("has format 2") == true)
+        #expect(error?.failure.hasSuffix("has format 3") == true)
     }
 }

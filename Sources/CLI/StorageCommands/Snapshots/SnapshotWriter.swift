@@ -7,11 +7,14 @@ import MartletEnvironment
 import MartletSystemEnvironment
 
 /// Writes a snapshot under a temporary name, and renames it once it is complete and durable.
+///
+/// SIGINT and SIGTERM delete the temporary file, and end the process.
 final class SnapshotWriter {
     private let disk: SystemDisk
     private let path: String
     private let location: FilePath
     private let file: FileID
+    private let trap: SignalTrap
     private(set) var byteCount = 0
     private var digest = SHA256()
 
@@ -31,6 +34,10 @@ final class SnapshotWriter {
             file = try disk.open(Self.partial(location), .create)
         } catch {
             throw Self.unwritable(path, error)
+        }
+        trap = SignalTrap { _ in
+            FileSystem.discard(path + ".part")
+            Output.endAtOnce()
         }
     }
 

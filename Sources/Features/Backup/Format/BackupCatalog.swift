@@ -141,8 +141,13 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var regions: [String] = []
         public var leaderRegion: String?
 
-        /// Joined, they are a file of `martlet snapshot save`.
+        /// `KeyspaceJoiner` turns them into a file of `martlet snapshot save`.
         public var chunks: [Chunk] = []
+
+        /// Nil if the chunks are that file's bytes.
+        ///
+        /// Otherwise they hold its header, users and leases as length-prefixed parts, and then runs.
+        var isSplit: Bool?
 
         public init(name: String) { self.name = name }
     }
@@ -178,6 +183,8 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         var object: String
 
         /// The offset, or a snapshot's byte position, at which the next chunk begins.
+        ///
+        /// For a run, the revision of its last version.
         public var end: Int64
 
         /// The SHA-256 of the plaintext, if later backups must compare it to share the chunk.
@@ -185,6 +192,24 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
 
         /// Nil for a snapshot, and in older backups.
         var lastBatch: BatchMark?
+        var run: VersionRun?
+
+        var objects: [String] { [object] + (run.map { [$0.digests] } ?? []) }
+    }
+
+    /// Describes a chunk that holds versions of keys in position order.
+    struct VersionRun: Codable, Sendable, Equatable {
+        /// With the chunk's `end`, the position of its last version.
+        var lastSub: Int64
+
+        /// The object with the SHA-256 of each version, which only the next backup needs.
+        var digests: String
+
+        /// A bit for each version, lowest first, that is set if this backup includes it; nil if all are.
+        var retained: Data?
+
+        /// When the first backup that left out one of the versions began, in milliseconds since 1970.
+        var partialSince: Int64?
     }
 
     /// What tells a record batch from another one at the same offset.
@@ -192,6 +217,9 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         var offset: Int64
         var checksum: UInt32
     }
+
+    /// The oldest manifest format whose readers understand this catalog.
+    var format: Int { tenants.flatMap(\.keyspaces).contains { $0.isSplit == true } ? 2 : 1 }
 
     var chunks: [Chunk] {
         tenants.flatMap { tenant in

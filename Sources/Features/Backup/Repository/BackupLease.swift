@@ -15,6 +15,7 @@ public final class BackupLease: Sendable {
     private let renewed = Mutex<Runtime.Instant?>(.now)
 
     private let written = Mutex(false)
+    private let isKept = Mutex(false)
 
     /// Whether the store has accepted the lease, which a full one does not.
     var isWritten: Bool { written.withLock { $0 } }
@@ -32,6 +33,13 @@ public final class BackupLease: Sendable {
             cause: "the store was unreachable or the node was paused for several minutes",
             fix: "take the backup again"
         )
+    }
+
+    /// Protects the chunks beyond the job's end, for a manifest whose write may still take effect.
+    func keepUntilExpiry() { isKept.withLock { $0 = true } }
+
+    fileprivate func release() async throws {
+        if !isKept.withLock({ $0 }) { try await store.delete(key) }
     }
 
     private var isIntact: Bool {
@@ -69,12 +77,12 @@ extension BackupRepository {
         } catch {
             guard !isRequired else { throw error }
         }
-        let renewer = Runtime.task { [store] in
+        let renewer = Runtime.task {
             while (try? await Runtime.sleep(for: BackupLimits.leaseRenewal)) != nil {
                 try? await lease.renew()
             }
             // In a task of its own, which is not cancelled. A lease that stays behind expires.
-            await Runtime.task { try? await store.delete(lease.key) }.value
+            await Runtime.task { try? await lease.release() }.value
         }
         let result: Result<Value, any Error>
         do {

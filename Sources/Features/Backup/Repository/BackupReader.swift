@@ -31,7 +31,7 @@ public struct BackupReader: Sendable {
     public func catalog() async throws -> BackupCatalog {
         let bytes = try await read(manifest.summary.catalog)
         guard let catalog = BackupJSON.decode(BackupCatalog.self, from: bytes),
-            catalog.chunks.allSatisfy({ manifest.objects[$0.object] != nil })
+            catalog.chunks.flatMap(\.objects).allSatisfy({ manifest.objects[$0] != nil })
         else { throw CLIError.damagedBackup(id, "its catalog is invalid") }
         return catalog
     }
@@ -115,7 +115,7 @@ public struct BackupReader: Sendable {
         throw .damagedBackup(id, named + (more > 0 ? "; and \(more) more objects" : ""))
     }
 
-    private func read(_ name: String) async throws -> ByteSlice {
+    func read(_ name: String) async throws -> ByteSlice {
         guard let wrapped = manifest.summary.key else { return try await stored(name) }
         guard let key else {
             throw CLIError(

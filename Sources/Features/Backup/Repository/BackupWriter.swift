@@ -14,6 +14,10 @@ public actor BackupWriter {
     nonisolated let continuesParent: Bool
     nonisolated let isEncrypted: Bool
 
+    /// When this backup began, in milliseconds since 1970.
+    nonisolated let created: Int64
+    private nonisolated let parentReader: BackupReader?
+
     /// The parent's objects that are still in the store.
     private nonisolated let inherited: [String: BackupManifest.Object]
 
@@ -77,6 +81,8 @@ public actor BackupWriter {
             continuesParent = false
         }
         isEncrypted = key != nil
+        created = summary.created
+        parentReader = reader
         self.repository = repository
         self.lease = lease
         self.key = key
@@ -93,6 +99,18 @@ public actor BackupWriter {
 
     /// The parent's object with this content.
     nonisolated func inheritedObject(withDigest digest: String) -> String? { digests[digest] }
+
+    /// The digests of the versions in one of the parent's runs; none if they are missing or damaged.
+    nonisolated func inheritedDigests(of chunk: BackupCatalog.Chunk) async throws -> ByteSlice {
+        guard let run = chunk.run, let parentReader, inherited[run.digests] != nil else {
+            return .empty
+        }
+        do {
+            return try await parentReader.read(run.digests)
+        } catch is CLIError {
+            return .empty
+        }
+    }
 
     /// Starts an upload once fewer than the limit are in progress, and returns the object's name.
     func upload(_ plaintext: ByteSlice) async throws -> String {
@@ -125,7 +143,7 @@ public actor BackupWriter {
         summary.catalog = try await upload(try BackupJSON.encode(catalog))
         while !uploads.isEmpty { try await awaitUpload() }
         var objects: [String: BackupManifest.Object] = [:]
-        for name in catalog.chunks.map(\.object) + [summary.catalog] {
+        for name in catalog.chunks.flatMap(\.objects) + [summary.catalog] {
             guard let object = uploaded[name] ?? inherited[name] else {
                 preconditionFailure("a chunk is either uploaded or inherited")
             }
@@ -139,6 +157,7 @@ public actor BackupWriter {
                 fix: "exclude backups/ from the store's lifecycle rules, and take the backup again"
             )
         }
+        summary.format = catalog.format
         summary.tenants = catalog.tenants.count
         summary.keyspaces = catalog.tenants.reduce(0) { $0 + $1.keyspaces.count }
         summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
@@ -155,6 +174,7 @@ public actor BackupWriter {
             try await repository.store.put(BackupRepository.manifests + summary.id, manifest)
         } catch {
             mayHaveManifest = error.isTransient || error.kind == .cancelled
+            if mayHaveManifest { lease.keepUntilExpiry() }
             throw error
         }
         try await repository.addToIndex(summary)

@@ -77,6 +77,7 @@ struct BackupCreator: Sendable {
         try await copy(
             image.keyspaces(of: record).filter { !isRegistry($0) },
             of: record,
+            parent: parent,
             into: &tenant
         )
         var latest = image
@@ -100,7 +101,12 @@ struct BackupCreator: Sendable {
             latest = try await cluster.metadata()
         }
         // Schemas come last, because each is registered before the first record that needs it.
-        try await copy(latest.keyspaces(of: record).filter(isRegistry), of: record, into: &tenant)
+        try await copy(
+            latest.keyspaces(of: record).filter(isRegistry),
+            of: record,
+            parent: parent,
+            into: &tenant
+        )
         return tenant
     }
 
@@ -119,10 +125,12 @@ struct BackupCreator: Sendable {
     private mutating func copy(
         _ keyspaces: [KeyspaceRecord],
         of record: TenantRecord,
+        parent: BackupCatalog.Tenant?,
         into tenant: inout BackupCatalog.Tenant
     ) async throws {
+        let parents = Dictionary((parent?.keyspaces ?? []).map { ($0.name, $0) }) { $1 }
         let copies = try await keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
-            [self] in try await copy($0, of: record)
+            [self] in try await copy($0, of: record, parents: parents)
         }
         for (keyspace, copy) in zip(keyspaces, copies) {
             switch copy {
@@ -135,7 +143,8 @@ struct BackupCreator: Sendable {
 
     private func copy(
         _ record: KeyspaceRecord,
-        of tenant: TenantRecord
+        of tenant: TenantRecord,
+        parents: [String: BackupCatalog.Keyspace]
     ) async throws -> KeyspaceCopy {
         var keyspace = BackupCatalog.Keyspace(name: TenantName.localName(of: record.name))
         keyspace.replicas = record.policy.replicas
@@ -150,15 +159,16 @@ struct BackupCreator: Sendable {
                 {
                     return .dropped
                 }
-                var builder = ChunkBuilder(writer, comparesContent: true)
-                var position: Int64 = 0
-                let isRead = try await cluster.snapshot(of: keyspace.name, in: tenant.id) { bytes in
-                    position += Int64(bytes.count)
-                    try await builder.append(bytes, upTo: position)
+                var uploader = KeyspaceUploader(
+                    writer,
+                    parent: parents[keyspace.name],
+                    maySplit: image?.level ?? .first >= .valueFiles
+                )
+                let isRead = try await cluster.snapshot(of: keyspace.name, in: tenant.id) {
+                    try await uploader.append($0)
                 }
                 guard isRead else { return .omitted }
-                try await builder.flush(at: position)
-                keyspace.chunks = builder.chunks
+                try await uploader.finish(&keyspace)
                 return .copied(keyspace)
             }
         } catch is Omissions.Omitted {

@@ -100,8 +100,9 @@ struct KeyspaceRestorer: Sendable {
         }
         let api = try await client.cluster(timeout: ClusterAccess.timeout)
         try await KeyspaceImporter.run(into: name, options: options, on: api) { importer in
+            var joiner = KeyspaceJoiner(keyspace)
             try await restorer.reader.forEach(keyspace.chunks) { _, bytes in
-                try await importer.write(bytes)
+                try await importer.write(joiner.join(bytes))
                 restorer.job.add(bytes: bytes.count)
             }
             // This fences a stopped attempt: an import that begins after the check supersedes this one.
@@ -113,8 +114,11 @@ struct KeyspaceRestorer: Sendable {
 
     /// Chooses how far the backup's revision is raised, and keeps later restores above the result.
     private func reserveBump(from revision: Int64, _ image: MetadataImage) async throws -> Int64 {
-        // A keyspace that was never written to comes back like a new one, and can still be imported into.
-        let isRaised = isReplacement || revision > 1 && restorer.rewinds(keyspace, in: image)
+        // A cluster's own default keyspace cannot be dropped, so an unused one has issued no revision.
+        let isUnused =
+            revision <= 1 && name == KeyspaceName.ofDefault
+            && image.identity == restorer.reader.manifest.summary.identity
+        let isRaised = isReplacement || !isUnused && restorer.rewinds(keyspace)
         let bump =
             restorer.request.bumpRevision
             ?? (isRaised ? RevisionRanges(of: tenant.name, in: image).bump(from: revision) : 0)
@@ -137,11 +141,12 @@ struct KeyspaceRestorer: Sendable {
     /// Drops only a keyspace that this restore has created, and that still rejects clients.
     private func discard(isNew: Bool) async throws {
         let image = try await cluster.metadata()
-        guard image.keyspace(named: name) != nil else { return }
+        try restorer.checkOwnership(in: image)
+        guard let staged = image.keyspace(named: name) else { return }
         let id = try image.tenant(for: tenant).id
         let isImporting = try await cluster.revision(of: keyspace.name, in: id) == nil
         if isNew, isImporting {
-            try await client.perform(DropKeyspaceRequest(name: name))
+            try await client.perform(DropStagedKeyspace(staged))
         } else if isImporting || isReplacement {
             let abort = ImportKeyspaceRequest(id: importID, step: .abort(ImportAbort()))
             try await client.keyspace(name, timeout: ClusterAccess.timeout).call(abort)
@@ -187,11 +192,12 @@ struct KeyspaceRestorer: Sendable {
     /// Describes etcd's users and roles, which precede the keys in a snapshot.
     private func accessChanges() async throws -> [String] {
         let step = 64 << 10
-        var decoder = KeyspaceFileDecoder()
+        var (joiner, decoder) = (KeyspaceJoiner(keyspace), KeyspaceFileDecoder())
         var changes: [String] = []
         var isPast = false
         for chunk in keyspace.chunks where !isPast {
-            try await restorer.reader.forEach([chunk]) { _, bytes in
+            try await restorer.reader.forEach([chunk]) { _, plaintext in
+                let bytes = try joiner.join(plaintext)
                 for start in stride(from: 0, to: bytes.count, by: step) where !isPast {
                     for part in try decoder.append(bytes[start..<min(start + step, bytes.count)]) {
                         if case .version = part { isPast = true }

@@ -59,7 +59,9 @@ struct ReplacedKeyspaceCopy: Sendable {
     }
 
     private func discard() async throws {
-        guard try await cluster.metadata().keyspace(named: name) != nil else { return }
-        try await cluster.client().perform(DropKeyspaceRequest(name: name))
+        let image = try await cluster.metadata()
+        try restorer.checkOwnership(in: image)
+        guard let staged = image.keyspace(named: name) else { return }
+        try await cluster.client().perform(DropStagedKeyspace(staged))
     }
 }

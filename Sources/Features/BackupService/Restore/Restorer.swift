@@ -69,12 +69,11 @@ struct Restorer: Sendable {
         }
     }
 
-    /// Whether a keyspace returns under its own name to the cluster whose clients saw its later revisions.
+    /// Whether a keyspace returns under its own name, where clients may have seen later revisions.
     ///
     /// The services of system keyspaces fence their own identifiers.
-    func rewinds(_ keyspace: BackupCatalog.Keyspace, in image: MetadataImage) -> Bool {
-        image.identity != nil && image.identity == reader.manifest.summary.identity
-            && !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
+    func rewinds(_ keyspace: BackupCatalog.Keyspace) -> Bool {
+        !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
     }
 
     /// Marks topics, by their stored names, as this job's before they are opened to producers.

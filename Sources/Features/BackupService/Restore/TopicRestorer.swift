@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
@@ -6,6 +7,7 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeClient
 internal import MartletStreams
 internal import MartletUserInput
 internal import Synchronization
@@ -82,7 +84,7 @@ struct TopicRestorer: Sendable {
         let disposable = restorer.keepsPartial ? [] : Set(new).subtracting(filled)
         if !Task.isCancelled || restorer.job.isCancelled {
             await restorer.cleanUp("topics of tenant \(tenant.name)") {
-                try await deleteUnfinished(among: disposable, in: id)
+                try await deleteUnfinished(among: disposable)
             }
         }
         if let failure { throw failure }
@@ -179,18 +181,28 @@ struct TopicRestorer: Sendable {
             ?? restorer.source(of: topic, isReplacement: replaced.contains(tenant.item(topic)))
     }
 
-    private func deleteUnfinished(among disposable: Set<String>, in id: TenantID) async throws {
+    private func deleteUnfinished(among disposable: Set<String>) async throws {
         let image = try await cluster.metadata()
         for topic in tenant.topics where isUnfinished(topic, in: image) {
             if !disposable.contains(topic.name) {
                 restorer.job.note(
                     "\(tenant.item(topic)) is incomplete until the restore is resumed"
                 )
-            } else if isUnfinished(topic, in: try await cluster.metadata()) {
-                try await cluster.withStreams(in: id) { try await $0.topics.delete(topic.name) }
-                restorer.job.note("the unfinished \(tenant.item(topic)) was deleted")
+                continue
             }
+            let current = try await cluster.metadata()
+            guard isUnfinished(topic, in: current) else { continue }
+            try await delete(topic, in: current)
+            restorer.job.note("the unfinished \(tenant.item(topic)) was deleted")
         }
+    }
+
+    /// Deletes by ID, so that an attempt that was paused here spares its successor's topic.
+    private func delete(_ topic: Topic, in image: MetadataImage) async throws {
+        try restorer.checkOwnership(in: image)
+        guard let found = image.topics[key: tenant.qualify(topic.name)] else { return }
+        let client = cluster.client(in: try image.tenant(for: tenant).id)
+        try await client.perform(DeleteTopic(ByteSlice(topic.name), id: found.id))
     }
 
     private func conflictsOfReplacedTopics(
@@ -228,10 +240,7 @@ struct TopicRestorer: Sendable {
         try await Runtime.task {
             for _ in 0..<Self.replacementAttemptsMax {
                 try await cluster.retrying {
-                    let image = try await cluster.metadata()
-                    try restorer.checkOwnership(in: image)
-                    guard image.topics[key: tenant.qualify(topic.name)] != nil else { return }
-                    try await kafka.topics.delete(topic.name)
+                    try await delete(topic, in: cluster.metadata())
                 }
                 if try await create(topic, kafka) { return }
             }
