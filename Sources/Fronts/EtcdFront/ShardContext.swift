@@ -54,7 +54,6 @@ final class ShardContext {
     private let clusterID: ClusterID
     private let host: any FrontHost
     private let clock: any Clock
-    private let workers: any Workers
     let tokens: (any TokenVerifier)?
 
     /// The default keyspace's leadership, cached on the home shard once per batch of responses.
@@ -77,7 +76,6 @@ final class ShardContext {
         clusterID = context.cluster
         host = context.host
         clock = context.clock
-        workers = context.workers
         wallClock = context.wallClock
         quotas = context.quotas
         pipeline = context.pipeline
@@ -216,27 +214,29 @@ final class ShardContext {
 extension ShardContext {
     /// A job on a worker thread.
     struct Job {
+        let pool: WorkerPool
         fileprivate let ticket: WorkTicket
         fileprivate let continuation: SlotID
     }
 
     /// Runs `work` on a worker and `completion` on this shard; nil if the workers reject the job.
     func offload<Value: Sendable>(
+        to pool: WorkerPool,
         as standing: JobAdmission,
         _ work: @escaping @Sendable () -> Value,
         completion: @escaping (Value) -> Void
     ) -> Job? {
         let id = suspend(completion)
-        let ticket = router.offload(to: workers, as: standing, work) { front, value in
+        let ticket = router.offload(to: threads(of: pool), as: standing, work) { front, value in
             front.context.resume(id, with: value)
         }
         if ticket == nil { continuations.remove(id) }
-        return ticket.map { Job(ticket: $0, continuation: id) }
+        return ticket.map { Job(pool: pool, ticket: $0, continuation: id) }
     }
 
     /// Drops a job if it has not started; its completion is never called.
     func cancel(_ job: Job) {
-        workers.cancel(job.ticket)
+        threads(of: job.pool).cancel(job.ticket)
         continuations.remove(job.continuation)
     }
 
@@ -281,6 +281,10 @@ extension ShardContext {
     ) -> @Sendable (Value) -> Void {
         let (id, post) = (suspend(completion), router.poster)
         return { value in post { $0.context.resume(id, with: value) } }
+    }
+
+    private func threads(of pool: WorkerPool) -> any Workers {
+        pool == .readers ? environment.readers : environment.workers
     }
 
     private func suspend<Value: Sendable>(_ completion: @escaping (Value) -> Void) -> SlotID {

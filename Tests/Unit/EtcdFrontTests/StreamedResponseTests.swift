@@ -30,7 +30,7 @@ import Testing
     ) throws -> [ByteSlice] {
         var answer = answer
         var messages: [ByteSlice] = []
-        while answer.refill(isFramed: true) {
+        while try answer.refill(isFramed: true) {
             let before = messages.count
             while case .framed(let framed)? = answer.takeReady() {
                 var reader = GRPCMessageReader(limit: .max)

@@ -9,6 +9,13 @@ struct WatchBench {
     var hub = WatchHub()
     var deliveries: [WatchDelivery] = []
 
+    /// The loads that have not finished.
+    var loads: [WatchLoad] = []
+
+    /// The revisions whose evicted values cannot be read.
+    var unreadable: Set<Revision> = []
+    var evicted: [ChangePosition: ByteSlice] = [:]
+
     let stream = WatchStreamID(client: 1, request: 1)
     let otherStream = WatchStreamID(client: 2, request: 1)
 
@@ -44,6 +51,7 @@ struct WatchBench {
     mutating func collect() -> [WatchResponse] {
         var deliveries: [WatchDelivery] = []
         hub.collect(from: keyspace, into: &deliveries)
+        takeLoads()
         return deliveries.map(\.response)
     }
 
@@ -52,6 +60,50 @@ struct WatchBench {
         var all = collect()
         while hub.hasBacklog { all += collect() }
         return all
+    }
+}
+
+extension WatchBench {
+    private final class Source: ValueSource {
+        let bench: WatchBench
+
+        init(_ bench: WatchBench) { self.bench = bench }
+
+        func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice {
+            guard !bench.unreadable.contains(handle.position.revision),
+                let value = bench.evicted[handle.position]
+            else { throw .unreadable(handle) }
+            return value
+        }
+    }
+
+    mutating func evictAll() {
+        let layout = ValueLayout(history: HistoryID(seed: 1), inlineBytesMax: 0)
+        _ = keyspace.apply(.useValueFiles(layout), at: .zero)
+        for indexed in keyspace.indexRecords(from: ChangePosition(), limit: .max).records
+        where indexed.digest == nil {
+            evicted[indexed.record.position] = indexed.record.value
+        }
+        let end = ChangePosition.end(of: keyspace.revision)
+        _ = keyspace.evictOldest(of: layout.history, before: end, byteCount: .max, stepsMax: .max)
+    }
+
+    mutating func takeLoads() { while let load = hub.takeLoad() { loads.append(load) } }
+
+    mutating func finishLoad(at index: Int) {
+        let copy = keyspace.reading(from: Source(self))
+        hub.finish(loads.remove(at: index).read(from: copy))
+    }
+
+    /// Finishes the running loads, and returns what one collect then delivers.
+    mutating func finishLoads() -> [WatchResponse] {
+        while !loads.isEmpty { finishLoad(at: 0) }
+        return collect()
+    }
+
+    mutating func prepareCompaction(_ revision: Int64, retains: Bool = false) -> Bool {
+        defer { takeLoads() }
+        return hub.prepareCompaction(at: Revision(revision), retains: retains, in: keyspace)
     }
 }
 

@@ -18,6 +18,8 @@ struct WatchModel {
     private(set) var deliveredEvents = 0
     private(set) var endedByCompaction = 0
     private(set) var toldProgress = 0
+    private(set) var finishedLoads = 0
+    private let evicts: Bool
 
     private static let streams = (1...4).map { WatchStreamID(client: $0, request: 9) }
     private static let keys = ["a", "a1", "a2", "ab", "b", "ba", "c"].map { ByteSlice($0) }
@@ -32,7 +34,13 @@ struct WatchModel {
         var next: Revision
     }
 
-    init(seed: UInt64) { random = SeededGenerator(seed: seed) }
+    init(seed: UInt64, evicts: Bool = false) {
+        random = SeededGenerator(seed: seed)
+        self.evicts = evicts
+        guard evicts, seed % 2 == 0 else { return }
+        bench.hub.pace.bytesPerLoadMax = 200
+        bench.hub.pace.eventsPerPassMax = 8
+    }
 
     #if MARTLET_MUTANTS
     mutating func plant(_ mutant: WatchMutant) { bench.hub.mutant = mutant }
@@ -43,14 +51,36 @@ struct WatchModel {
         for stream in Self.streams { bench.hub.setWritable(stream, true) }
         slow = []
         collect()
-        while bench.hub.hasBacklog { collect() }
+        while bench.hub.hasBacklog || bench.hub.awaitsValues {
+            bench.hub.retryFailedLoads()
+            finishLoad()
+            collect()
+        }
         for follower in followers {
             let missing = expected(of: follower, upTo: bench.keyspace.revision)
             if !missing.isEmpty { violations.append("never delivered: \(missing[0].change)") }
         }
     }
 
+    private mutating func stepStorage() {
+        switch Int.random(in: 0..<10, using: &random) {
+        case 0..<2: bench.evictAll()
+        case 2..<5: finishLoad()
+        case 5: bench.hub.retryFailedLoads()
+        default: return
+        }
+    }
+
+    private mutating func finishLoad() {
+        guard let index = bench.loads.indices.randomElement(using: &random) else { return }
+        let age = Int64.random(in: 0..<30, using: &random)
+        bench.unreadable = [Revision(bench.keyspace.revision.number - age)]
+        bench.finishLoad(at: index)
+        finishedLoads += 1
+    }
+
     private mutating func step() {
+        if evicts { stepStorage() }
         switch Int.random(in: 0..<100, using: &random) {
         case 0..<45: write()
         case 45..<70: collect()
@@ -101,6 +131,13 @@ extension WatchModel {
     private mutating func compact() {
         collect()
         let revision = bench.keyspace.revision.number - Int64.random(in: 0..<20, using: &random)
+        while !bench.prepareCompaction(revision) {
+            guard !bench.loads.isEmpty else {
+                return violations.append("a compaction waits for nothing")
+            }
+            finishLoad()
+            collect()
+        }
         bench.compact(revision)
     }
 
@@ -191,6 +228,7 @@ extension WatchModel {
     private mutating func collect() {
         var deliveries: [WatchDelivery] = []
         bench.hub.collect(from: bench.keyspace, into: &deliveries)
+        bench.takeLoads()
         for delivery in deliveries {
             if slow.contains(delivery.stream) { violations.append("a slow stream is not spared") }
             check(delivery)
@@ -236,6 +274,11 @@ extension WatchModel {
     private mutating func checkEnd(_ response: WatchResponse, for follower: Follower) {
         endedByCompaction += 1
         let compactRevision = bench.keyspace.compactRevision
+        if evicts, response.cancelReason.hasPrefix("martlet: the previous values"),
+            follower.request.prevKv, follower.next <= compactRevision
+        {
+            return
+        }
         if response.compactRevision != compactRevision.number || follower.next >= compactRevision {
             violations.append("ended without need")
         }

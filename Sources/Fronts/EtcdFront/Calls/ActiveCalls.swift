@@ -120,6 +120,9 @@ final class ActiveCalls {
         /// Whether the node that forwards the call has asked for no more output.
         var isPaused = false
 
+        /// Whether the call has a job, running or not yet, after which it goes on in its replica.
+        var awaitsValues = false
+
         init(call: Call, origin: CallOrigin, arrivedAt: Instant) {
             self.call = call
             self.origin = origin
@@ -136,7 +139,8 @@ final class ActiveCalls {
     var onRelease: (Call) -> Void = { _ in }
 
     let pacer: ResponsePacer
-    private let jobGate = JobGate(limit: Limits.sharedJobsMax)
+    private let workerGate = JobGate(limit: Limits.sharedJobsMax)
+    private let readerGate = JobGate(limit: Limits.sharedJobsMax)
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
     private var jobs = SlotMap<ShardContext.Job>()
@@ -216,6 +220,8 @@ final class ActiveCalls {
     func origin(of call: Call) -> CallOrigin? { entries[call.id]?.origin }
 
     func hasJob(_ call: Call) -> Bool { jobs.contains(call.id) }
+
+    func awaitsValues(_ call: Call) -> Bool { entries[call.id]?.awaitsValues == true }
 
     /// Ends a call whose session half is gone.
     func cancel(_ id: SlotID) { _ = remove(id, .cancelled) }
@@ -380,19 +386,20 @@ final class ActiveCalls {
     /// A call has at most one job. A failure, or a full queue of fresh jobs, fails the call.
     func offload<Value: Sendable>(
         _ call: Call,
+        to pool: WorkerPool = .workers,
         as standing: JobAdmission = .fresh,
         _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
         then completion: @escaping (Value) -> Void
     ) {
-        if standing == .fresh, jobGate.isFull(for: call.holder) {
+        if standing == .fresh, gate(of: pool).isFull(for: call.holder) {
             return fail(call, ErrorMapping.tooManyRequests)
         }
-        jobGate.submit(for: call.holder) { [unowned self] in
+        gate(of: pool).submit(for: call.holder) { [unowned self] in
             guard isActive(call) else { return false }
             precondition(!jobs.contains(call.id), "\(call.method) already has a job")
-            let job = context.offload(as: standing, work) { [unowned self] result in
+            let job = context.offload(to: pool, as: standing, work) { [unowned self] result in
                 jobs.remove(call.id)
-                jobGate.finish(for: call.holder)
+                gate(of: pool).finish(for: call.holder)
                 switch result {
                 case .success(let value): completion(value)
                 case .failure(let status): fail(call, status)
@@ -406,6 +413,21 @@ final class ActiveCalls {
             return job != nil
         }
     }
+
+    /// Like `offload` to the readers, for a call that still needs its replica afterwards.
+    func readValues<Value: Sendable>(
+        for call: Call,
+        _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
+        then completion: @escaping (Value) -> Void
+    ) {
+        entries[call.id]?.awaitsValues = true
+        offload(call, to: .readers, work) { [unowned self] value in
+            entries[call.id]?.awaitsValues = false
+            completion(value)
+        }
+    }
+
+    private func gate(of pool: WorkerPool) -> JobGate { pool == .readers ? readerGate : workerGate }
 
     /// Charges the responses that carry a keyspace's data to the caller's read quota.
     private func meter(_ call: Call, _ byteCount: @autoclosure () -> Int) {
@@ -431,7 +453,7 @@ final class ActiveCalls {
         if !electionLeases.isEmpty { electionLeases.remove(id) }
         if let job = jobs.remove(id) {
             context.cancel(job)
-            jobGate.finish(for: entry.call.holder)
+            gate(of: job.pool).finish(for: entry.call.holder)
         }
         onRelease(entry.call)
         return entry.origin

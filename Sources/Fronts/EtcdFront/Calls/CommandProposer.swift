@@ -4,6 +4,7 @@ internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletSessions
 
 /// Validates client requests as etcd does before Raft, and proposes them to the call's keyspace.
 ///
@@ -38,7 +39,11 @@ struct CommandProposer {
 
     /// Proposes a request that is already decoded or that the server has built for the client.
     func propose(_ call: Call, _ kind: CommandKind, _ request: some WireMessage, growth: Int = 0) {
-        guard let payload = request.encoded.withUnsafeBytes({ prepare(call, kind, $0) }),
+        propose(call, kind, body: request.encoded, growth: growth)
+    }
+
+    private func propose(_ call: Call, _ kind: CommandKind, body: ByteSlice, growth: Int = 0) {
+        guard let payload = body.withUnsafeBytes({ prepare(call, kind, $0) }),
             admits(call, growth: growth)
         else { return }
         submit(call, payload)
@@ -83,6 +88,26 @@ struct CommandProposer {
         context.shard.propose(payload, to: call.group, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
         context.requestTurn()
+    }
+
+    /// Like `submit`, but fails the call if the outcome of `command` needs a value that cannot be read.
+    func submit(
+        _ call: Call,
+        _ payload: ByteSlice,
+        _ kind: CommandKind,
+        checking command: KeyspaceCommand
+    ) {
+        guard let check = OperandCheck(command, by: call.login, in: calls.machine(call)) else {
+            return submit(call, payload)
+        }
+        guard let lease = context.budgets.requests.lease(payload.count, for: call.holder) else {
+            return calls.fail(call, ErrorMapping.tooManyRequests)
+        }
+        calls.readValues(for: call, check.run) { [unowned calls] in
+            withExtendedLifetime(lease) {}
+            // Other proposals may have taken the payload's sequence number.
+            CommandProposer(calls).propose(call, kind, body: CommandHeader.body(of: payload))
+        }
     }
 
     /// Whether `growth` more bytes fit the quota; if they do not, the call fails with `NOSPACE`.

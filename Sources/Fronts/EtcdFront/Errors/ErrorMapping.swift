@@ -43,8 +43,23 @@ enum ErrorMapping {
         case .malformedSnapshot: corrupt
         case .importing(let error): status(of: error)
         case .access(let refusal): status(of: refusal)
+        case .value(.evicted), .value(.unreadable): unreadableValue
+        case .value(.tooLarge(let bytesMax)):
+            GRPCStatus(
+                .resourceExhausted,
+                "trying to send message larger than max (over \(bytesMax) bytes from disk); "
+                    + "read it in parts with a limit, or by RangeStream",
+                reason: .messageTooLarge
+            )
         }
     }
+
+    /// The request had no effect.
+    static let unreadableValue = GRPCStatus(
+        .unavailable,
+        "martlet: this member cannot read a value from its disk; retry the request or use another "
+            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)"
+    )
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
         switch refusal {

@@ -144,7 +144,7 @@ final class ConcurrencyHandler: MovableCallHandler {
     private func deleteKey(of release: Release, _ call: Call) {
         guard let machine = calls.requireMachine(call) else { return }
         let (key, read) = (release.key, RangeRequest(key: release.key))
-        let current = try? machine.keyspace.range(read).kvs.first
+        let current = machine.keyspace.metadata(of: key)
         // A comparison needs read permission. Unlock does not, but every caller of Lock has it.
         if call.method == .unlock, machine.isGuarded,
             (try? machine.keyspace.authorize(read, by: call.login)) == nil
@@ -196,12 +196,14 @@ final class ConcurrencyHandler: MovableCallHandler {
 
     private func replyWithLeader(of name: ByteSlice, _ call: Call) {
         guard authorize(call, .looking(at: name)) else { return }
-        switch calls.machine(call)?.keyspace.first(of: RecipeKeys.prefix(of: name)) {
-        case .first(let leader?, let revision):
-            let header = calls.header(call, revision: revision)
-            calls.reply(call, LeaderResponse(header: header, kv: leader))
-        case .first(nil, _): calls.fail(call, .noElectedLeader)
-        default: calls.fail(call, .tooManyInQueue)
+        calls.findFirst(of: RecipeKeys.prefix(of: name), for: call) { [unowned calls] first in
+            switch first {
+            case .first(let leader?, let revision):
+                let header = calls.header(call, revision: revision)
+                calls.reply(call, LeaderResponse(header: header, kv: leader))
+            case .first(nil, _): calls.fail(call, .noElectedLeader)
+            default: calls.fail(call, .tooManyInQueue)
+            }
         }
     }
 

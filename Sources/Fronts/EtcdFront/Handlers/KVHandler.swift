@@ -35,15 +35,7 @@ final class KVHandler: CallHandler {
     /// Handles a request that still lies in the connection's input, so a write is copied only once.
     func receive(_ call: Call, inPlace message: UnsafeRawBufferPointer) {
         switch call.method {
-        case .put:
-            proposer.propose(call, .put, message) { (request: PutRequest) throws(KeyspaceError) in
-                try Keyspace.check(request)
-                if request.prevKv { try calls.require(.read, call) }
-                if request.ignoreValue {
-                    charge(call, keptBytes: valueBytes(of: request.key, call))
-                }
-                return Keyspace.cost(of: request)
-            }
+        case .put: put(call, message)
         case .deleteRange:
             proposer.propose(call, .deleteRange, message) {
                 (request: DeleteRangeRequest) throws(KeyspaceError) in
@@ -96,6 +88,22 @@ final class KVHandler: CallHandler {
 
     func release(_ call: Call) { pendingReads.remove(call.id) }
 
+    private func put(_ call: Call, _ message: UnsafeRawBufferPointer) {
+        guard let payload = proposer.prepare(call, .put, message),
+            let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload))
+        else { return }
+        do throws(KeyspaceError) {
+            try Keyspace.check(request)
+            if request.prevKv { try calls.require(.read, call) }
+        } catch {
+            return calls.fail(call, error)
+        }
+        guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
+        guard request.ignoreValue else { return proposer.submit(call, payload) }
+        charge(call, keptBytes: valueBytes(of: request.key, call))
+        proposer.submit(call, payload, .put, checking: .put(request))
+    }
+
     private func range(_ call: Call, _ message: ByteSlice) {
         guard let request: RangeRequest = calls.decode(call, message),
             call.method != .range || calls.admit(call, RequestCost(request.priority, .read))
@@ -119,27 +127,29 @@ final class KVHandler: CallHandler {
         guard let machine = calls.requireMachine(call) else { return }
         do throws(KeyspaceError) {
             if machine.isImporting { throw .importing(.inProgress) }
-            if call.method == .rangeStream { return try stream(call, request, machine.keyspace) }
+            if call.method == .rangeStream { return try stream(call, request, machine) }
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
             let short = try machine.inspect { (keyspace) throws(KeyspaceError) in
                 try keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
             }
             guard var response = short else {
-                return responses.reply(call, longRange: request, in: machine.keyspace)
+                return responses.reply(call, offloading: request, in: machine, isShort: false)
             }
             calls.completeHeader(&response.header, call)
             responses.reply(call, range: response)
         } catch {
-            calls.fail(call, error)
+            guard error == .value(.evicted) else { return calls.fail(call, error) }
+            responses.reply(call, offloading: request, in: machine, isShort: true)
         }
     }
 
     private func stream(
         _ call: Call,
         _ request: RangeRequest,
-        _ keyspace: Keyspace
+        _ machine: KeyspaceMachine
     ) throws(KeyspaceError) {
+        let keyspace = responses.readable(machine, isWhole: false, isShort: false)
         try keyspace.authorize(request, by: call.login)
         let header = calls.header(call, revision: keyspace.revision.number)
         responses.stream(call, StreamedResponse(try RangeStream(request, of: keyspace, header)))
@@ -153,14 +163,13 @@ final class KVHandler: CallHandler {
 
     private func read(_ call: Call, _ request: HistoryRequest) {
         guard let machine = calls.requireMachine(call) else { return }
-        do throws(KeyspaceError) {
-            if machine.isImporting { throw .importing(.inProgress) }
-            let now = calls.context.wallClock.milliseconds
-            var response = try machine.keyspace.read(request, by: call.login, now: now)
-            if (try? calls.require(.write, call)) == nil { response.isWriteDenied = true }
-            responses.reply(call, response)
-        } catch {
-            calls.fail(call, error)
+        if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
+        let now = calls.context.wallClock.milliseconds
+        let isWriteDenied = (try? calls.require(.write, call)) == nil
+        responses.reply(call, from: machine, isSlow: false) { (keyspace) throws(KeyspaceError) in
+            var response = try keyspace.read(request, by: call.login, now: now)
+            if isWriteDenied { response.isWriteDenied = true }
+            return response
         }
     }
 
@@ -198,11 +207,11 @@ final class KVHandler: CallHandler {
         charge(call, keptBytes: request.keptBytes { valueBytes(of: $0, call) })
         if Keyspace.isMirrorWrite(request) {
             guard let payload = proposer.prepare(call, .mirrorTxn, message) else { return }
-            proposer.submit(call, payload)
+            proposer.submit(call, payload, .mirrorTxn, checking: .mirrorTxn(request))
         } else if limits == .standard || TxnLimits.standard.admits(request) {
-            proposer.submit(call, payload)
+            proposer.submit(call, payload, .txn, checking: .txn(request))
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
-            proposer.submit(call, payload)
+            proposer.submit(call, payload, .largeTxn, checking: .txn(request))
         }
     }
 
@@ -213,27 +222,22 @@ final class KVHandler: CallHandler {
     }
 
     private func valueBytes(of key: ByteSlice, _ call: Call) -> Int {
-        let response = try? calls.machine(call)?.keyspace.range(RangeRequest(key: key))
-        return response?.kvs.first?.value.count ?? 0
+        guard let keyspace = calls.machine(call)?.keyspace,
+            let cursor = try? RangeCursor(RangeRequest(key: key), in: keyspace)
+        else { return 0 }
+        return cursor.summary { _, valueBytes in valueBytes }.measure
     }
 
     private func read(_ call: Call, _ request: TxnRequest) {
         guard let machine = calls.requireMachine(call) else { return }
         if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
-        let keyspace = machine.keyspace
-        let login = call.login
-        let header = calls.header(call, revision: 0)
-        let isSlow = keyspace.keysHeld > Limits.keysInTransactionOnLoopMax && request.readsRanges
-        responses.reply(call, isSlow: isSlow) { () -> Result<TxnResponse, GRPCStatus> in
-            do throws(KeyspaceError) {
-                var response = try keyspace.read(request, by: login)
-                let revision = response.header?.revision ?? 0
-                response.header = header
-                response.header?.revision = revision
-                return .success(response)
-            } catch {
-                return .failure(ErrorMapping.status(of: error))
-            }
+        let header = calls.header(call, revision: machine.inspect { $0.revision.number })
+        let isLarge = machine.inspect { $0.keysHeld } > Limits.keysInTransactionOnLoopMax
+        responses.reply(call, from: machine, isSlow: isLarge && request.readsRanges) {
+            (keyspace) throws(KeyspaceError) in
+            var response = try keyspace.read(request, by: call.login)
+            response.header = header
+            return response
         }
     }
 }

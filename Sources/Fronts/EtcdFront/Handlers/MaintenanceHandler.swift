@@ -27,7 +27,7 @@ final class MaintenanceHandler: CallHandler {
         switch call.method {
         case .status: status(call)
         case .alarm: alarm(call, message)
-        // The keyspace is in memory and has no fragmentation to remove.
+        // Space returns by itself after a compaction.
         case .defragment: calls.reply(call, DefragmentResponse(header: calls.header(call)))
         case .hash: hash(call)
         case .hashKV: hashKV(call, message)
@@ -36,7 +36,7 @@ final class MaintenanceHandler: CallHandler {
             guard let machine = calls.requireMachine(call) else { return }
             if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
             guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
-            responses.stream(call, StreamedResponse(snapshotOf: machine.keyspace))
+            responses.stream(call, StreamedResponse(snapshotOf: machine.readable(admits: false)))
         case .moveLeader:
             guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }
             let target = NodeID(request.targetID)

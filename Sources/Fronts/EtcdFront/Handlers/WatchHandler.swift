@@ -13,12 +13,12 @@ internal import MartletSessions
 ///
 /// A stream carries any number of watches, which the keyspace's hub tracks.
 final class WatchHandler: CallHandler {
-    /// A response that waits for its client; its events share the keyspace's memory.
+    /// A response that waits for its client.
     private struct Held {
         let response: WatchResponse
         let isFragmenting: Bool
 
-        /// The charge for a response without events, of which a client can cause any number.
+        /// The charge for values that were loaded for it, or for a response without events; others share their memory.
         let lease: BudgetLease?
     }
 
@@ -101,7 +101,7 @@ final class WatchHandler: CallHandler {
             guard delivery.stream.client == WaiterClient.calls,
                 let call = calls[SlotID(number: delivery.stream.request)]
             else { continue }
-            deliver(delivery.response, to: call)
+            deliver(delivery.response, to: call, loadedBytes: delivery.loadedBytes)
         }
         sharedEvents.forget()
     }
@@ -217,7 +217,7 @@ final class WatchHandler: CallHandler {
         nextProgressAt = min(nextProgressAt ?? time, time)
     }
 
-    private func deliver(_ response: WatchResponse, to call: Call) {
+    private func deliver(_ response: WatchResponse, to call: Call, loadedBytes: Int = 0) {
         guard let isFragmenting = streams[call.id]?.fragmenting.contains(response.watchID) else {
             return
         }
@@ -235,9 +235,9 @@ final class WatchHandler: CallHandler {
             if calls.isWritable(call) { return }
         } else {
             var lease: BudgetLease?
-            if response.events.isEmpty {
+            if response.events.isEmpty || loadedBytes > 0 {
                 lease = context.budgets.heldResponses.lease(
-                    Limits.heldNoticeBytes,
+                    Limits.heldNoticeBytes + loadedBytes,
                     for: call.holder
                 )
                 guard lease != nil else { return calls.end(call, ErrorMapping.clientTooSlow) }

@@ -1,16 +1,23 @@
 internal import MartletBytes
+internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension Keyspace {
+    /// The key without its value, which may be evicted; nil if it does not exist.
+    func metadata(of key: ByteSlice) -> KeyValue? {
+        try? range(RangeRequest(key: key, keysOnly: true)).kvs.first
+    }
+
     /// The queue as seen from one key; `queueTooLong` if scanning it would block the shard.
     func view(of look: QueueLook) -> RecipeInput {
         var request = RangeRequest.queue(look.prefix, .descend)
         request.maxCreateRevision = look.createRevision - 1
+        request.keysOnly = true
         do throws(KeyspaceError) {
             guard try isShort(look.prefix) else { return .queueTooLong }
-            let own = try range(RangeRequest(key: look.key)).kvs.first
+            let own = metadata(of: look.key)
             return .queue(
                 QueueView(
                     revision: revision.number,
@@ -24,13 +31,11 @@ extension Keyspace {
     }
 
     /// The oldest key with the prefix.
-    func first(of prefix: ByteSlice) -> RecipeInput {
-        do throws(KeyspaceError) {
+    fileprivate func first(of prefix: ByteSlice) -> Result<RecipeInput, KeyspaceError> {
+        Result { () throws(KeyspaceError) in
             guard try isShort(prefix) else { return .queueTooLong }
             let response = try range(.queue(prefix, .ascend))
             return .first(response.kvs.first, revision: revision.number)
-        } catch {
-            return .queueTooLong
         }
     }
 
@@ -38,6 +43,26 @@ extension Keyspace {
         var counting = RangeRequest.queue(prefix, .none)
         counting.countOnly = true
         return try range(counting).count <= Int64(Limits.queueKeysMax)
+    }
+}
+
+extension ActiveCalls {
+    /// Finds an election's leader, off the shard if its value is evicted; a failed read ends the call.
+    func findFirst(
+        of prefix: ByteSlice,
+        for call: Call,
+        then completion: @escaping (RecipeInput) -> Void
+    ) {
+        guard let machine = machine(call) else { return completion(.queueTooLong) }
+        if case .success(let first) = machine.keyspace.first(of: prefix) {
+            return completion(first)
+        }
+        let keyspace = machine.readable()
+        readValues(for: call) {
+            keyspace.first(of: prefix).mapError { ErrorMapping.status(of: $0) }
+        } then: {
+            completion($0)
+        }
     }
 }
 

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
@@ -74,7 +75,7 @@ final class RecipeRunner {
     func handOver(_ call: Call) -> ByteSlice? {
         guard let id = recipeOfCall[call.id], let state = running[id] else { return nil }
         switch state.recipe {
-        case .observe(let recipe): return recipe.handoff
+        case .observe(let recipe): return calls.awaitsValues(call) ? nil : recipe.handoff
         case .queue(let recipe):
             guard let (request, key, place) = recipe.handoff else { return nil }
             recipeOfCall.remove(call.id)
@@ -156,7 +157,7 @@ final class RecipeRunner {
         guard let (key, claim, deadline) = handedOver[id], let call = running[id]?.call else {
             return
         }
-        let current = try? calls.machine(call)?.keyspace.range(RangeRequest(key: key)).kvs.first
+        let current = calls.machine(call)?.keyspace.metadata(of: key)
         guard current?.modRevision != claim || context.now >= deadline else { return }
         handedOver.remove(id)
         step(id, .cancelled)
@@ -196,7 +197,7 @@ final class RecipeRunner {
             do throws(KeyspaceError) {
                 try Keyspace.check(request)
                 if body.count > context.settings.limits.requestBytes { throw .requestTooLarge }
-                propose(.txn, body, growth: Keyspace.cost(of: request), id, call)
+                propose(request, encoded: body, id, call)
             } catch {
                 reject(id, error)
             }
@@ -206,7 +207,7 @@ final class RecipeRunner {
         case .lookForPredecessor(let look):
             step(id, calls.machine(call)?.keyspace.view(of: look) ?? .queueTooLong)
         case .lookForFirst(let prefix):
-            step(id, calls.machine(call)?.keyspace.first(of: prefix) ?? .queueTooLong)
+            calls.findFirst(of: prefix, for: call) { [unowned self] in step(id, $0) }
         case .watch(let request): watch(request, id, call)
         case .rest:
             if backingOff.isEmpty { retryAt = context.now + Limits.recipeRestNanoseconds }
@@ -215,6 +216,19 @@ final class RecipeRunner {
         case .answer(let answer): reply(call, answer)
         case .fail(let status): calls.fail(call, status)
         }
+    }
+
+    /// Claiming a key keeps its value; the job that checks it is the recipe's, which may outlive the call.
+    private func propose(_ request: TxnRequest, encoded: ByteSlice, _ id: SlotID, _ call: Call) {
+        let growth = Keyspace.cost(of: request)
+        guard let check = OperandCheck(.txn(request), by: .server, in: calls.machine(call)) else {
+            return propose(.txn, encoded, growth: growth, id, call)
+        }
+        let job = context.offload(to: .readers, as: .fresh, check.run) { [unowned self] result in
+            if case .failure(let status) = result { return step(id, .refused(status)) }
+            if running.contains(id) { propose(.txn, encoded, growth: growth, id, call) }
+        }
+        if job == nil { step(id, .refused(.tooManyInQueue)) }
     }
 
     /// Proposes a command, subject to the same quota as a client's own writes.

@@ -10,6 +10,7 @@ internal import MartletKeyspaceModel
 /// and closing are one after the other the bytes that the whole answer would have; made on a
 /// worker's thread, as a range may pass over any number of deleted keys between two that are there.
 struct LongRange: Sendable {
+    let pool: WorkerPool
     private let header: ResponseHeader
     private let summary: RangeCursor.Summary
     private var cursor: RangeCursor
@@ -21,7 +22,23 @@ struct LongRange: Sendable {
     ) throws(KeyspaceError) {
         self.header = header
         cursor = try RangeCursor(request, in: keyspace)
-        summary = cursor.summary { RangeResponse(kvs: [$0]).encodedLength }
+        pool = WorkerPool(reading: keyspace)
+        summary = cursor.summary { pair, valueBytes in
+            Self.fieldLength(
+                pair.encodedLength + (valueBytes > 0 ? Self.fieldLength(valueBytes) : 0)
+            )
+        }
+    }
+
+    /// Reads the response at once, instead of its pieces.
+    mutating func whole() throws(KeyspaceError) -> RangeResponse {
+        var response = last
+        response.header = header
+        _ = try cursor.next { pair in
+            response.kvs.append(pair)
+            return true
+        }
+        return response
     }
 
     /// The answer's bytes.
@@ -39,10 +56,10 @@ struct LongRange: Sendable {
     }
 
     /// The next keys, and whether some may be left.
-    mutating func piece(bytes: Int) -> (bytes: ByteSlice, isLast: Bool) {
+    mutating func piece(bytes: Int) throws(KeyspaceError) -> (bytes: ByteSlice, isLast: Bool) {
         var part = RangeResponse()
         var length = 0
-        let mayHaveMore = cursor.next { value in
+        let mayHaveMore = try cursor.next { value in
             part.kvs.append(value)
             // A tag, and a length of at most five bytes.
             length += value.encodedLength + 6
@@ -57,4 +74,9 @@ struct LongRange: Sendable {
     func closing() -> ByteSlice { last.encoded }
 
     private var last: RangeResponse { RangeResponse(more: summary.more, count: summary.count) }
+
+    /// The size of a protobuf field with a one-byte tag and `count` bytes of content.
+    private static func fieldLength(_ count: Int) -> Int {
+        1 + ByteWriter.varintLength(UInt64(count)) + count
+    }
 }

@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
+internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -72,9 +73,37 @@ final class ResponseWriter {
             case .failure(let status): return calls.fail(call, status)
             }
         }
-        if call.isDirect { return calls.offload(call, make) { [unowned self] in reply(call, $0) } }
+        reply(call, on: .workers, make)
+    }
+
+    /// Replies with what `read` finds: on the shard, unless it `isSlow` or needs an evicted value.
+    func reply<Response: WireMessage>(
+        _ call: Call,
+        from machine: KeyspaceMachine,
+        isSlow: Bool,
+        _ read: @escaping @Sendable (Keyspace) throws(KeyspaceError) -> Response
+    ) {
+        do throws(KeyspaceError) {
+            if !isSlow { return reply(call, try machine.inspect(read)) }
+        } catch {
+            guard error == .value(.evicted) else { return calls.fail(call, error) }
+        }
+        let keyspace = readable(machine, isWhole: true, isShort: !isSlow)
+        reply(call, on: WorkerPool(reading: keyspace)) {
+            Self.attempt { () throws(KeyspaceError) in try read(keyspace) }
+        }
+    }
+
+    private func reply<Response: WireMessage>(
+        _ call: Call,
+        on pool: WorkerPool,
+        _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>
+    ) {
+        if call.isDirect {
+            return calls.offload(call, to: pool, make) { [unowned self] in reply(call, $0) }
+        }
         let limit = encodedBytesMax(call)
-        calls.offload(call) {
+        calls.offload(call, to: pool) {
             make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
                 if let status = Self.sizeError(response.encodedLength, limit: limit) {
                     return .failure(status)
@@ -86,11 +115,17 @@ final class ResponseWriter {
         }
     }
 
-    /// Replies with a range that has too many keys to read on the shard.
-    func reply(_ call: Call, longRange request: RangeRequest, in keyspace: Keyspace) {
+    /// Replies with a range that has too many keys for the shard, or that `isShort` but has evicted values.
+    func reply(
+        _ call: Call,
+        offloading request: RangeRequest,
+        in machine: KeyspaceMachine,
+        isShort: Bool
+    ) {
+        let keyspace = readable(machine, isWhole: call.isDirect, isShort: isShort)
         let header = calls.header(call, revision: keyspace.revision.number)
-        calls.offload(call) {
-            Self.read(request, in: keyspace, header, isWhole: call.isDirect)
+        calls.offload(call, to: WorkerPool(reading: keyspace)) {
+            Self.read(request, in: keyspace, header, isWhole: call.isDirect, isShort: isShort)
         } then: { [unowned self] result in
             switch result {
             case .whole(let response): reply(call, range: response)
@@ -109,7 +144,9 @@ final class ResponseWriter {
     }
 
     /// Whether the call's response is under way, which needs only a copy of the keyspace.
-    func isResponding(to call: Call) -> Bool { paused.contains(call.id) || calls.hasJob(call) }
+    func isResponding(to call: Call) -> Bool {
+        paused.contains(call.id) || calls.hasJob(call) && !calls.awaitsValues(call)
+    }
 
     /// Continues the call's response, if one was waiting for the client.
     func resume(_ call: Call) {
@@ -124,6 +161,20 @@ final class ResponseWriter {
     func release(_ call: Call) {
         paused.remove(call.id)
         leases.remove(call.id)
+    }
+
+    /// Returns a copy for another thread; a response that is built whole may load only so much.
+    func readable(_ machine: KeyspaceMachine, isWhole: Bool, isShort: Bool) -> Keyspace {
+        machine.readable(
+            bytesMax: isWhole ? calls.context.budgets.heldResponses.limit / 2 : nil,
+            admits: isShort || machine.inspect { $0.byteCount } <= Limits.cachedScanBytesMax
+        )
+    }
+
+    private static func attempt<Value>(
+        _ read: () throws(KeyspaceError) -> Value
+    ) -> Result<Value, GRPCStatus> {
+        Result(catching: read).mapError { ErrorMapping.status(of: $0) }
     }
 
     private static func sizeError(
@@ -181,7 +232,8 @@ final class ResponseWriter {
         _ request: RangeRequest,
         in keyspace: Keyspace,
         _ header: ResponseHeader,
-        isWhole: Bool
+        isWhole: Bool,
+        isShort: Bool
     ) -> Result<RangeResult, GRPCStatus> {
         do throws(KeyspaceError) {
             if isWhole {
@@ -189,13 +241,21 @@ final class ResponseWriter {
                 response.header = header
                 return .success(.whole(response))
             }
-            if var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax) {
+            // Evicted values are measured first, because reading them takes memory.
+            let isResident = keyspace.evictedByteCount == 0
+            if isResident, var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax) {
                 page.header = header
                 if page.encodedLength <= Limits.pageBytesMax {
                     return .success(.page(page.encoded))
                 }
             }
-            let range = try LongRange(request, in: keyspace, header)
+            var range = try LongRange(request, in: keyspace, header)
+            if !isResident,
+                range.encodedLength <= (isShort ? Limits.streamBacklogBytes : Limits.pageBytesMax)
+            {
+                let response = try range.whole()
+                return .success(isShort ? .whole(response) : .page(response.encoded))
+            }
             if let status = sizeError(range.encodedLength) { return .failure(status) }
             return .success(.long(range))
         } catch {
@@ -205,10 +265,12 @@ final class ResponseWriter {
 
     private func pump(_ call: Call, _ range: LongRange) {
         guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
-        calls.offload(call, as: .continuation) {
+        calls.offload(call, to: range.pool, as: .continuation) {
             var rest = range
-            let piece = rest.piece(bytes: Limits.workerPieceBytes)
-            return .success((rest: rest, piece: piece))
+            let piece = Self.attempt { () throws(KeyspaceError) in
+                try rest.piece(bytes: Limits.workerPieceBytes)
+            }
+            return piece.map { (rest: rest, piece: $0) }
         } then: { [unowned self] result in
             // Other calls may have taken the room meanwhile; the piece is then made again.
             guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
@@ -219,9 +281,11 @@ final class ResponseWriter {
     }
 
     private func refill(_ call: Call, _ response: StreamedResponse, as standing: JobAdmission) {
-        calls.offload(call, as: standing) {
+        calls.offload(call, to: response.pool, as: standing) {
             var response = response
-            return .success(response.refill(isFramed: !call.isDirect) ? response : nil)
+            return Self.attempt { () throws(KeyspaceError) in
+                try response.refill(isFramed: !call.isDirect) ? response : nil
+            }
         } then: { [unowned self] (response: StreamedResponse?) in
             guard let response else { return calls.end(call, .ok) }
             if hold(response.batchBytes, for: call) { pump(call, response) }

@@ -15,6 +15,7 @@ struct StreamedResponse: Sendable {
         case value(any WireMessage)
     }
 
+    let pool: WorkerPool
     private var source: Source
     private var ready: ArraySlice<Message> = []
 
@@ -26,21 +27,27 @@ struct StreamedResponse: Sendable {
         case range(RangeStream)
     }
 
-    init(snapshotOf keyspace: Keyspace) { source = .snapshot(SnapshotStream(keyspace)) }
+    init(snapshotOf keyspace: Keyspace) {
+        source = .snapshot(SnapshotStream(keyspace))
+        pool = WorkerPool(reading: keyspace)
+    }
 
-    init(_ range: RangeStream) { source = .range(range) }
+    init(_ range: RangeStream) {
+        source = .range(range)
+        pool = range.pool
+    }
 
     mutating func takeReady() -> Message? { ready.popFirst() }
 
     /// Makes the next batch; false at the end.
-    mutating func refill(isFramed: Bool) -> Bool {
+    mutating func refill(isFramed: Bool) throws(KeyspaceError) -> Bool {
         let batch: [any WireMessage]
         switch source {
         case .snapshot(var stream):
-            batch = stream.batch()
+            batch = try stream.batch()
             source = .snapshot(stream)
         case .range(var stream):
-            batch = stream.batch()
+            batch = try stream.batch()
             source = .range(stream)
         }
         ready = batch.map { isFramed ? .framed(Self.framed($0)) : .value($0) }[...]
@@ -70,13 +77,13 @@ struct SnapshotStream: Sendable {
 
     init(_ keyspace: Keyspace) { self.keyspace = keyspace }
 
-    /// The first batch also goes through all of the keyspace, to know its length.
-    mutating func batch() -> [any WireMessage] {
+    /// The first batch also goes through the keyspace's index, to know its length.
+    mutating func batch() throws(KeyspaceError) -> [any WireMessage] {
         var writer = file ?? KeyspaceFileWriter(keyspace)
         var messages: [any WireMessage] = []
         var byteCount = 0
         while byteCount < Limits.streamBacklogBytes {
-            guard let block = writer.next(Limits.snapshotBlockBytes) else { break }
+            guard let block = try writer.next(Limits.snapshotBlockBytes) else { break }
             byteCount += block.count
             let response = SnapshotResponse(
                 remainingBytes: UInt64(writer.remaining),
@@ -92,6 +99,7 @@ struct SnapshotStream: Sendable {
 
 /// The answers of `RangeStream`: pages that grow, and in the last one what is said of all.
 struct RangeStream: Sendable {
+    let pool: WorkerPool
     private var cursor: RangeCursor
     private let header: ResponseHeader
     private var given: Int64 = 0
@@ -107,12 +115,13 @@ struct RangeStream: Sendable {
         request.sortTarget = .key
         cursor = try RangeCursor(request, in: keyspace)
         self.header = header
+        pool = WorkerPool(reading: keyspace)
     }
 
-    mutating func batch() -> [any WireMessage] {
+    mutating func batch() throws(KeyspaceError) -> [any WireMessage] {
         guard !isEnded else { return [] }
         var response = RangeResponse()
-        isEnded = !fill(&response.kvs)
+        isEnded = try !fill(&response.kvs)
         given += Int64(response.kvs.count)
         if isEnded {
             response.header = header
@@ -124,10 +133,10 @@ struct RangeStream: Sendable {
     }
 
     /// Takes keys until the page is full; whether some may be left.
-    private mutating func fill(_ page: inout [KeyValue]) -> Bool {
+    private mutating func fill(_ page: inout [KeyValue]) throws(KeyspaceError) -> Bool {
         var byteCount = 0
         let most = keys
-        return cursor.next { value in
+        return try cursor.next { value in
             page.append(value)
             byteCount += value.key.count + value.value.count
             return page.count < most && byteCount < Limits.streamedBytesMax

@@ -34,7 +34,9 @@ struct MirrorInspection: Sendable {
     private static let silenceMillisecondsMax = 60_000.0
 
     private var candidates: [(topic: TopicRecord, statuses: OffsetTable?)] = []
-    private var checkpoints: [(keyspace: String, stored: ByteSlice?)] = []
+
+    /// A checkpoint may be evicted, so it is read on the worker that builds the report.
+    private var checkpoints: [(keyspace: String, read: @Sendable () -> ByteSlice?)] = []
 
     init(_ shard: Shard, _ image: MetadataImage) {
         let coordinators = image.coordinators
@@ -60,10 +62,12 @@ struct MirrorInspection: Sendable {
                 continue
             }
             if let mirror = machine.keyspace.revisionMirror, !mirror.isPromoted {
-                checkpoints.append((record.name, mirror.checkpoint))
+                checkpoints.append((record.name, { mirror.checkpoint }))
             } else if !machine.keyspace.leases.contains(Self.confirmationLease) {
-                let found = try? machine.keyspace.range(RangeRequest(key: Self.checkpointKey))
-                checkpoints.append((record.name, found?.kvs.first?.value))
+                let (keyspace, request) = (
+                    machine.readable(), RangeRequest(key: Self.checkpointKey)
+                )
+                checkpoints.append((record.name, { try? keyspace.range(request).kvs.first?.value }))
             }
         }
     }
@@ -76,8 +80,8 @@ struct MirrorInspection: Sendable {
                 Self.condition("topic", topic.name, "is stalled: \($0)")
             }
         }
-        let keyspaces = checkpoints.compactMap { name, stored in
-            Self.state(ofCheckpoint: stored, now).map { Self.condition("keyspace", name, $0) }
+        let keyspaces = checkpoints.compactMap { name, read in
+            Self.state(ofCheckpoint: read(), now).map { Self.condition("keyspace", name, $0) }
         }
         return topics + keyspaces
     }
