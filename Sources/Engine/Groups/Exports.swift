@@ -4,3 +4,4 @@
 @_exported public import MartletKeyspaceWire
 @_exported public import MartletPartitionService
 @_exported public import MartletReplication
+@_exported public import MartletValueFiles

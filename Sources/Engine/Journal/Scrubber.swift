@@ -18,9 +18,14 @@ public enum ScrubFinding: Sendable, Equatable {
     /// Damage to the segment of a partition that starts at the offset, reported by its owner.
     case segment(GroupID, Offset, StorageError)
 
+    /// Damage to a value file of a keyspace.
+    case valueFile(GroupID, number: UInt64, StorageError)
+
     public var damage: StorageError {
         switch self {
-        case .journal(let damage), .snapshot(_, let damage), .segment(_, _, let damage): damage
+        case .journal(let damage), .snapshot(_, let damage), .segment(_, _, let damage),
+            .valueFile(_, _, let damage):
+            damage
         }
     }
 }

@@ -28,6 +28,9 @@ enum Limits {
     static let readerBlocksMax = 16
     static let readerBytesMax = 1 << 20
 
+    /// An I/O error may pass, so the scrubber reports it only after this many further steps.
+    static let failedReadsRepeatedMax = 3
+
     /// The versions that are copied out of a keyspace at a time.
     static let recordsPerPage = 512
 }

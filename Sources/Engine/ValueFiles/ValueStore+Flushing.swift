@@ -19,9 +19,18 @@ extension ValueStore {
         _ replica: KeyspaceReplica,
         of group: GroupID
     ) throws(StorageError) -> ValueFlush {
-        var flush = ValueFlush()
-        guard replica.keyspace.valueLayout != nil else { return flush }
+        guard replica.keyspace.valueLayout != nil else { return ValueFlush() }
         track(replica.files, of: group)
+        return try deletingOnFailure(in: group) { () throws(StorageError) in
+            try writeFiles(of: replica, in: group)
+        }
+    }
+
+    private func writeFiles(
+        of replica: KeyspaceReplica,
+        in group: GroupID
+    ) throws(StorageError) -> ValueFlush {
+        var flush = ValueFlush()
         // The files of a failed snapshot must stay, so writing them again would fill the disk.
         let earlier = unsaved[group].flatMap { $0.base == replica.files ? $0.result : nil }
         var cleaner = ValueCleaner(replica, of: group, in: self)

@@ -100,6 +100,22 @@ public final class ValueStore<Storage: Disk> {
             return entry
         } catch {
             output.abandon()
+            groups[group]?.pins[output.number] = nil
+            throw error
+        }
+    }
+
+    /// Deletes the files that `body` has written if it throws.
+    func deletingOnFailure<Value>(
+        in group: GroupID,
+        _ body: () throws(StorageError) -> Value
+    ) throws(StorageError) -> Value {
+        let first = nextNumber
+        do throws(StorageError) {
+            return try body()
+        } catch {
+            let written = groups[group]?.pins.keys.filter { $0 >= first } ?? []
+            try? delete(written.sorted(), of: group)
             throw error
         }
     }
@@ -111,6 +127,7 @@ public final class ValueStore<Storage: Disk> {
     }
 
     private func track(_ file: ValueFile, of group: GroupID) {
+        nextNumber = max(nextNumber, file.number + 1)
         groups[group, default: Group()].pins[file.number] = Pin(holder: file)
     }
 

@@ -84,7 +84,7 @@ import Testing
     @Test func itIsOneAfterTheOther() {
         #expect(compacting == [Self.partitions[0]])
         let compacted = runJobs().compactMap { completion -> GroupID? in
-            guard case .snapshotSaved(let group, _, _, let segments) = completion else {
+            guard case .snapshotSaved(let group, _, _, let segments, _) = completion else {
                 return nil
             }
             #expect(segments.compaction.end == Offset(30))
@@ -109,7 +109,7 @@ import Testing
         cluster.tick(2)
         #expect(compacting == [Self.partitions[1]])
         let order = runJobs().compactMap { completion -> GroupID? in
-            if case .snapshotSaved(let group, _, _, _) = completion { group } else { nil }
+            if case .snapshotSaved(let group, _, _, _, _) = completion { group } else { nil }
         }
         #expect(order == [Self.partitions[1], Self.partitions[2], Self.partitions[0]])
     }

@@ -96,7 +96,7 @@ import Testing
         _ = keyspace.apply(.leaseGrant(grant), at: GroupTime(3_600_000))
         let seed = GroupSeed(
             id: .defaultKeyspace,
-            source: .keyspace(keyspace),
+            source: .keyspace(KeyspaceReplica(keyspace)),
             configuration: GroupConfiguration(voters: [ReplicaID(1)])
         )
         let cluster = ShardCluster(nodes: 1, seeds: [seed])

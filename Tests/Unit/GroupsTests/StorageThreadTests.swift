@@ -47,7 +47,7 @@ import Testing
     private func loaded(_ name: String) throws -> [LoadedSnapshot] {
         let seed = GroupSeed(
             id: group,
-            source: .keyspace(Keyspace()),
+            source: .keyspace(KeyspaceReplica()),
             configuration: mark(1).configuration
         )
         return try Recovery.snapshots(of: [seed], in: store(name), hasPeers: true).loaded
@@ -110,7 +110,11 @@ import Testing
             _ = keyspace.apply(.put(put), at: .zero)
         }
         let thread = SnapshotThread(try store("groups"))
-        guard case .snapshotSaved = thread.run(.save(group, mark(60), .keyspace(keyspace))) else {
+        guard
+            case .snapshotSaved = thread.run(
+                .save(group, mark(60), .keyspace(KeyspaceReplica(keyspace)))
+            )
+        else {
             Issue.record("not saved")
             return
         }
@@ -119,7 +123,7 @@ import Testing
             Issue.record("no keyspace")
             return
         }
-        #expect(restored.keyCount == 60)
+        #expect(restored.keyspace.keyCount == 60)
     }
 
     @Test(arguments: [20, 4_096 + 20])
@@ -142,7 +146,11 @@ import Testing
             _ = keyspace.apply(.leaseGrant(LeaseGrantRequest(ttl: 60, id: id)), at: .zero)
         }
         let thread = SnapshotThread(try store("groups"))
-        guard case .snapshotSaved = thread.run(.save(group, mark(60), .keyspace(keyspace))) else {
+        guard
+            case .snapshotSaved = thread.run(
+                .save(group, mark(60), .keyspace(KeyspaceReplica(keyspace)))
+            )
+        else {
             Issue.record("not saved")
             return
         }
@@ -151,8 +159,8 @@ import Testing
             Issue.record("no keyspace")
             return
         }
-        #expect(restored.leaseRecords == keyspace.leaseRecords)
-        #expect(restored.leaseRecords.count == Int(count))
+        #expect(restored.keyspace.leaseRecords == keyspace.leaseRecords)
+        #expect(restored.keyspace.leaseRecords.count == Int(count))
     }
 
     @Test func partitionsThatAreSavedTogetherHaveEachItsOwnRecords() throws {
@@ -174,7 +182,7 @@ import Testing
         #expect(completions.count == jobs.count)
         let reader = RecordReader(on: SystemDisk(root: folder.path), in: "groups")
         for (number, completion) in completions.enumerated() {
-            guard case .snapshotSaved(let group, _, _, let segments) = completion else {
+            guard case .snapshotSaved(let group, _, _, let segments, _) = completion else {
                 Issue.record("not saved: \(completion)")
                 continue
             }

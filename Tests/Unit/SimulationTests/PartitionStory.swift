@@ -104,7 +104,7 @@ struct PartitionStory {
     /// Whether it is durable; then memory lets go of what is in segments.
     mutating func save() -> Bool {
         guard
-            case .snapshotSaved(_, _, _, let segments) =
+            case .snapshotSaved(_, _, _, let segments, _) =
                 thread.run(.save(group, mark, .partition(replica)))
         else { return false }
         replica.segments = segments

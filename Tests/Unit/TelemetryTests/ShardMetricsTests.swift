@@ -32,7 +32,7 @@ import MartletPeerWire
     private func shard() -> Shard {
         let seed = GroupSeed(
             id: .defaultKeyspace,
-            source: .keyspace(Keyspace()),
+            source: .keyspace(KeyspaceReplica()),
             configuration: GroupConfiguration(voters: [ReplicaID(own.number)])
         )
         return Shard(

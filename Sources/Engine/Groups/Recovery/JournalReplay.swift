@@ -156,7 +156,7 @@ private struct JournalReplay<Storage: Disk> {
         )
         guard completions.count == applied.count else { return false }
         for ((group, metadata, replica), completion) in zip(applied, completions) {
-            guard case .snapshotSaved(group, metadata, let byteCount, let segments) = completion,
+            guard case .snapshotSaved(group, metadata, let byteCount, let segments, _) = completion,
                 case .segmentsSwept = saver.run(.sweep(group, segments))
             else { return false }
             var partition = replica.partition

@@ -2,9 +2,9 @@ internal import MartletBytes
 internal import MartletController
 public import MartletEnvironment
 public import MartletJournal
-internal import MartletKeyspace
 public import MartletModel
 public import MartletRaftCore
+internal import MartletValueFiles
 
 /// A group that a node holds from its first start on.
 public struct GroupSeed: Sendable {
@@ -33,7 +33,11 @@ public struct GroupSeed: Sendable {
         )
         return [control]
             + keyspaces.map {
-                GroupSeed(id: $0, source: .keyspace(Keyspace()), configuration: configuration)
+                GroupSeed(
+                    id: $0,
+                    source: .keyspace(KeyspaceReplica()),
+                    configuration: configuration
+                )
             }
             + machines.map {
                 GroupSeed(

@@ -3,6 +3,7 @@ internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
+internal import MartletValueFiles
 
 // A start deletes the segments that no snapshot lists, and frees the journal files that no segment refers
 // to. Finding no reference does not justify that. The journal's markers say which snapshots must exist, and
@@ -36,6 +37,7 @@ extension SnapshotThread {
             expected.incomplete += replica.flawed.map(files.referencesPath)
         }
         try discardUnlisted(found.loaded)
+        try settleValueFiles(found.loaded)
         do throws(DiskError) {
             try splicer?.loadReferences(
                 of: found.groups,
@@ -44,6 +46,20 @@ extension SnapshotThread {
             )
         } catch {
             throw .storage(.failed(error))
+        }
+    }
+
+    /// Files that are newer than the snapshot stay until the next one, as a transfer can reuse them.
+    private func settleValueFiles(_ loaded: [LoadedSnapshot]) throws(RecoveryError) {
+        for snapshot in loaded {
+            guard case .keyspace(let replica) = snapshot.source else { continue }
+            values.didSave(replica.files, of: snapshot.group, at: snapshot.metadata.index)
+            guard !mayHaveLostSnapshot(snapshot.group) else { continue }
+            do throws(StorageError) {
+                try deleteOrphans(of: snapshot.group, below: replica.files.nextNumber)
+            } catch {
+                throw .storage(error)
+            }
         }
     }
 

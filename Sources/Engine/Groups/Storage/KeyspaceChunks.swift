@@ -5,6 +5,7 @@ internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletKeyspaceWire
 internal import MartletModel
+internal import MartletValueFiles
 
 /// A keyspace as the chunks of its snapshot, one after the other, made from a copy.
 ///
@@ -22,6 +23,9 @@ struct KeyspaceChunks: Sendable {
     private var revisionMirror: RevisionMirror?
     private var stage = Stage.header
 
+    /// Nil if the chunks hold every version, all of whose values must then be in memory.
+    private let files: ValueManifest?
+
     private enum Stage {
         case header
         case alarms
@@ -34,7 +38,8 @@ struct KeyspaceChunks: Sendable {
 
     /// Alarms are left out where the members that raised them will not be, and with them the key that
     /// signs tokens.
-    init(_ keyspace: Keyspace, forThisCluster: Bool) {
+    init(_ keyspace: Keyspace, forThisCluster: Bool, files: ValueManifest? = nil) {
+        self.files = files
         self.keyspace = keyspace
         revisionMirror = forThisCluster ? keyspace.revisionMirror : nil
         importState = forThisCluster ? keyspace.importState : nil
@@ -44,6 +49,16 @@ struct KeyspaceChunks: Sendable {
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
         leases = keyspace.leaseRecords[...]
+    }
+
+    /// The chunks of an export that precede its records.
+    static func exportPreamble(of keyspace: Keyspace) -> [ByteSlice] {
+        var chunks = KeyspaceChunks(keyspace, forThisCluster: false)
+        var preamble = chunks.next().map { [$0] } ?? []
+        while !chunks.access.isEmpty || !chunks.leases.isEmpty, let chunk = chunks.next() {
+            preamble.append(chunk)
+        }
+        return preamble
     }
 
     /// Nil at the end.
@@ -82,24 +97,37 @@ struct KeyspaceChunks: Sendable {
                 chunk.lengthPrefixed(record.encoded)
             }
         case .leases:
-            guard !leases.isEmpty else {
-                stage = .records(SnapshotCursor())
-                return next()
-            }
+            guard !leases.isEmpty else { return takeLayout() ?? next() }
             chunk.byte(SnapshotChunkKind.keyspaceLeases.rawValue)
             KeyspaceCodec.encode(takeLeases(), into: &chunk)
         case .records(let cursor):
-            let (records, next) = keyspace.snapshotRecords(
+            let (records, next) = keyspace.indexRecords(
                 from: cursor,
                 limit: Limits.snapshotRecordsPerChunk,
                 bytes: Limits.snapshotChunkBytesWanted
             )
             chunk.byte(SnapshotChunkKind.keyspaceRecords.rawValue)
-            for record in records { KeyspaceCodec.encode(record, into: &chunk) }
+            for indexed in records {
+                precondition(indexed.digest == nil, "an evicted value is in no listed file")
+                KeyspaceCodec.encode(indexed.record, into: &chunk)
+            }
             stage = next.map { .records($0) } ?? .importState
         case .importState: return takeImportState()
         case .end: return nil
         }
+        return chunk.slice
+    }
+
+    /// The records that follow are those that no file has.
+    private mutating func takeLayout() -> ByteSlice? {
+        stage = .records(SnapshotCursor())
+        guard let files, let layout = keyspace.valueLayout else { return nil }
+        stage = .records(files.flushedEnd(of: layout.history))
+        var chunk = ByteWriter()
+        chunk.byte(SnapshotChunkKind.keyspaceLayout.rawValue)
+        chunk.integer(layout.history.seed)
+        chunk.varints(layout.history.generation, layout.lastGeneration)
+        chunk.varint(UInt64(layout.inlineBytesMax))
         return chunk.slice
     }
 
@@ -118,7 +146,7 @@ struct KeyspaceChunks: Sendable {
         case .running(let pending):
             chunk.integer(pending.id)
             chunk.integer(pending.chunkCount)
-            self = KeyspaceChunks(pending.content, forThisCluster: false)
+            self = KeyspaceChunks(pending.content, forThisCluster: false, files: files)
         }
         return chunk.slice
     }
@@ -164,6 +192,12 @@ enum SnapshotChunkKind: UInt8 {
     /// A `RevisionTimeline`; only after a leader has recorded its clock.
     case keyspaceTimeline = 0x22
 
+    /// A `ValueListing`; the first chunk of a keyspace that uses value files.
+    case keyspaceFiles = 0x23
+
+    /// A `ValueLayout`, in place of the records that the files of its history have.
+    case keyspaceLayout = 0x24
+
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
     case encoded = 0x40
 
@@ -193,7 +227,8 @@ struct KeyspaceAssembler {
         _ reader: inout ByteReader
     ) throws(DecodeError) {
         switch kind {
-        case .controlImage, .partition, .coordinator, .partitionSegments, .encoded, .fragment:
+        case .controlImage, .partition, .coordinator, .partitionSegments, .encoded, .fragment,
+            .keyspaceFiles, .keyspaceLayout:
             throw .malformed("unexpected chunk kind in a keyspace snapshot")
         case .keyspaceHeader:
             guard current == nil else { throw .malformed("duplicate header") }
@@ -244,6 +279,26 @@ struct KeyspaceAssembler {
                 current = nil
             }
         }
+    }
+
+    /// Takes a `keyspaceLayout` chunk, which only a replica's snapshot may have.
+    ///
+    /// `load` restores the layout, and the versions in its files.
+    mutating func receiveLayout(
+        _ reader: inout ByteReader,
+        load: (ValueLayout, inout Keyspace) -> Void
+    ) throws(DecodeError) {
+        let history = HistoryID(seed: try reader.integer(), generation: try reader.varint())
+        let lastGeneration = try reader.varint()
+        guard let inlineBytes = Int(exactly: try reader.varint()), reader.isAtEnd,
+            current?.valueLayout == nil, runningImport?.target.valueLayout?.history != history
+        else { throw .malformed("invalid value layout") }
+        let layout = ValueLayout(
+            history: history,
+            inlineBytesMax: inlineBytes,
+            lastGeneration: lastGeneration
+        )
+        try change { (keyspace) throws(KeyspaceError) in load(layout, &keyspace) }
     }
 
     private static func keyspace(from reader: inout ByteReader) throws(DecodeError) -> Keyspace {

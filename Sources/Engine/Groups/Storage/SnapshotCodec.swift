@@ -8,6 +8,7 @@ internal import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
 internal import MartletStreams
+internal import MartletValueFiles
 
 /// The bytes of a state machine in a snapshot file: a metadata blob, then chunks.
 enum SnapshotCodec {
@@ -18,7 +19,7 @@ enum SnapshotCodec {
     ) throws(StorageError) {
         switch source {
         case .control(let image): try append(image.encoded, as: .controlImage, to: writer)
-        case .keyspace(let keyspace): try save(keyspace, to: writer)
+        case .keyspace(let replica): try save(replica, to: writer)
         case .partition(let replica): try save(replica, to: writer)
         case .coordinator(let state):
             var chunks = CoordinatorChunks(state)
@@ -61,11 +62,34 @@ enum SnapshotCodec {
     }
 
     private static func save<Storage: Disk>(
-        _ keyspace: Keyspace,
+        _ replica: KeyspaceReplica,
         to writer: SnapshotWriter<Storage>
     ) throws(StorageError) {
-        var chunks = KeyspaceChunks(keyspace, forThisCluster: true)
+        if replica.keyspace.valueLayout != nil {
+            try append(ValueListing(replica.files).encoded, as: .keyspaceFiles, to: writer)
+        }
+        var chunks = KeyspaceChunks(replica.keyspace, forThisCluster: true, files: replica.files)
         while let chunk = chunks.next() { try writer.append(chunk) }
+    }
+
+    /// The value files that a snapshot lists; nil unless it is of a keyspace that uses any.
+    static func listing<Storage: Disk>(
+        in descriptor: SnapshotDescriptor,
+        from snapshots: SnapshotStore<Storage>
+    ) throws(StorageError) -> ValueListing? {
+        var content = ByteWriter()
+        var kind: SnapshotChunkKind? = .fragment
+        try snapshots.contents(of: descriptor) { chunk in
+            guard kind == .fragment, !chunk.isEmpty else { return }
+            kind = SnapshotChunkKind(rawValue: chunk[0])
+            content.slice(chunk[1..<chunk.count])
+        }
+        guard kind == .keyspaceFiles else { return nil }
+        do throws(DecodeError) {
+            return try ValueListing(decoding: content.slice)
+        } catch {
+            throw .damaged(path: descriptor.path, offset: 0, reason: "\(error)")
+        }
     }
 
     /// A snapshot of a group, decoded.
@@ -94,16 +118,22 @@ enum SnapshotCodec {
 
     /// The state in a snapshot; an error of the disk's is no damage, what does not decode is none
     /// either.
+    ///
+    /// A running node passes its `values`, so that they pin the files. `listing` replaces that of a
+    /// peer's snapshot.
     static func source<Storage: Disk>(
         of descriptor: SnapshotDescriptor,
         of group: GroupID,
-        from snapshots: SnapshotStore<Storage>
+        from snapshots: SnapshotStore<Storage>,
+        values: ValueStore<Storage>? = nil,
+        listing: ValueListing? = nil
     ) throws(RecoveryError) -> SnapshotSource {
-        var assembler = SourceAssembler()
+        let values = values ?? ValueStore(on: snapshots.disk, in: snapshots.directory)
+        var assembler = SourceAssembler { ValueLoader(listing ?? $0, of: group, in: values) }
         var failure: DecodeError?
         do throws(StorageError) {
             try snapshots.contents(of: descriptor) { chunk in
-                guard failure == nil else { return }
+                guard failure == nil, assembler.fileFailure == nil else { return }
                 do throws(DecodeError) {
                     try assembler.receive(chunk)
                 } catch {
@@ -113,6 +143,7 @@ enum SnapshotCodec {
         } catch {
             throw .storage(error)
         }
+        if let failure = assembler.fileFailure { throw .storage(failure) }
         if let failure { throw .snapshotMalformed(group, "\(failure)") }
         do throws(DecodeError) {
             return try assembler.source
@@ -123,7 +154,7 @@ enum SnapshotCodec {
 }
 
 /// The state of any kind of group, put together again from a snapshot's chunks.
-private struct SourceAssembler {
+private struct SourceAssembler<Storage: Disk> {
     private var image: MetadataImage?
     private var keyspace = KeyspaceAssembler()
     private var partition: PartitionAssembler?
@@ -131,6 +162,15 @@ private struct SourceAssembler {
     private var coordinator: CoordinatorAssembler?
     private var encodedChunks: [ByteSlice] = []
     private var fragments = ByteWriter()
+    private var loader: ValueLoader<Storage>?
+    private let makeLoader: (ValueListing) -> ValueLoader<Storage>
+
+    /// Why a value file could not be loaded; the state is then incomplete.
+    private(set) var fileFailure: StorageError?
+
+    init(makeLoader: @escaping (ValueListing) -> ValueLoader<Storage>) {
+        self.makeLoader = makeLoader
+    }
 
     mutating func receive(_ chunk: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(chunk)
@@ -150,6 +190,10 @@ private struct SourceAssembler {
         case .keyspaceHeader, .keyspaceRecords, .keyspaceLeases, .keyspaceAlarms,
             .keyspaceAccess, .keyspaceImport, .keyspaceMirror, .keyspaceTimeline:
             try keyspace.receive(kind, &reader)
+        case .keyspaceFiles:
+            guard loader == nil else { throw .malformed("duplicate list of value files") }
+            loader = makeLoader(try ValueListing(decoding: rest))
+        case .keyspaceLayout: try loadFiles(&reader)
         case .partition:
             var assembler = partition.take() ?? PartitionAssembler()
             try assembler.receive(rest)
@@ -163,12 +207,29 @@ private struct SourceAssembler {
         }
     }
 
+    private mutating func loadFiles(_ reader: inout ByteReader) throws(DecodeError) {
+        guard loader != nil else { throw .malformed("a layout without a list of value files") }
+        try keyspace.receiveLayout(&reader) { layout, keyspace in
+            do throws(StorageError) {
+                try loader?.load(layout, into: &keyspace)
+            } catch {
+                fileFailure = error
+            }
+        }
+    }
+
     /// The first that there is: a snapshot has but one.
     var source: SnapshotSource {
         get throws(DecodeError) {
             guard fragments.count == 0 else { throw .truncated }
             if let image { return .control(image) }
-            if let keyspace = keyspace.keyspace { return .keyspace(keyspace) }
+            if let keyspace = keyspace.keyspace {
+                guard let loader else { return .keyspace(KeyspaceReplica(keyspace)) }
+                guard let files = loader.manifest else {
+                    throw .malformed("value files of an unknown history")
+                }
+                return .keyspace(KeyspaceReplica(keyspace, files: files))
+            }
             if let partition = try partition?.finished() {
                 return .partition(try PartitionReplica(whole: partition, segments))
             }

@@ -4,6 +4,7 @@ internal import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
 internal import MartletStreams
+internal import MartletValueFiles
 
 /// A snapshot that is to be saved.
 struct SnapshotToSave {
@@ -37,6 +38,9 @@ extension SnapshotThread {
     /// A disk that fails there is the end, as for the journal; one that is full is tried again. Segments
     /// that are replaced stay until the shard says that nobody reads them any more.
     func save(_ saves: [SnapshotToSave]) -> [StorageCompletion] {
+        if saves.count == 1, case .keyspace(let replica) = saves[0].source {
+            return save(replica, as: saves[0])
+        }
         do throws(StorageError) {
             let all = try flush(saves)
             var written = write(all.filter { !$0.isPutOff }).makeIterator()
@@ -58,7 +62,7 @@ extension SnapshotThread {
         return .recordsFlushed(save.group, save.metadata, save.source.segments)
     }
 
-    private func refuse(
+    func refuse(
         _ saves: [SnapshotToSave],
         _ error: StorageError
     ) -> [StorageCompletion] {
@@ -122,6 +126,7 @@ extension SnapshotThread {
             }
         } catch {
             for writer in writers { writer.abandon() }
+            for save in saves { values.mayHaveSaved(save.source.files, of: save.group) }
             // As in `afterPublishing`, later jobs would change the segments that it lists.
             if snapshots.isInDoubt { return saves.map { _ in stop(after: error) } }
             return refuse(saves, error)
@@ -157,12 +162,16 @@ extension SnapshotThread {
         if case .partition(let replica) = save.source, untidy.remove(save.group) != nil {
             try partitions.settle(save.group, on: replica.segments)
         }
+        if case .keyspace(let replica) = save.source {
+            try didSave(replica, of: save.group, at: save.metadata)
+        }
         didAccountForFiles(of: save.group)
         return .snapshotSaved(
             save.group,
             save.metadata,
             byteCount: snapshot.byteCount,
-            segments: save.source.segments
+            segments: save.source.segments,
+            files: save.source.files
         )
     }
 }
@@ -205,7 +214,7 @@ extension SnapshotJob {
                 source: .partition(replica),
                 isPutOff: true
             )
-        case .sweep, .scrub, .read, .receive, .drop, .examine, .reclaim: nil
+        case .sweep, .scrub, .read, .receive, .drop, .examine, .reclaim, .deleteValueFiles: nil
         }
     }
 
@@ -216,6 +225,11 @@ extension SnapshotJob {
 }
 
 extension SnapshotSource {
+    /// A keyspace's.
+    fileprivate var files: ValueManifest {
+        if case .keyspace(let replica) = self { replica.files } else { ValueManifest() }
+    }
+
     /// A partition's.
     fileprivate var segments: SegmentManifest {
         switch self {
