@@ -4,13 +4,16 @@ public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
 public import MartletSegments
+public import MartletValueFiles
 
 /// Carries out the jobs of snapshots, on a thread where they delay nobody or in the simulator.
 public final class SnapshotThread<Storage: Disk> {
     let snapshots: SnapshotStore<Storage>
     let partitions: PartitionStorage<Storage>
+    let values: ValueStore<Storage>
     private let chunkBytes: Int
     private let scrubber: Scrubber<Storage>
+    private var valueScrubber: ValueScrubber<Storage>
 
     /// Of this pass: groups, and which of their segments is next; the last comes first.
     private var unscrubbed: [(group: GroupID, number: Int)] = []
@@ -59,8 +62,11 @@ public final class SnapshotThread<Storage: Disk> {
     public init(
         _ snapshots: SnapshotStore<Storage>,
         chunkBytes: Int = Limits.snapshotChunkBytes,
-        segments: SegmentSettings = SegmentSettings()
+        segments: SegmentSettings = SegmentSettings(),
+        valueFiles: ValueFileSettings = ValueFileSettings()
     ) {
+        values = ValueStore(on: snapshots.disk, in: snapshots.directory, settings: valueFiles)
+        valueScrubber = ValueScrubber(values)
         scrubber = Scrubber(snapshots)
         partitions = PartitionStorage(
             on: snapshots.disk,
@@ -80,6 +86,7 @@ public final class SnapshotThread<Storage: Disk> {
             read(group, metadata, offset: offset, target: target)
         case .receive(let group, let metadata, let offset, let totalBytes, let bytes):
             receive(group, metadata, offset: offset, totalBytes: totalBytes, bytes: bytes)
+        case .deleteValueFiles(let group, let numbers): deleteValueFiles(numbers, of: group)
         case .drop(let group): drop([group])[0]
         case .examine(let read): .examined(read.run(on: snapshots.disk, in: snapshots.directory))
         case .reclaim: reclaim()
@@ -108,7 +115,7 @@ public final class SnapshotThread<Storage: Disk> {
         }
     }
 
-    /// Journal and snapshots first, then segments, each of which is read in one piece.
+    /// Journal and snapshots first, then segments, each of which is read in one piece, then value files.
     private func scrub(_ byteCount: Int, _ files: [ColdJournalFile]?) -> StorageCompletion {
         if let files = files ?? waitingPass {
             waitingPass = files
@@ -116,6 +123,7 @@ public final class SnapshotThread<Storage: Disk> {
                 return .scrubbed(ScrubReport())
             }
             (waitingPass, unscrubbed) = (nil, groups.reversed().map { ($0, 0) })
+            valueScrubber.begin(groups)
         }
         var report = scrubber.advance(byteCount: byteCount)
         if case .journal(.damaged(let path, _, _))? = report.finding {
@@ -153,7 +161,8 @@ public final class SnapshotThread<Storage: Disk> {
                 unscrubbed.append((group, number + 1))
             }
         }
-        report.isPassDone = unscrubbed.isEmpty
+        valueScrubber.advance(&report, byteCount: byteCount)
+        report.isPassDone = unscrubbed.isEmpty && valueScrubber.isPassDone
         return .scrubbed(report)
     }
 
@@ -199,6 +208,7 @@ public final class SnapshotThread<Storage: Disk> {
         }
         do throws(StorageError) {
             try partitions.drop(groups, with: snapshots)
+            for group in groups { try values.drop(group) }
             groups.forEach(didAccountForFiles)
             return groups.map { .snapshotsDropped($0) }
         } catch {

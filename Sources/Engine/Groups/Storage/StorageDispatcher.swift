@@ -32,8 +32,8 @@ struct StorageDispatcher {
         case .corruptionFound(let finding): scrubber.repair(finding)
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .examined(let outcome): partitions.repairs.completed(outcome)
-        case .segmentsSwept: break
-        case .snapshotSaved(let group, let metadata, let byteCount, let segments):
+        case .segmentsSwept, .valueFilesDeleted, .valueFilesNotDeleted: break
+        case .snapshotSaved(let group, let metadata, let byteCount, let segments, _):
             didSave(metadata, of: group, byteCount: byteCount, segments: segments)
         case .recordsFlushed(let group, let metadata, let segments):
             with(group) {

@@ -2,11 +2,11 @@ public import MartletBytes
 public import MartletController
 public import MartletCoordinators
 public import MartletJournal
-public import MartletKeyspace
 public import MartletModel
 public import MartletRaftCore
 public import MartletSegments
 internal import MartletStreams
+public import MartletValueFiles
 
 /// Work that reads or writes snapshot files.
 public enum SnapshotJob: Sendable {
@@ -28,6 +28,9 @@ public enum SnapshotJob: Sendable {
     /// Write a chunk that the leader sent; the last one makes the snapshot complete and loads it.
     case receive(GroupID, SnapshotMetadata, offset: UInt64, totalBytes: UInt64, bytes: ByteSlice)
 
+    /// Deletes value files that the group's newest snapshot no longer lists, by their numbers.
+    case deleteValueFiles(GroupID, [UInt64])
+
     /// The group is no more: its files go.
     case drop(GroupID)
 
@@ -41,7 +44,7 @@ public enum SnapshotJob: Sendable {
 /// A state machine's value at a snapshot; copying it cost nothing.
 public enum SnapshotSource: Sendable {
     case control(MetadataImage)
-    case keyspace(Keyspace)
+    case keyspace(KeyspaceReplica)
     case partition(PartitionReplica)
     case coordinator(CoordinatorState)
 
@@ -53,7 +56,7 @@ extension SnapshotSource {
     init(_ snapshot: any MachineSnapshot) {
         switch snapshot {
         case let image as MetadataImage: self = .control(image)
-        case let keyspace as Keyspace: self = .keyspace(keyspace)
+        case let replica as KeyspaceReplica: self = .keyspace(replica)
         case let replica as PartitionReplica: self = .partition(replica)
         case let state as CoordinatorState: self = .coordinator(state)
         case let snapshot as EncodedSnapshot: self = .encoded(snapshot)
@@ -64,7 +67,7 @@ extension SnapshotSource {
     var value: any MachineSnapshot {
         switch self {
         case .control(let image): image
-        case .keyspace(let keyspace): keyspace
+        case .keyspace(let replica): replica
         case .partition(let replica): replica
         case .coordinator(let state): state
         case .encoded(let snapshot): snapshot
@@ -74,7 +77,7 @@ extension SnapshotSource {
     /// What a new group begins with.
     static func empty(_ kind: WantedGroup.Kind) -> SnapshotSource {
         switch kind {
-        case .keyspace: .keyspace(Keyspace())
+        case .keyspace: .keyspace(KeyspaceReplica())
         case .partition: .partition(PartitionReplica())
         case .coordinator: .coordinator(CoordinatorState())
         }
@@ -95,12 +98,13 @@ public enum StorageCompletion: Sendable {
     /// The files that are written to no more.
     case coldFiles([ColdJournalFile])
 
-    /// `segments` are a partition's, as the snapshot has them.
+    /// `segments` are a partition's and `files` a keyspace's, as the snapshot has them.
     case snapshotSaved(
         GroupID,
         SnapshotMetadata,
         byteCount: Int,
-        segments: SegmentManifest = SegmentManifest()
+        segments: SegmentManifest = SegmentManifest(),
+        files: ValueManifest = ValueManifest()
     )
 
     /// A partition's segments are durable as far as this says; a start goes by its last snapshot.
@@ -109,6 +113,10 @@ public enum StorageCompletion: Sendable {
     /// Also of a flush.
     case snapshotNotSaved(GroupID, SnapshotMetadata, String)
     case segmentsSwept(GroupID)
+    case valueFilesDeleted(GroupID, [UInt64])
+
+    /// The file system had no space to record the deletion; it may be tried again.
+    case valueFilesNotDeleted(GroupID, [UInt64])
     case reclaimed(hasMore: Bool)
     case snapshotRead(
         GroupID,
