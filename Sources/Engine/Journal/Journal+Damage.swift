@@ -154,7 +154,7 @@ extension Journal {
     }
 
     /// Deletes the files with a corrupt header whose number is below `oldest`.
-    private func deleteUnreadable(before oldest: UInt64) throws(StorageError) {
+    func deleteUnreadable(before oldest: UInt64) throws(StorageError) {
         for name in unreadable where Self.number(of: name) < oldest {
             if try keepIfReferenced(name) { continue }
             try mortal { (disk) throws(DiskError) in try disk.delete(path(name)) }

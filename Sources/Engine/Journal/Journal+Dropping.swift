@@ -116,7 +116,10 @@ extension SnapshotStore {
     public func drop(_ group: GroupID) throws(StorageError) {
         let folder = folder(of: group)
         slottedFiles[group] = nil
+        rollbacks[group] = nil
         torn.remove(group)
+        overwritten.remove(group)
+        replacing.remove(group)
         try attempt { (disk) throws(DiskError) in
             for name in try disk.list(folder) { try disk.delete("\(folder)/\(name)") }
         }

@@ -185,7 +185,7 @@ extension Journal {
         }
     }
 
-    private func discard(_ file: Preparation) throws(StorageError) {
+    func discard(_ file: Preparation) throws(StorageError) {
         preparation = nil
         disk.close(file.id)
         try mortal { (disk) throws(DiskError) in try disk.delete(path(file.name)) }
@@ -230,7 +230,9 @@ extension Journal {
         if try keepIfReferenced(file.name) { return }
         try mortal { (disk) throws(DiskError) in
             let wanted = min(settings.sparesMax, max(Limits.sparesMin, files.count))
-            if spares.count < wanted, file.size == settings.fileBytes {
+            if spares.count < wanted, file.size == settings.fileBytes,
+                file.header.number >= erasureEnd
+            {
                 let spare = Self.sparePrefix + FileNumber.text(file.header.number)
                 try disk.rename(path(file.name), to: path(spare))
                 spares.append(spare)

@@ -111,7 +111,11 @@ extension Journal {
                 for position in stride(from: start, to: end, by: Limits.rewriteBytes) {
                     let count = min(Limits.rewriteBytes, end - position)
                     let bytes = try disk.read(file.id, at: position, count: count)
-                    try disk.write(file.id, at: position, [ByteSlice(bytes)])
+                    do throws(DiskError) {
+                        try disk.write(file.id, at: position, [ByteSlice(bytes)])
+                    } catch .full {
+                        // Only copy-on-write needs space for this, and Btrfs keeps no such pages.
+                    }
                 }
             }
             for file in files { try disk.sync(file.id) }
@@ -124,14 +128,29 @@ extension Journal {
     /// A torn tail can hold a valid batch after a lost one. If the lost batch were rewritten
     /// identically, as a seal can be, the stale batch would rejoin the chain and hide newer files.
     private func eraseTornTail(from fileIndex: Int) throws(StorageError) {
-        let nothing = ByteSlice([UInt8](repeating: 0, count: BatchHeader.byteCount))
         for file in files.dropFirst(fileIndex) {
-            for position in try scanner(of: file).headers(from: file.position) {
-                try mortal { (disk) throws(DiskError) in
-                    try disk.write(file.id, at: position, [nothing])
-                }
-            }
+            staleHeaders += try scanner(of: file).headers(from: file.position).map { (file.id, $0) }
         }
+        do throws(StorageError) {
+            try zeroStaleHeaders()
+        } catch .full {
+            // Copy-on-write needs space even to overwrite. The node can serve reads until there is some.
+        }
+    }
+
+    func zeroStaleHeaders() throws(StorageError) {
+        let nothing = ByteSlice([UInt8](repeating: 0, count: BatchHeader.byteCount))
+        do throws(DiskError) {
+            for (file, position) in staleHeaders { try disk.write(file, at: position, [nothing]) }
+        } catch .full(let path) {
+            throw .full(path: path)
+        } catch {
+            throw die(error)
+        }
+        for file in files where staleHeaders.contains(where: { $0.file == file.id }) {
+            try mortal { (disk) throws(DiskError) in try disk.sync(file.id) }
+        }
+        staleHeaders = []
     }
 
     /// Opens the journal files in ascending order, collects spares and deletes unfinished files.

@@ -98,6 +98,15 @@ public final class Journal<Storage: Disk> {
     /// Nil unless segments may refer to new payloads.
     var offers: ExtentOffers?
 
+    /// Files with a lower number may hold data that is to be erased, and are not recycled.
+    var erasureEnd: UInt64 = 0
+
+    /// Whether files from `erasureEnd` on, or spares, may hold entries.
+    var hasUnerasedEntries = true
+
+    /// The batch headers after the end of the log that must be zeroed before the next write.
+    var staleHeaders: [(file: FileID, position: Int)] = []
+
     private var death: StorageError?
 
     /// Whether the last batch is a seal.
@@ -119,9 +128,11 @@ public final class Journal<Storage: Disk> {
     /// The groups that pin the older half of the files, in ascending order; empty with one file.
     ///
     /// Freeing only the oldest file would not keep up, because several can fill during a snapshot.
-    public var oldestPinning: [GroupID] {
+    public var oldestPinning: [GroupID] { groups(pinning: files.prefix(files.count / 2)) }
+
+    func groups(pinning files: ArraySlice<JournalFile>) -> [GroupID] {
         var pinning: Set<GroupID> = []
-        for file in files.prefix(files.count / 2) {
+        for file in files {
             pinning.formUnion(file.lastIndexes.filter { $0.value > released[$0.key] ?? .zero }.keys)
         }
         return pinning.sorted()
@@ -139,6 +150,8 @@ public final class Journal<Storage: Disk> {
 
     /// Writes a batch, first rolling to a new file if it does not fit.
     func writeRolling(_ encoded: EncodedBatch, entries: [JournalEntry] = []) throws(StorageError) {
+        if !staleHeaders.isEmpty { try zeroStaleHeaders() }
+        if !entries.isEmpty { hasUnerasedEntries = true }
         let length = settings.storedByteCount(of: encoded)
         if let file = files.last, file.position + headLength(of: file) + length > file.size {
             try roll(toHold: length)
@@ -302,12 +315,12 @@ public final class Journal<Storage: Disk> {
     /// Switches to a new file with room for a batch of `length` bytes.
     ///
     /// The current file is synced first, because later syncs cover only the new file.
-    private func roll(toHold length: Int) throws(StorageError) {
+    func roll(toHold length: Int, preferring size: Int? = nil) throws(StorageError) {
         if !files.isEmpty { try sync() }
         let needed =
             FileHeader.byteCount + BatchHeader.aligned(length)
             + BatchHeader.aligned(settings.storedByteCount(of: carriedBatch))
-        let file = try makeFile(toHold: needed)
+        let file = try makeFile(toHold: needed, preferring: size ?? nextFileBytes)
         precondition(
             file.header.number > files.last?.header.number ?? 0,
             "recovery reads files in the order of their numbers"
@@ -317,8 +330,11 @@ public final class Journal<Storage: Disk> {
     }
 
     /// Creates a file of the preferred size, or of the minimum size if the disk is nearly full.
-    private func makeFile(toHold needed: Int) throws(StorageError) -> JournalFile {
-        let wanted = max(nextFileBytes, needed)
+    private func makeFile(
+        toHold needed: Int,
+        preferring size: Int
+    ) throws(StorageError) -> JournalFile {
+        let wanted = max(size, needed)
         let least = max(min(Limits.firstFileBytes, settings.fileBytes), needed)
         do throws(StorageError) {
             return try makeNextFile(size: wanted)

@@ -57,10 +57,15 @@ public enum Limits {
     /// The released files whose space is freed before flushes have their turn again.
     static let filesReclaimedAtOnce = 4
 
+    /// The usual headers and padding between two referenced batches, which only an erasure pass zeroes.
+    ///
+    /// Doing so at once would read and write a block for each batch.
+    static let framingBytesMax = 384
+
     /// The size of recovery's reads; a larger batch is read whole.
     static let scanWindowBytes = 256 << 10
 
-    /// Recovery rewrites batches that may not be durable in pieces of this size.
+    /// Recovery and the cleaner rewrite batches in pieces of this size.
     static let rewriteBytes = 4 << 20
 
     /// The size of the scrubber's reads; a larger batch is read whole.

@@ -37,8 +37,17 @@ public final class SnapshotStore<Storage: Disk> {
 
     /// Whether a snapshot has failed and could not be taken back, so that a start may load it.
     ///
-    /// A lack of space does not count, because the node must keep running to free some.
-    public private(set) var isInDoubt = false
+    /// The node must then stop. A lack of space only postpones the rollback.
+    public internal(set) var isInDoubt = false
+
+    /// The rollbacks that are not durable yet.
+    var rollbacks: [GroupID: SnapshotRollback] = [:]
+
+    /// The groups whose failed snapshot has replaced one of the same index, and so has to stay.
+    var overwritten: Set<GroupID> = []
+
+    /// The groups that still have files from before `replaceFiles`.
+    var replacing: Set<GroupID> = []
 
     /// Opens the store, deleting unfinished snapshots and syncing the others.
     public init(
@@ -56,7 +65,7 @@ public final class SnapshotStore<Storage: Disk> {
     ///
     /// No snapshot may be in progress.
     public func reopen() throws(StorageError) {
-        slottedFiles = [:]
+        (slottedFiles, rollbacks, overwritten) = ([:], [:], [])
         var folders: [String] = []
         var slotted: [String] = []
         for group in try attempt({ (disk) throws(DiskError) in try disk.list(directory) }) {
@@ -288,7 +297,16 @@ public final class SnapshotStore<Storage: Disk> {
         {
             try attempt { (disk) throws(DiskError) in try disk.delete("\(folder)/\(name)") }
         }
+        replacing.remove(descriptor.group)
     }
+
+    /// Makes the group's next snapshot start a new file, so that `removeOlder` deletes all earlier slots.
+    public func replaceFiles(of group: GroupID) {
+        slottedFiles[group] = nil
+        replacing.insert(group)
+    }
+
+    public func hasFilesToReplace(of group: GroupID) -> Bool { replacing.contains(group) }
 
     /// Returns the group's snapshot directory, which is created with its first snapshot.
     public func folder(of group: GroupID) -> String { "\(directory)/\(group)/snapshots" }
@@ -355,6 +373,7 @@ public final class SnapshotStore<Storage: Disk> {
         slotBytes: Int? = nil
     ) throws(StorageError) -> UnfinishedSnapshot {
         let folder = folder(of: head.group)
+        try completeRollback(of: head.group)
         let path = "\(folder)/\(kind)-\(head.name)\(Self.temporarySuffix)"
         let id = try attempt { (disk) throws(DiskError) in
             do throws(DiskError) {
@@ -388,42 +407,40 @@ public final class SnapshotStore<Storage: Disk> {
 
     /// Syncs, renames and closes the snapshots' files; after an error the caller must discard them.
     func publish(_ snapshots: [UnfinishedSnapshot]) throws(StorageError) {
+        for snapshot in snapshots { try completeRollback(of: snapshot.group) }
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
-        var isAnyNamed = false
+        let replaces = try named.map { (snapshot) throws(StorageError) in
+            try names(in: folder(of: snapshot.group)).contains { snapshot.target.hasSuffix($0) }
+        }
+        var renamedCount = 0
         do throws(StorageError) {
             try attempt { (disk) throws(DiskError) in
                 try disk.sync(snapshots.map(\.id), [])
                 for snapshot in named {
                     try disk.rename(snapshot.path, to: snapshot.target)
-                    isAnyNamed = true
+                    renamedCount += 1
                 }
                 try disk.sync([], named.map { folder(of: $0.group) })
             }
         } catch .failed(let error) {
-            if isAnyNamed { isInDoubt = true }
+            if renamedCount > 0 { isInDoubt = true }
             throw .failed(error)
+        } catch {
+            for (snapshot, hasReplaced) in zip(named.prefix(renamedCount), replaces) {
+                if hasReplaced {
+                    overwritten.insert(snapshot.group)
+                } else {
+                    rollbacks[snapshot.group] = .delete(path: snapshot.target)
+                }
+            }
+            throw error
         }
         for snapshot in snapshots {
             disk.close(snapshot.id)
             slottedFiles[snapshot.group] = SlottedFile(behind: snapshot)
             torn.remove(snapshot.group)
-        }
-    }
-
-    func discard(_ snapshot: UnfinishedSnapshot) {
-        slottedFiles[snapshot.group] = nil
-        defer { disk.close(snapshot.id) }
-        do throws(DiskError) {
-            // After a failed sync, readers must not find data that exists only in the page cache.
-            try snapshot.isFirst
-                ? disk.delete(snapshot.path) : disk.truncate(snapshot.id, to: snapshot.start)
-        } catch {
-            // A temporary file is deleted when the store is next opened.
-            guard !snapshot.isFirst else { return }
-            torn.insert(snapshot.group)
-            if case .full = error { return }
-            isInDoubt = true
+            overwritten.remove(snapshot.group)
         }
     }
 

@@ -38,7 +38,7 @@ final class PartitionMachine: BulkStateMachine {
     var wasRead = false
 
     /// Whether segment files exist that the manifest no longer names.
-    private(set) var isSweepDue = false
+    var isSweepDue = false
 
     private unowned let service: PartitionService
     private var isWorthCaching = true

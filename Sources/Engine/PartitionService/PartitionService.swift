@@ -197,6 +197,18 @@ extension PartitionService {
         engine.snapshots.request(replica)
     }
 
+    /// Deletes replaced segments, including those that were written and replaced within one snapshot.
+    public func requestSweep(of group: GroupID) {
+        guard let (machine, replica) = table[group] else { return }
+        machine.isSweepDue = true
+        engine.replicas.touch(replica)
+    }
+
+    /// Whether the segments still have records that the log has compacted away.
+    public func awaitsCompaction(_ group: GroupID) -> Bool {
+        table[group]?.machine.needsCompaction ?? false
+    }
+
     /// Decides which records have expired.
     public func retention(of group: GroupID, _ rules: RetentionRules) -> RetentionDecision {
         guard let machine = table[group]?.machine else { return RetentionDecision() }

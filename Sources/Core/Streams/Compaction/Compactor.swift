@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The part of a batch that survives compaction.
 public enum CompactedBatch: Sendable, Equatable {
@@ -88,16 +88,34 @@ public struct Compactor: Sendable {
         // An imported batch may have no record at its last offset, and the log must still reach its end.
         if kept.isEmpty, batch.lastOffset.next >= compaction.end { kept = records.suffix(1) }
         guard kept.count < records.count else { return .whole }
-        guard let first = kept.first else { return .nothing }
+        return Self.join(kept, in: payload).map { .part($0) } ?? .nothing
+    }
+
+    /// Returns a batch's records from `start` on, and at least its last; nil if that removes none.
+    public static func records(
+        of batch: StoredBatch,
+        from start: Offset,
+        payload: ByteSlice?
+    ) -> KeptRecords? {
+        guard let header = batch.header, !header.attributes.isControl, let payload,
+            let all = records(in: payload, of: header)
+        else { return nil }
+        let deletedCount = all.dropLast().count { $0.record.offset < start }
+        return deletedCount > 0 ? join(Array(all[deletedCount...]), in: payload) : nil
+    }
+
+    private static func join(
+        _ kept: [(record: Record, bytes: Range<Int>)],
+        in payload: ByteSlice
+    ) -> KeptRecords? {
+        guard let first = kept.first else { return nil }
         var writer = ByteWriter()
         var latest = first.record.timestamp
         for (record, bytes) in kept {
             writer.slice(payload[bytes])
             latest = max(latest, record.timestamp)
         }
-        return .part(
-            KeptRecords(payload: writer.slice, count: Int32(kept.count), maxTimestamp: latest)
-        )
+        return KeptRecords(payload: writer.slice, count: Int32(kept.count), maxTimestamp: latest)
     }
 
     private func stays(_ record: Record, _ header: RecordBatchHeader) -> Bool {

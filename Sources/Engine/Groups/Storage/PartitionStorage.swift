@@ -19,6 +19,7 @@ final class PartitionStorage<Storage: Disk> {
     /// Those of them that keep their file open, and the same in the order in which they began to.
     private var awake: Set<GroupID> = []
     private var awakeInOrder: [GroupID] = []
+    private var eraser = SegmentEraser()
 
     init(
         on disk: Storage,
@@ -67,6 +68,26 @@ final class PartitionStorage<Storage: Disk> {
         } catch .damaged {
             return
         }
+    }
+
+    /// See `ErasureJob.groups`.
+    func beginErasureStep(active: [GroupID], beginning: [GroupID]) {
+        eraser.beginStep(
+            active: active,
+            beginning: beginning,
+            byteCount: settings.bytesCompactedAtOnce
+        )
+    }
+
+    /// Rewrites segments without their deleted records if an erasure asks for it; a snapshot must follow.
+    func erase(_ replica: PartitionReplica, of group: GroupID) throws(StorageError) {
+        guard let segments = segments[group] else { return }
+        try eraser.advance(replica, of: group, in: segments)
+        if !awake.contains(group) { try segments.rest() }
+    }
+
+    func erasureProgress(of group: GroupID) throws(StorageError) -> ErasureProgress {
+        try eraser.progress(of: group, in: segments[group])
     }
 
     /// Makes durable what was written of these groups.

@@ -34,7 +34,7 @@ public final class JournalThread<Storage: Disk> {
             } catch {
                 return completion(for: error)
             }
-        case .release, .drop, .listColdFiles: return nil
+        case .release, .drop, .listColdFiles, .erase: return nil
         }
     }
 
@@ -56,9 +56,19 @@ public final class JournalThread<Storage: Disk> {
                 let ids = groups.map(\.group)
                 return try journal.drop(groups) ? .groupsDropped(ids) : .groupsNotDropped(ids)
             case .listColdFiles: return .coldFiles(journal.coldFiles)
+            case .erase(let isFirst): return .erased(try erase(isFirst: isFirst))
             }
         } catch {
             return completion(for: error)
+        }
+    }
+
+    private func erase(isFirst: Bool) throws(StorageError) -> ErasureReport {
+        do throws(StorageError) {
+            if isFirst { try journal.beginErasure() }
+            return .journal(pinning: try journal.continueErasure())
+        } catch .full {
+            return .journalFull
         }
     }
 

@@ -71,30 +71,38 @@ public final class ExtentFiles<Storage: Disk> {
         for _ in 0..<Limits.filesReclaimedAtOnce {
             guard let ledger, let garbage = ledger.takeGarbage() else { return false }
             do throws(DiskError) {
-                try free(garbage)
+                ledger.didClean(garbage, isComplete: try free(garbage, by: ledger.policy))
             } catch .full {
                 // Splitting an extent can need a block of metadata.
                 ledger.trim(garbage.file)
                 return false
             } catch .notFound {
                 // Reads and the scrubber report the loss if anything needs the file.
+                ledger.didClean(garbage, isComplete: true)
             }
-            guard garbage.ranges == nil else { continue }
+            guard garbage.referenced.isEmpty else { continue }
             ledger.didDelete(garbage.file)
             sizes[garbage.file] = nil
         }
         return true
     }
 
-    /// Nothing is synced, because the next start frees the same space again.
-    private func free(_ garbage: ExtentLedger.Garbage) throws(DiskError) {
-        guard let ranges = garbage.ranges else { return try disk.delete(path(garbage.file)) }
-        let file = try disk.open(path(garbage.file), .reopen)
-        defer { disk.close(file) }
-        let whole = 0..<(try disk.size(of: file))
-        for range in ranges where range.overlaps(whole) {
-            _ = try disk.punchHole(file, in: range.clamped(to: whole))
+    /// Returns false if some of the garbage is left.
+    private func free(
+        _ garbage: ExtentLedger.Garbage,
+        by policy: ExtentPolicy
+    ) throws(DiskError) -> Bool {
+        guard !garbage.referenced.isEmpty else {
+            try disk.delete(path(garbage.file))
+            return true
         }
+        let cleaner = ExtentCleaner(
+            disk: disk,
+            policy: policy,
+            path: path(garbage.file),
+            temporaryPath: "\(directory)/\(Journal<Storage>.unfinishedPrefix)records"
+        )
+        return try cleaner.clean(garbage)
     }
 
     /// Reads extents together, or if their span is damaged, those before the damage.

@@ -16,6 +16,9 @@ public struct ExtentPolicy: Sendable {
     /// The unit in which space is freed.
     public var blockBytes = 4 << 10
 
+    /// Whether the file system frees the space of a hole; if not, mostly dead files are rewritten.
+    public var holesFreeSpace = true
+
     public init() {}
 }
 
@@ -32,8 +35,16 @@ public final class ExtentLedger: Sendable {
     struct Garbage {
         let file: UInt64
 
-        /// The unreferenced ranges, of which the last may extend beyond the end; nil for the whole file.
-        let ranges: [Range<Int>]?
+        /// The ranges to keep, ascending and disjoint; the file is deleted if there are none.
+        var referenced: [Range<Int>] = []
+
+        /// The other ranges, except those freed before; the last may extend beyond the end.
+        var gaps: [Range<Int>] = []
+
+        /// Whether even the gaps that are too short for more than framing must be zeroed.
+        let isExact: Bool
+
+        var liveBytes: Int { referenced.reduce(0) { $0 + $1.count } }
     }
 
     private struct Claim {
@@ -41,7 +52,16 @@ public final class ExtentLedger: Sendable {
         let owner: UInt32
     }
 
+    private enum Erasure {
+        /// Some unreferenced bytes may be left.
+        case none
+        case requested
+        case done
+    }
+
     private struct File {
+        var erasure = Erasure.none
+
         /// Whether an earlier process wrote the file, so that only stored references show its use.
         var isRecovered = false
 
@@ -226,7 +246,7 @@ extension ExtentLedger {
         }
     }
 
-    /// Returns the garbage of one file; the caller then calls `didDelete`, or `trim` if it failed.
+    /// Returns the garbage of one file; the caller then calls `didDelete`, `didClean`, or `trim` to retry.
     func takeGarbage() -> Garbage? {
         state.withLock { state in
             guard let number = state.oldestChanged, var file = state.tracked[number] else {
@@ -234,37 +254,64 @@ extension ExtentLedger {
             }
             precondition(file.isReleased, "the journal still needs the file")
             let live = state.liveOwners
-            let ranges = gaps(in: file, between: live)
+            let garbage = Self.garbage(in: file, number, between: live)
             file.claims = file.claims.filter { live.contains($0.owner) }
-            file.isTrimmed = true
             state.tracked[number] = file
             state.changed.remove(number)
-            return Garbage(file: number, ranges: file.claims.isEmpty ? nil : ranges)
+            return garbage
         }
     }
 
     func didDelete(_ number: UInt64) { state.withLock { $0.tracked[number] = nil } }
 
-    /// Returns the whole blocks outside the live claims, omitting gaps that are holes already.
-    ///
-    /// Claims overlap where payloads share an encrypted record.
-    private func gaps(in file: File, between live: Set<UInt32>) -> [Range<Int>] {
-        var gaps: [Range<Int>] = []
-        var (liveEnd, deadEnd) = (0, file.isTrimmed ? 0 : Int.max)
-        func addGap(before end: Int) {
-            let block = policy.blockBytes
-            let (lower, upper) = ((liveEnd + block - 1) / block * block, end / block * block)
-            if deadEnd > liveEnd, lower < upper { gaps.append(lower..<upper) }
+    /// Garbage that is left waits for the file's next change or erasure.
+    func didClean(_ garbage: Garbage, isComplete: Bool) {
+        state.withLock { state in
+            state.tracked[garbage.file]?.isTrimmed = isComplete
+            guard garbage.isExact else { return }
+            state.tracked[garbage.file]?.erasure = isComplete ? .done : .requested
         }
-        for claim in file.claims.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
-            if live.contains(claim.owner) {
-                addGap(before: Int(claim.range.lowerBound))
-                liveEnd = max(liveEnd, Int(claim.range.upperBound))
-            } else {
-                deadEnd = max(deadEnd, Int(claim.range.upperBound))
+    }
+
+    /// Has every unreferenced byte of the files that are released by now zeroed or freed.
+    public func beginErasure() {
+        state.withLock { state in
+            for number in state.tracked.keys.sorted() {
+                guard var file = state.tracked[number], file.isReleased,
+                    file.erasure != .done || state.changed.contains(number)
+                else { continue }
+                if file.erasure != .done { file.isTrimmed = false }
+                file.erasure = .requested
+                state.tracked[number] = file
+                state.changed.insert(number)
             }
         }
-        addGap(before: .max)
-        return gaps
+    }
+
+    /// Whether the work of `beginErasure` is complete.
+    public var isErased: Bool {
+        state.withLock { state in !state.tracked.values.contains { $0.erasure == .requested } }
+    }
+
+    /// Claims overlap where payloads share an encrypted record.
+    private static func garbage(
+        in file: File,
+        _ number: UInt64,
+        between live: Set<UInt32>
+    ) -> Garbage {
+        var garbage = Garbage(file: number, isExact: file.erasure != .none)
+        var (liveEnd, deadEnd) = (0, file.isTrimmed ? 0 : Int.max)
+        for claim in file.claims.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
+            let (start, end) = (Int(claim.range.lowerBound), Int(claim.range.upperBound))
+            guard live.contains(claim.owner) else {
+                deadEnd = max(deadEnd, end)
+                continue
+            }
+            if deadEnd > liveEnd, start > liveEnd { garbage.gaps.append(liveEnd..<start) }
+            if end > liveEnd { garbage.referenced.append(max(start, liveEnd)..<end) }
+            liveEnd = max(liveEnd, end)
+        }
+        if deadEnd > liveEnd { garbage.gaps.append(liveEnd..<Int.max) }
+        return garbage
     }
 }

@@ -5,6 +5,10 @@ public import MartletModel
 
 /// A disk on which segments can refer to bytes in journal files (ADR 75).
 public protocol SplicingDisk: Disk {
+    /// Nil for a disk that only reads.
+    var ledger: ExtentLedger? { get }
+    var isJournalEncrypted: Bool { get }
+
     /// Writes to a segment like `Disk.write`, and returns the number of bytes that were copied.
     ///
     /// `origins` maps the number of a slice to the entry whose payload ends with that slice.
@@ -72,6 +76,10 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
         self.base = base
         extents = ExtentFiles(on: base, in: journalFolder, cipher: cipher, ledger: ledger)
     }
+
+    public var ledger: ExtentLedger? { extents.ledger }
+
+    public var isJournalEncrypted: Bool { extents.cipher != nil }
 
     public func write(
         _ file: FileID,

@@ -34,6 +34,7 @@ struct RecoveryPlan: Sendable {
             return nil
         }
         var policy = ExtentPolicy()
+        policy.holesFreeSpace = try directory.holesFreeSpace()
         if try device(of: shard.journalFolder) != device(of: shard.groupsFolder) {
             policy.payloadBytesMin = .max
         }
