@@ -19,6 +19,15 @@ public enum Limits {
     /// The cold data that a node verifies per second: 64 GiB in five hours.
     public static let scrubBytesPerSecond = 4 << 20
 
+    /// The longest wait for a start's first erasure pass, which lets replicas catch up first.
+    static let firstErasureNanoseconds: UInt64 = 900_000_000_000
+
+    /// The replicas that take snapshots for an erasure pass at the same time.
+    static let groupsErasedTogether = 32
+
+    /// The least time that an erasure pass waits for a replica or the journal.
+    static let erasureStepTicksMin = 50
+
     /// The records of a keyspace in one snapshot chunk.
     public static let snapshotRecordsPerChunk = 512
 

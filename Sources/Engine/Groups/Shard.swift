@@ -112,7 +112,8 @@ public final class Shard {
             plane: controlPlane,
             partitions: partitions,
             manager: manager,
-            scrubber: scrubber
+            scrubber: scrubber,
+            eraser: .init(engine, partitions: partitions, output: output, settings: settings)
         )
         for replica in recovered { manager.open(replica) }
         controlPlane.didRecover(
@@ -147,6 +148,7 @@ public final class Shard {
         controlPlane.tick()
         confirmMetadataAfterPause()
         scrubber.tick()
+        storage.eraser?.tick()
         manager.tick()
         partitions.tick()
         keyspaces.tickMemory()

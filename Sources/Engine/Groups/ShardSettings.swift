@@ -38,6 +38,9 @@ public struct ShardSettings: Sendable {
     /// How long the scrubber rests once it has been through everything.
     public var scrubPauseTicks = 200
 
+    /// The time within which deleted data leaves all files; nil runs no erasure passes.
+    public var eraseAfterTicks: Int?
+
     /// How often the leader of a keyspace that has leases writes down the time.
     public var advanceTimeTicks = 100
 

@@ -46,6 +46,9 @@ public enum JournalJob: Sendable {
 
     /// Lists the files that are no longer written, for the scrubber.
     case listColdFiles
+
+    /// Deletes the released files from before the last such job that `isFirst`, which starts a new one.
+    case erase(isFirst: Bool)
 }
 
 /// Work on snapshot files.

@@ -55,7 +55,7 @@ public struct Setting: Sendable, Hashable {
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, valueCache, cacheMemory,
         cacheEviction,
-        diskReserve, usageInterval,
+        diskReserve, eraseAfter, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,
         traceRateLimit,
     ]
@@ -415,6 +415,12 @@ public struct Setting: Sendable, Hashable {
         "disk-reserve-bytes",
         "size",
         "Free disk space that topics may not use. By default a fifth of the disk, up to 1 GiB."
+    )
+    static let eraseAfter = Setting(
+        "erase-after",
+        "duration",
+        default: "24h",
+        "The time within which deleted, expired or compacted data leaves this node's files. 0 sets no limit."
     )
     static let usageInterval = Setting(
         "usage-interval",

@@ -78,6 +78,7 @@ extension SnapshotThread {
         guard !replicas.isEmpty else { return saves }
         for (group, replica) in replicas {
             receivers.removeValue(forKey: group)?.abandon()
+            try snapshots.completeRollback(of: group)
             if mayHaveLostSnapshot(group) {
                 try partitions.settle(group, on: replica.segments)
             }
@@ -94,6 +95,7 @@ extension SnapshotThread {
             if replica.isBeingCompacted {
                 try partitions.compact(replica.partition, of: save.group)
             }
+            if !save.isPutOff { try partitions.erase(replica, of: save.group) }
         }
         return saves.map { save in
             guard case .partition(var replica) = save.source else { return save }
@@ -214,7 +216,8 @@ extension SnapshotJob {
                 source: .partition(replica),
                 isPutOff: true
             )
-        case .sweep, .scrub, .read, .receive, .drop, .examine, .reclaim, .deleteValueFiles: nil
+        case .sweep, .scrub, .erase, .read, .receive, .drop, .examine, .reclaim, .deleteValueFiles:
+            nil
         }
     }
 

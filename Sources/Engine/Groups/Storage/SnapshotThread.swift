@@ -80,6 +80,7 @@ public final class SnapshotThread<Storage: Disk> {
     public func run(_ job: SnapshotJob) -> StorageCompletion {
         switch job {
         case .scrub(let byteCount, let files): scrub(byteCount, files)
+        case .erase(let job): erase(job)
         case .save, .flush: run([job])[0]
         case .sweep(let group, let manifest): sweep(group, manifest)
         case .read(let group, let metadata, let offset, let target):

@@ -12,6 +12,7 @@ struct StorageDispatcher {
     let partitions: PartitionService
     let manager: ReplicaManager
     let scrubber: ScrubScheduler
+    let eraser: ErasureScheduler?
 
     func dispatch(_ completion: StorageCompletion) {
         switch completion {
@@ -27,6 +28,7 @@ struct StorageDispatcher {
         case .groupsDropped(let groups): manager.didRecordDrops(of: groups)
         case .groupsNotDropped(let groups): manager.didFailToRecordDrops(of: groups)
         case .snapshotsDropped(let group): manager.didDeleteFiles(of: group)
+        case .erased(let report): eraser?.completed(report)
         case .coldFiles(let files): scrubber.read(files)
         case .scrubbed(let report): scrubber.didRead(report)
         case .corruptionFound(let finding): scrubber.repair(finding)

@@ -31,6 +31,8 @@ public enum SnapshotJob: Sendable {
     /// Deletes value files that the group's newest snapshot no longer lists, by their numbers.
     case deleteValueFiles(GroupID, [UInt64])
 
+    case erase(ErasureJob)
+
     /// The group is no more: its files go.
     case drop(GroupID)
 
@@ -146,6 +148,7 @@ public enum StorageCompletion: Sendable {
     case groupsNotDropped([GroupID])
 
     case scrubbed(ScrubReport)
+    case erased(ErasureReport)
 
     /// Another job than the scrubber's has come upon it.
     case corruptionFound(ScrubFinding)

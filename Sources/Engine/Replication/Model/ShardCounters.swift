@@ -15,6 +15,10 @@ public struct ShardCounters: Sendable, Equatable {
     public var scrubbedBytes: UInt64 = 0
     public var scrubDamages: UInt64 = 0
 
+    /// The complete erasure passes, and the times that none completed within the promised time.
+    public var erasurePasses: UInt64 = 0
+    public var erasuresOverdue: UInt64 = 0
+
     /// Reads from segments, and the bytes of records that they returned.
     public var recordReads: UInt64 = 0
     public var recordBytesRead: UInt64 = 0

@@ -38,6 +38,9 @@ public enum ShardEvent: Sendable, Equatable {
     /// The replica is damaged and has no leader to repair it, so it answers `groupDamaged`.
     case halted(GroupID)
 
+    /// Deleted data may have outlived the promised time; the groups are among the causes.
+    case erasureOverdue([GroupID])
+
     /// The replica is complete again, at least up to the index.
     case repaired(GroupID, LogIndex)
 

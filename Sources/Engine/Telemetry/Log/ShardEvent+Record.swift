@@ -76,6 +76,12 @@ extension ShardEvent {
                 "the group is repaired",
                 [.group(group), .number("index", index.number)]
             )
+        case .erasureOverdue(let groups):
+            LogRecord(
+                .warn,
+                "deleted data was not erased within --erase-after; see docs/operations/erasure.md",
+                [.text("groups", groups.map { "\($0)" }.joined(separator: ","))]
+            )
         case .storageIsFull(let path):
             LogRecord(
                 .warn,

@@ -6,7 +6,7 @@ extension Metric {
             journalWrites,
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
-            scrubbedBytes, scrubDamages, groupsRepaired,
+            scrubbedBytes, scrubDamages, erasurePasses, erasuresOverdue, groupsRepaired,
             memoryLimit, memoryBudget, budgetDelays, keyMemory, keyMemoryRejections, replicas,
             replicaCapacity,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
@@ -165,6 +165,16 @@ extension Metric {
         "martlet_scrub_damages_total",
         .counter,
         "Corruptions that the scrubber has found; the data is then rewritten from memory or a peer."
+    )
+    public static let erasurePasses = Metric(
+        "martlet_erasure_passes_total",
+        .counter,
+        "Passes that have erased all deleted data from the files of a shard."
+    )
+    public static let erasuresOverdue = Metric(
+        "martlet_erasures_overdue_total",
+        .counter,
+        "Times that a shard has not completed an erasure pass within the promised time."
     )
     public static let groupsRepaired = Metric(
         "martlet_groups_repaired_total",

@@ -69,7 +69,7 @@ public struct ShardMetrics {
             .snapshotInstalled, .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
             .snapshotFailed, .recordsUnreadable, .damaged, .corruptionFound, .halted, .repaired,
             .recordRepair, .snapshotLost, .snapshotRestored,
-            .diskRefused, .outdated, .storageFailed:
+            .erasureOverdue, .diskRefused, .outdated, .storageFailed:
             return
         }
     }
@@ -207,6 +207,8 @@ extension ShardMetrics {
         page.write(.groupsHalted, UInt64(shard.haltedGroupCount))
         page.write(.scrubbedBytes, shard.counters.scrubbedBytes)
         page.write(.scrubDamages, shard.counters.scrubDamages)
+        page.write(.erasurePasses, shard.counters.erasurePasses)
+        page.write(.erasuresOverdue, shard.counters.erasuresOverdue)
         page.write(.groupsRepaired, shard.counters.groupsRepaired)
     }
 

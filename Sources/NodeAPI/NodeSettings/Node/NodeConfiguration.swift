@@ -150,6 +150,9 @@ public struct NodeConfiguration: Sendable {
     /// Free disk space that topics may not use; nil derives it from the size of the disk.
     public var diskReserveBytes: Int?
 
+    /// The time within which deleted data leaves all files; nil for no limit.
+    public var eraseAfterNanoseconds: UInt64? = 86_400_000_000_000
+
     /// The interval between watch progress notifications; nil keeps the front's default.
     public var progressNanoseconds: UInt64?
 

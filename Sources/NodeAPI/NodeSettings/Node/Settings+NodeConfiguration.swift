@@ -126,6 +126,10 @@ extension Settings {
         }
         node.diskReserveBytes =
             try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
+        if let value = self[.eraseAfter] {
+            node.eraseAfterNanoseconds =
+                value.text == "0" ? nil : try value.nanoseconds(atLeast: "1s", example: "24h")
+        }
     }
 
     private func readTracing(into node: inout NodeConfiguration) throws(CLIError) {

@@ -44,6 +44,8 @@ struct RecoveredStorage: Sendable {
         settings.diskReserveBytes = layout.reserveBytes
         settings.batchDelayNanoseconds = 2_000_000
         settings.apply(configuration.raftTiming)
+        let tick = settings.tickNanoseconds
+        settings.eraseAfterTicks = configuration.eraseAfterNanoseconds.map { Int($0 / tick) }
         if id == .home { Self.reportRounding(of: configuration) }
         return Shard(
             node: configuration.id,
