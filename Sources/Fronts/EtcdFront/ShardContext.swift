@@ -214,14 +214,14 @@ final class ShardContext {
 extension ShardContext {
     /// A job on a worker thread.
     struct Job {
-        let pool: WorkerPool
+        let pool: JobPool
         fileprivate let ticket: WorkTicket
         fileprivate let continuation: SlotID
     }
 
     /// Runs `work` on a worker and `completion` on this shard; nil if the workers reject the job.
     func offload<Value: Sendable>(
-        to pool: WorkerPool,
+        to pool: JobPool,
         as standing: JobAdmission,
         _ work: @escaping @Sendable () -> Value,
         completion: @escaping (Value) -> Void
@@ -283,7 +283,7 @@ extension ShardContext {
         return { value in post { $0.context.resume(id, with: value) } }
     }
 
-    private func threads(of pool: WorkerPool) -> any Workers {
+    private func threads(of pool: JobPool) -> any Workers {
         pool == .readers ? environment.readers : environment.workers
     }
 

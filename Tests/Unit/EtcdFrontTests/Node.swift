@@ -35,7 +35,8 @@ final class Node {
         isStarting: Bool = false,
         quotaBytes: Int? = nil,
         shardCount: Int = Node.defaultShardCount,
-        tokens: (any TokenVerifier)? = nil
+        tokens: (any TokenVerifier)? = nil,
+        openValues: ValueEnvironment.Opener? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.quotaBytes = quotaBytes
@@ -52,6 +53,7 @@ final class Node {
             shardCount: shardCount,
             shardSettings: shardSettings,
             random: FixedRandom(),
+            openValues: openValues,
             fronts: [{ [overrides] in factory(overrides.applied(to: $0)) }]
         )
         guard isAlone else {

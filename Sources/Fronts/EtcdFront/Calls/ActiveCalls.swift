@@ -386,7 +386,7 @@ final class ActiveCalls {
     /// A call has at most one job. A failure, or a full queue of fresh jobs, fails the call.
     func offload<Value: Sendable>(
         _ call: Call,
-        to pool: WorkerPool = .workers,
+        to pool: JobPool = .workers,
         as standing: JobAdmission = .fresh,
         _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
         then completion: @escaping (Value) -> Void
@@ -427,7 +427,7 @@ final class ActiveCalls {
         }
     }
 
-    private func gate(of pool: WorkerPool) -> JobGate { pool == .readers ? readerGate : workerGate }
+    private func gate(of pool: JobPool) -> JobGate { pool == .readers ? readerGate : workerGate }
 
     /// Charges the responses that carry a keyspace's data to the caller's read quota.
     private func meter(_ call: Call, _ byteCount: @autoclosure () -> Int) {

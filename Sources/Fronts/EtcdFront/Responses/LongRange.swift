@@ -10,7 +10,7 @@ internal import MartletKeyspaceModel
 /// and closing are one after the other the bytes that the whole answer would have; made on a
 /// worker's thread, as a range may pass over any number of deleted keys between two that are there.
 struct LongRange: Sendable {
-    let pool: WorkerPool
+    let pool: JobPool
     private let header: ResponseHeader
     private let summary: RangeCursor.Summary
     private var cursor: RangeCursor
@@ -22,7 +22,7 @@ struct LongRange: Sendable {
     ) throws(KeyspaceError) {
         self.header = header
         cursor = try RangeCursor(request, in: keyspace)
-        pool = WorkerPool(reading: keyspace)
+        pool = JobPool(reading: keyspace)
         summary = cursor.summary { pair, valueBytes in
             Self.fieldLength(
                 pair.encodedLength + (valueBytes > 0 ? Self.fieldLength(valueBytes) : 0)

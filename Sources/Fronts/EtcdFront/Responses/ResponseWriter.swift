@@ -89,14 +89,14 @@ final class ResponseWriter {
             guard error == .value(.evicted) else { return calls.fail(call, error) }
         }
         let keyspace = readable(machine, isWhole: true, isShort: !isSlow)
-        reply(call, on: WorkerPool(reading: keyspace)) {
+        reply(call, on: JobPool(reading: keyspace)) {
             Self.attempt { () throws(KeyspaceError) in try read(keyspace) }
         }
     }
 
     private func reply<Response: WireMessage>(
         _ call: Call,
-        on pool: WorkerPool,
+        on pool: JobPool,
         _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>
     ) {
         if call.isDirect {
@@ -124,7 +124,7 @@ final class ResponseWriter {
     ) {
         let keyspace = readable(machine, isWhole: call.isDirect, isShort: isShort)
         let header = calls.header(call, revision: keyspace.revision.number)
-        calls.offload(call, to: WorkerPool(reading: keyspace)) {
+        calls.offload(call, to: JobPool(reading: keyspace)) {
             Self.read(request, in: keyspace, header, isWhole: call.isDirect, isShort: isShort)
         } then: { [unowned self] result in
             switch result {

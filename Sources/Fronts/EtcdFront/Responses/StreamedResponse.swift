@@ -15,7 +15,7 @@ struct StreamedResponse: Sendable {
         case value(any WireMessage)
     }
 
-    let pool: WorkerPool
+    let pool: JobPool
     private var source: Source
     private var ready: ArraySlice<Message> = []
 
@@ -29,7 +29,7 @@ struct StreamedResponse: Sendable {
 
     init(snapshotOf keyspace: Keyspace) {
         source = .snapshot(SnapshotStream(keyspace))
-        pool = WorkerPool(reading: keyspace)
+        pool = JobPool(reading: keyspace)
     }
 
     init(_ range: RangeStream) {
@@ -99,7 +99,7 @@ struct SnapshotStream: Sendable {
 
 /// The answers of `RangeStream`: pages that grow, and in the last one what is said of all.
 struct RangeStream: Sendable {
-    let pool: WorkerPool
+    let pool: JobPool
     private var cursor: RangeCursor
     private let header: ResponseHeader
     private var given: Int64 = 0
@@ -115,7 +115,7 @@ struct RangeStream: Sendable {
         request.sortTarget = .key
         cursor = try RangeCursor(request, in: keyspace)
         self.header = header
-        pool = WorkerPool(reading: keyspace)
+        pool = JobPool(reading: keyspace)
     }
 
     mutating func batch() throws(KeyspaceError) -> [any WireMessage] {

@@ -1,7 +1,7 @@
 internal import MartletKeyspace
 
 /// The threads that run a job; reads of files have their own, so that a slow disk delays nothing else.
-enum WorkerPool: Sendable {
+enum JobPool: Sendable {
     case workers
     case readers
 

@@ -1,0 +1,142 @@
+import MartletBytes
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import Synchronization
+import Testing
+
+@testable import MartletEtcdFront
+
+/// Calls that need values which are only in files.
+@Suite struct EvictedValueTests {
+    private final class Source: ValueSource {
+        let values = Mutex<[Revision: ByteSlice]>([:])
+
+        func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice {
+            guard let value = values.withLock({ $0[handle.position.revision] }) else {
+                throw .unreadable(handle)
+            }
+            return value
+        }
+    }
+
+    private let source = Source()
+    private let node: Node
+    private let client: TestClient
+    private let pairs: [KeyValue]
+    private let all = RangeRequest(key: "k/", rangeEnd: "k0")
+
+    /// Evicts 3 MB, beginning with values at whose sizes a protobuf length grows.
+    init() throws {
+        var settings = EtcdFrontSettings()
+        settings.responseBudgetBytes = 4 << 20
+        node = Node(settings: settings, openValues: { [source] _, _ in source })
+        client = try TestClient(node)
+        let layout = ValueLayout(history: HistoryID(seed: 1), inlineBytesMax: 0)
+        var keyspace = Keyspace()
+        _ = keyspace.apply(.useValueFiles(layout), at: .zero)
+        let sizes = [1, 0, 120, 127, 128, 16_383, 16_384] + Array(repeating: 100_000, count: 30)
+        for (index, size) in sizes.enumerated() {
+            let value = ByteSlice([UInt8](repeating: UInt8(index), count: size))
+            let put = PutRequest(key: ByteSlice("k/\(100 + index)"), value: value)
+            _ = keyspace.apply(.put(put), at: .zero)
+            source.values.withLock { $0[keyspace.revision] = value }
+        }
+        pairs = try keyspace.range(all).kvs
+        let end = ChangePosition.end(of: keyspace.revision)
+        _ = keyspace.evictOldest(of: layout.history, before: end, byteCount: .max, stepsMax: .max)
+        let replica = try #require(node.shard.engine.replicas[.defaultKeyspace])
+        let machine = try #require(node.shard.keyspace(.defaultKeyspace))
+        try #require(machine.restore(from: KeyspaceReplica(keyspace), in: replica))
+    }
+
+    private func lose(_ pair: KeyValue) {
+        source.values.withLock { $0[Revision(pair.modRevision)] = nil }
+    }
+
+    private func swap(_ pair: KeyValue) -> TxnRequest {
+        TxnRequest(
+            compare: [Compare(target: .value, key: pair.key, targetUnion: .value(pair.value))],
+            success: [RequestOp(request: .requestPut(PutRequest(key: pair.key, value: "new")))]
+        )
+    }
+
+    @Test(arguments: [1, 7, 37])
+    func rangesReturnTheirValues(limit: Int) throws {
+        var request = all
+        request.limit = Int64(limit)
+        let response: RangeResponse = try client.call(.range, request)
+        #expect(response.kvs == Array(pairs.prefix(limit)))
+        #expect(response.count == 37 && response.more == (limit < 37))
+    }
+
+    @Test func aResponseThatIsBuiltWholeIsLimited() throws {
+        let large = TxnRequest(success: [RequestOp(request: .requestRange(all))])
+        #expect(try client.call(.txn, large).status == .resourceExhausted)
+        let small = TxnRequest(compare: swap(pairs[36]).compare)
+        let response: TxnResponse = try client.call(.txn, small)
+        #expect(response.succeeded)
+    }
+
+    @Test(arguments: [EtcdMethod.range, .rangeStream, .snapshot])
+    func aReadThatFailsMidwayEndsWithAnError(method: EtcdMethod) throws {
+        lose(pairs[36])
+        #expect(try client.call(method, all).ending == ErrorMapping.unreadableValue)
+    }
+
+    @Test func aWriteThatNeedsALostValueIsNotProposed() throws {
+        lose(pairs[0])
+        let lastIndex = node.lastIndex
+        let keep = PutRequest(key: pairs[0].key, ignoreValue: true)
+        #expect(try client.call(.put, keep).ending == ErrorMapping.unreadableValue)
+        #expect(try client.call(.txn, swap(pairs[0])).ending == ErrorMapping.unreadableValue)
+        #expect(node.lastIndex == lastIndex)
+        #expect(try client.call(.put, PutRequest(key: pairs[0].key)).status == .ok)
+    }
+
+    @Test func otherWritesPassOneThatReadsItsOperand() throws {
+        node.areWorkersPaused = true
+        let stream = client.open(.txn)
+        client.http.finishRequest(stream, swap(pairs[0]).encoded)
+        #expect(try client.call(.put, PutRequest(key: "other")).status == .ok)
+        #expect(client.reply(stream).status == nil)
+        node.areWorkersPaused = false
+        #expect(try client.take(stream, as: TxnResponse.self).map(\.succeeded) == [true])
+    }
+
+    @Test(arguments: [EtcdMethod.leader, .observe], [false, true])
+    func anElectionReportsItsLeaderOrAnError(method: EtcdMethod, isLost: Bool) throws {
+        if isLost { lose(pairs[0]) }
+        let stream = client.open(method)
+        client.http.finishRequest(stream, LeaderRequest(name: "k").encoded)
+        let leaders = try client.take(stream, as: LeaderResponse.self).compactMap(\.kv)
+        #expect(leaders == (isLost ? [] : [pairs[0]]))
+        #expect((client.reply(stream).status == .unavailable) == isLost)
+    }
+
+    @Test func unlockNeedsNoValue() throws {
+        lose(pairs[0])
+        #expect(try client.call(.unlock, UnlockRequest(key: pairs[0].key)).status == .ok)
+        #expect(node.keyspace?.keyCount == pairs.count - 1)
+    }
+
+    @Test func aWatchGetsItsHistoryAndPreviousValues() throws {
+        let stream = client.open(.watch)
+        let create = WatchCreateRequest(
+            key: all.key,
+            rangeEnd: all.rangeEnd,
+            startRevision: 1,
+            prevKv: true
+        )
+        try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
+        let history = try client.take(stream, as: WatchResponse.self).flatMap(\.events)
+        #expect(history.compactMap(\.kv) == pairs)
+        let _: PutResponse = try client.call(.put, PutRequest(key: pairs[0].key))
+        let live = try client.take(stream, as: WatchResponse.self).flatMap(\.events)
+        #expect(live.map(\.prevKv) == [pairs[0]])
+    }
+}
