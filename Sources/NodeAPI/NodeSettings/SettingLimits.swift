@@ -31,7 +31,7 @@ public enum SettingLimits {
     /// A node needs about a quarter of the minimum when idle; the maximum is more than any machine has.
     public static let memoryBytes = (128 << 20)...(1 << 50)
 
-    public static let valueCacheBytes = 1...(1 << 50)
+    public static let valueCacheBytes = (1 << 10)...(1 << 50)
 
     public static let cacheMemoryBytes = (1 << 20)...(1 << 50)
 

@@ -1,3 +1,4 @@
+internal import MartletController
 public import MartletGroups
 internal import MartletKeyspace
 public import MartletModel
@@ -141,6 +142,7 @@ extension Exposition {
     public mutating func write(_ metrics: ShardMetrics, of shard: Shard) {
         metrics.writeConsensus(of: shard, into: &self)
         metrics.writeStorage(of: shard, into: &self)
+        writeValues(of: shard)
         if let machine = shard.keyspace(metrics.keyspaceGroup) { write(machine) }
         metrics.writePeers(into: &self)
     }
@@ -228,6 +230,20 @@ extension ShardMetrics {
 }
 
 extension Exposition {
+    fileprivate mutating func writeValues(of shard: Shard) {
+        let usage = shard.keyspaces.valueUsage
+        let keyspaces = shard.controlPlane.cluster.image.keyspaces
+        let manifests = keyspaces.compactMap { shard.keyspace($0.group)?.files }
+        write(.valueCache, UInt64(clamping: usage.cachedBytes))
+        write(.valuesUnflushed, UInt64(clamping: usage.unflushedBytes))
+        write(.valueFiles, UInt64(manifests.reduce(0) { $0 + $1.byteCount }))
+        write(.valuesDead, UInt64(clamping: manifests.reduce(0) { $0 + $1.deadBytes }))
+        write(.valueReads, usage.reads)
+        write(.valueReadFailures, usage.failedReads)
+        write(.valueOffloads, usage.offloadedCommands)
+        write(.valueThrottles, usage.throttledCommands)
+    }
+
     fileprivate mutating func write(_ machine: KeyspaceMachine) {
         let keyspace = machine.keyspace
         let counters = machine.counters

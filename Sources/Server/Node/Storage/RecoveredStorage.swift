@@ -40,6 +40,7 @@ struct RecoveredStorage: Sendable {
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.snapshotBytes = configuration.memory.logBytes
+        settings.values = configuration.memory.valueSettings
         settings.referencedBytesMin = ExtentPolicy().payloadBytesMin
         settings.diskReserveBytes = layout.reserveBytes
         settings.batchDelayNanoseconds = 2_000_000
@@ -193,7 +194,11 @@ struct RecoveredStorage: Sendable {
         var segments = SegmentSettings()
         segments.segmentBytes = plan.layout.segmentBytes
         segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
-        thread = SnapshotThread(store, segments: segments)
+        thread = SnapshotThread(
+            store,
+            segments: segments,
+            valueFiles: plan.configuration.memory.valueFileSettings
+        )
         return (
             try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.stored.hasPeers), folders
         )

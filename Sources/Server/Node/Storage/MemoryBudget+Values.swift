@@ -1,0 +1,23 @@
+internal import MartletGroups
+internal import MartletNodeSettings
+
+// Only flushed values can be evicted, so the thresholds of files shrink with a cache below 4 MiB.
+extension MemoryBudget {
+    var valueSettings: ValueSettings {
+        var settings = ValueSettings()
+        settings.cacheBytes = valueCacheBytes
+        settings.excessBytesMax = min(settings.excessBytesMax, logBytes)
+        settings.filesFromBytes = min(settings.filesFromBytes, valueCacheBytes / 4)
+        settings.unflushedBytesMin = min(settings.unflushedBytesMin, valueCacheBytes / 8)
+        settings.inlineBytesMax = min(settings.inlineBytesMax, valueCacheBytes / 512)
+        return settings
+    }
+
+    var valueFileSettings: ValueFileSettings {
+        var settings = ValueFileSettings()
+        settings.flushBytesMin = min(settings.flushBytesMin, valueCacheBytes / 16)
+        settings.blockBytes = min(settings.blockBytes, valueCacheBytes)
+        settings.fileBytes = min(settings.fileBytes, max(1 << 20, 8 * valueCacheBytes))
+        return settings
+    }
+}
