@@ -36,6 +36,12 @@ def differential(checks, options):
     differential.compare(checks, options.system, options.seed, options.operations)
 
 
+def differential_on_disk(checks, options):
+    import differential
+
+    differential.compare(checks, options.system, options.seed + 2, options.operations, has_tiny_cache=True)
+
+
 def auth_random(checks, options):
     import auth_random
 
@@ -65,6 +71,7 @@ PARTS = {
     "python": module("python_client"),
     "python-asyncio": module("asyncio_clients"),
     "differential": differential,
+    "differential-on-disk": differential_on_disk,
     "watches": module("watches"),
     "recipes": module("recipes"),
     "alarms": module("alarms"),

@@ -50,8 +50,9 @@ class Row:
         interval = "--watch-progress-notify-interval"
         if self.options.system == "etcd":
             interval = "--experimental-watch-progress-notify-interval"
+        flags = self.faults.flags if self.options.system == "martlet" else ()
         self.cluster = IsolatedCluster(
-            self.options.system, library, self.faults.undersized, [interval, "1s"])
+            self.options.system, library, self.faults.undersized, [interval, "1s", *flags])
         self.whole = History(self.folder / "rig.history")
         self.nemesis = self.faults(self.cluster, self.chance, self.write_bulk)
         self.traffic = None

@@ -36,7 +36,8 @@ def all_nemeses():
         processes.Nothing, processes.Kill, processes.KillLeader, processes.KillAll,
         processes.Freeze, networks.Isolate, networks.Partition, networks.OneWay, networks.Loss, networks.SlowPeers,
         networks.BrokenClients, processes.ClockJumps, storage.FullDisk, storage.FailingSync,
-        storage.SmallDevice, storage.SlowDisk, storage.PowerLoss, storage.BitFlips,
+        storage.SmallDevice, storage.SlowDisk, storage.PowerLoss, storage.PowerLossWithValueFiles,
+        storage.BitFlips,
     ]
     return {kind.name: kind for kind in kinds}
 

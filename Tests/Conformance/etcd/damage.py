@@ -321,7 +321,7 @@ def flip(chance, path, used):
     """One bit each in some places of the first two thirds of what is used of a file."""
     with open(path, "r+b") as file:
         for _ in range(5):
-            place = chance.randrange(4096, used * 2 // 3)
+            place = chance.randrange(min(4096, used // 3), used * 2 // 3)
             file.seek(place)
             byte = file.read(1)[0]
             file.seek(place)

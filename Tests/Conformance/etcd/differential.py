@@ -270,11 +270,12 @@ def compare_recovery(checks, name, clusters, generator, count):
         theirs.close()
 
 
-def compare(checks, system, seed, count):
+def compare(checks, system, seed, count, has_tiny_cache=False):
+    flags = ["--value-cache-bytes", "1KiB"] if has_tiny_cache and system == "martlet" else []
     total = 0
     for nodes in (1, 3):
         for is_wide in (False, True):
-            with Cluster(system, nodes) as our_cluster, Cluster("etcd") as their_cluster:
+            with Cluster(system, nodes, flags) as our_cluster, Cluster("etcd") as their_cluster:
                 ours, theirs = Client(our_cluster), Client(their_cluster)
                 name = f"differential, {nodes} nodes, {'many' if is_wide else 'few'} keys"
                 # etcd 3.5.1's own members diverge when a transaction writes and then fails on a
@@ -288,5 +289,8 @@ def compare(checks, system, seed, count):
                     theirs.close()
                 clusters = our_cluster, their_cluster
                 compare_recovery(checks, name, clusters, generator, count // 10)
+                if flags:
+                    reads = sum(node.metric("martlet_value_reads_total") for node in our_cluster.nodes)
+                    checks.check(f"{name}: values were read from files", reads > 0)
                 total += count + count // 10
     print(f"{total} operations compared", flush=True)

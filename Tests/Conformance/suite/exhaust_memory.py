@@ -2,14 +2,14 @@
 
 from contextlib import contextmanager
 
-from test_key_memory import VALUE, fill, free
+from test_key_memory import LARGE, fill, free
 
 
 @contextmanager
 def keys(site):
     def write_as_other():
         with site.other.etcd() as other:
-            other.put(b"large", VALUE)
+            other.put(LARGE, b"v")
             free(other)
 
     with site.hog.etcd() as client:

@@ -30,6 +30,7 @@ from harness.file_faults import FileFaults
 from harness.raw_produce import produce_once
 from harness.system import environment
 from harness.tiering import TIERED, local_start
+from harness.values import TINY_CACHE, compact, value_files, wait_for_eviction
 
 ERRORS = ("EIO", "ESTALE", "ENOSPC", "EMFILE")
 HARMLESS = ("EINTR", "short")
@@ -329,6 +330,57 @@ def retention(site):
     site.wait_for(lambda: not all(path.exists() for path in before), "a segment to be deleted")
 
 
+def put_values(site, numbers):
+    for number in numbers:
+        site.put(b"value-%03d" % number)
+
+
+def start_with_value_files(site):
+    site.start()
+    put_values(site, range(30))
+    site.node.stop()
+    site.start(*TINY_CACHE)
+    wait_for_eviction(site.node)
+
+
+def value_migration(site):
+    site.start()
+    put_values(site, range(30))
+    site.node.kill()
+    yield
+    if site.start(*TINY_CACHE):
+        site.wait_for(lambda: site.node.metric("martlet_value_file_bytes"), "the migration")
+
+
+def value_flush(site):
+    start_with_value_files(site)
+    before = site.node.metric("martlet_value_file_bytes")
+    yield
+    put_values(site, range(30, 40))
+    site.wait_for(lambda: site.node.metric("martlet_value_file_bytes") > before, "a flush")
+
+
+def value_reads(site):
+    start_with_value_files(site)
+    site.node.kill()
+    yield
+    if site.start(*TINY_CACHE):
+        with EtcdClient(site.node.etcd) as client:
+            client.put(b"value-000", b"", ignore_value=True)
+            for key, value in site.expected.keys.items():
+                assert client.get(key) == value
+
+
+def value_cleaning(site):
+    start_with_value_files(site)
+    before = value_files(site.node)
+    put_values(site, range(27))
+    yield
+    with EtcdClient(site.node.etcd) as client:
+        compact(client)
+    site.wait_for(lambda: before - value_files(site.node), "a file to be cleaned")
+
+
 def key_rotation(site):
     old, new = ["--encryption-key-file", site.key], site.state / "new.key"
     keyring = site.node.data / "keyring.json"
@@ -389,7 +441,7 @@ def restore(site):
 
 OPERATIONS = [
     first_start, start, flush, compaction, deletion, retention, key_rotation, tiering, backup,
-    backup_deletion, backup_expiry, restore,
+    backup_deletion, backup_expiry, restore, value_migration, value_flush, value_reads, value_cleaning,
 ]  # fmt: skip
 SAMPLE = random.Random(SEED).sample(OPERATIONS, 4)
 

@@ -101,7 +101,7 @@ def test_tenants_that_fill_their_shares_of_the_memory(make_cluster):
         etcd = account.etcd()
         with suppress(grpc.RpcError):
             for _ in range(100):
-                etcd.put(b"big", bytes(400_000))
+                etcd.put(b"k" * 400_000, b"")
         assert problems(account)["memory"]["status"] == "critical"
     assert admin.cli("cluster", "health", check=False).returncode == 2
     for account in (acme, admin):

@@ -11,8 +11,9 @@ from harness.admin import AdminAPI, APIError
 from harness.diagnosis import wait_for_check
 
 MIB = 1 << 20
-VALUE = bytes(MIB)
-NO_SPACE = "database space exceeded"
+# Unlike a large value, a large key stays in memory.
+LARGE = b"k" * MIB
+NO_SPACE = "database space exceeded: a node's memory for keys is full"
 OPEN_API = "--admin-api", "anonymous"
 
 
@@ -20,7 +21,7 @@ def fill(client):
     """Write history until it is rejected, and return the accepted MiB."""
     for count in range(200):
         try:
-            client.put(b"large", VALUE)
+            client.put(LARGE, b"v")
         except grpc.RpcError as error:
             if NO_SPACE not in error.details():
                 raise
@@ -29,7 +30,7 @@ def fill(client):
 
 
 def free(client):
-    deletion = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"large"))
+    deletion = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=LARGE))
     revision = client.kv.Txn(rpc.TxnRequest(success=[deletion])).header.revision
     client.kv.Compact(rpc.CompactionRequest(revision=revision, physical=True))
 
@@ -47,14 +48,14 @@ def test_a_small_follower_limits_writes_even_while_it_is_down(make_cluster):
     small.stop()
     with cluster.etcd(cluster.nodes[0]) as client, cluster.etcd(cluster.nodes[1], "other") as other:
         assert fill(client) == 47
-        assert other.get(b"large") is None
+        assert other.get(LARGE) is None
         wait_until(lambda: cluster.nodes[1].metric("martlet_key_memory_bytes") > 47 * MIB, "the last put")
         assert fill(other) == 0
         assert cluster.nodes[0].metric("martlet_key_memory_rejections_total") == 1
         small.start()
         wait_for_check(cluster, "memory", "critical", "n3: keys take 47")
         free(client)
-        wait_until(lambda: other.put(b"large", VALUE), "room", ignore=grpc.RpcError)
+        wait_until(lambda: other.put(LARGE, b"v"), "room", ignore=grpc.RpcError)
 
 
 def test_data_beyond_the_budget_opens_and_can_be_deleted(make_cluster):
@@ -65,7 +66,7 @@ def test_data_beyond_the_budget_opens_and_can_be_deleted(make_cluster):
     node.flags = ["--memory", "128MiB"]
     node.restart()
     with cluster.etcd() as client:
-        assert client.kv.Range(rpc.RangeRequest(key=b"large", revision=2)).kvs[0].value == VALUE
+        assert client.kv.Range(rpc.RangeRequest(key=LARGE, revision=2)).kvs[0].value == b"v"
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"k"))
         for call, request in [
             (client.lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=60)),
@@ -74,6 +75,7 @@ def test_data_beyond_the_budget_opens_and_can_be_deleted(make_cluster):
         ]:
             with pytest.raises(grpc.RpcError, match=NO_SPACE):
                 call(request)
+        assert "add memory" in cluster.cli("kv", "put", "k", "v", check=False).stderr
         free(client)
         assert fill(client) == 47
 
@@ -82,7 +84,7 @@ def test_neither_logs_nor_small_values_keep_large_requests_in_memory(make_cluste
     cluster = make_cluster(1, flags=["--memory", "128MiB"])
     request = rpc.TxnRequest(
         success=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k", value=b"v"))],
-        failure=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k", value=VALUE))],
+        failure=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k", value=LARGE))],
     )
     for keyspace in (f"k{number}" for number in range(10)):
         cluster.cli("keyspace", "create", keyspace)
@@ -95,7 +97,7 @@ def test_neither_logs_nor_small_values_keep_large_requests_in_memory(make_cluste
 def wait_for_shortage(api, node, client):
     """Returns once the node is reported as too small; it has no copy then, and stops no writes."""
     wait_until(lambda: f"memory on {node.name}" in str(api.get("cluster")["violations"]), "the report")
-    wait_until(lambda: client.put(b"large", VALUE), "a write", ignore=grpc.RpcError)
+    wait_until(lambda: client.put(LARGE, b"v"), "a write", ignore=grpc.RpcError)
     assert status_mib(node, "RssAnon") < 56
 
 
@@ -103,7 +105,7 @@ def test_a_new_member_gets_the_keys_only_once_they_fit(make_cluster):
     cluster = make_cluster(1, flags=OPEN_API)
     api, client = AdminAPI(f"http://{cluster.nodes[0].http}"), cluster.etcd()
     for _ in range(56):
-        client.put(b"large", VALUE)
+        client.put(LARGE, b"v")
     small = cluster.new_node()
     small.flags += ["--memory", "128MiB"]
     member = "nodes/" + api.post("nodes", {"peer_url": f"http://{small.peer}"})["id"]
@@ -115,7 +117,7 @@ def test_a_new_member_gets_the_keys_only_once_they_fit(make_cluster):
     small.flags = ["--memory", "256MiB"]
     small.start(wait=False)
     wait_until(lambda: api.status("PATCH", member, {"learner": False}) == 200, "the promotion")
-    assert cluster.etcd(small).get(b"large") == VALUE
+    assert cluster.etcd(small).get(LARGE) == b"v"
 
 
 @pytest.mark.long
@@ -130,10 +132,10 @@ def test_a_removal_waits_for_a_node_with_room(make_cluster):
     api.post("keyspaces", {"name": "big", "replicas": 3})
     client = cluster.etcd(leaving, "big")
     for _ in range(56):
-        client.put(b"large", VALUE)
+        client.put(LARGE, b"v")
     api.delete(f"nodes/{ids['n1']}")
     wait_for_shortage(api, small, client)
     spare = cluster.join()
     wait_until(lambda: not leaving.is_running, "the removal", timeout=180)
-    assert cluster.etcd(spare, "big").get(b"large") == VALUE
+    assert cluster.etcd(spare, "big").get(LARGE) == b"v"
     assert small.metric("martlet_key_memory_bytes") < MIB

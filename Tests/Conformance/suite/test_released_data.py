@@ -11,6 +11,7 @@ from confluent_kafka.admin import AdminClient
 
 from fixtures import fragments
 from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
+from harness.values import hash_of, value_files
 from released import (
     FIRST,
     FOLDER,
@@ -43,6 +44,24 @@ def for_each_prefix(check):
 @pytest.mark.parametrize("size", [pytest.param(1, marks=pytest.mark.long), 3])
 def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
     check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
+
+
+@pytest.mark.parametrize("commit", [FIRST, pytest.param(LAST, marks=pytest.mark.long)])
+def test_keyspaces_migrate_to_value_files_in_place(make_cluster, commit):
+    size, flags = 1 if commit == FIRST else 3, ["--value-cache-bytes", "1KiB"]
+    cluster = stored_cluster(make_cluster, commit, size, client_certs=commit != FIRST, flags=flags)
+    if commit == FIRST:
+        cluster.start()
+    else:
+        services.start(cluster)
+    for node in cluster.nodes:
+        wait_until(lambda node=node: any("groups/2/" in str(path) for path in value_files(node)), "files")
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+    for prefix, expected in manifest(commit, size)["state"].items():
+        assert state.read_default_keyspace(cluster, prefix) == expected["default keyspace"]
+    assert len({hash_of(cluster.etcd(node)) for node in cluster.nodes}) == 1
 
 
 @since_the_second_release

@@ -185,12 +185,13 @@ def test_a_large_revert_continues_after_a_kill(make_cluster, tmp_path):
     assert largest.ByteSize() == 3 << 19
     etcd.kv.Put(largest)
     moment = quiet_moment()
+    flushed = set(node.data.rglob("*.values"))
     cluster.cli("kv", "del", "k/", "--prefix")
     # These fill the log and change nothing, so the timeline must come back from a snapshot.
     filler = rpc.RequestOp(request_put=rpc.PutRequest(key=b"x", value=bytes(1 << 20)))
     for _ in range(260):
         etcd.kv.Txn(rpc.TxnRequest(failure=[filler]))
-    wait_until(lambda: any(path.stat().st_size > 3 << 20 for path in cluster.folder.rglob("*.snap")))
+    wait_until(lambda: set(node.data.rglob("*.values")) - flushed)
     node.restart()
     etcd = cluster.etcd()
 

@@ -14,6 +14,9 @@ class Nemesis:
     # Names of nodes whose device is smaller than it says.
     undersized = ()
 
+    # More flags for Martlet's nodes.
+    flags = ()
+
     # Whether a node may end by itself, as it does when its storage fails.
     may_stop = False
 

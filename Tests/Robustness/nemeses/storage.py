@@ -160,6 +160,17 @@ class PowerLoss(Nemesis):
         node.start()
 
 
+class PowerLossWithValueFiles(PowerLoss):
+    """The value cache is so small that the power fails amid flushes and cleaning."""
+
+    name = "power-loss-values"
+    flags = ("--value-cache-bytes", "1KiB")
+
+    def start(self, node):
+        self.effects += self.cluster.system == "etcd" or any(node.data.rglob("*.values"))
+        node.start()
+
+
 class LyingSync(PowerLoss):
     """A planted fault: syncs that do nothing on any node, and then no power. What was acknowledged is
     gone, which is not promised to survive, and which the checkers must see."""

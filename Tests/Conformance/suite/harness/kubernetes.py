@@ -19,10 +19,10 @@ HTTP_ERRORS = (OSError, http.client.HTTPException)
 class APIServer(Process):
     """The cluster needs `client_certs`, because kube-apiserver cannot log in with a password.
 
-    `more_flags` are added to the server's flags, or replace them.
+    `more_flags` are added to the server's flags, or replace them. `wrapper` precedes its command.
     """
 
-    def __init__(self, cluster, more_flags=None):
+    def __init__(self, cluster, more_flags=None, wrapper=()):
         self._port = free_port()
         self.address = ("127.0.0.1", self._port)
         serving = cluster.ca.issue("apiserver")
@@ -49,7 +49,7 @@ class APIServer(Process):
             "disable-admission-plugins": "MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
             "profiling": "false",
         } | (more_flags or {})
-        command = [KUBE_APISERVER, *(f"--{name}={value}" for name, value in flags.items())]
+        command = [*wrapper, KUBE_APISERVER, *(f"--{name}={value}" for name, value in flags.items())]
         super().__init__(command, cluster.folder / f"kube-apiserver-{self._port}.log")
 
     def wait_ready(self):
