@@ -11,7 +11,7 @@ import Testing
 /// Segments that refer to a journal, against arrays; odd seeds are encrypted.
 @Suite struct SplicedDiskTests {
     @Test(arguments: UInt64(0)..<6) func syncedBytesSurviveFailures(seed: UInt64) throws {
-        let story = try SplicedStory(seed: seed)
+        let story = try SplicedStory(seed: seed, holesFreeSpace: seed < 3)
         for _ in 0..<6 {
             story.rig.raw.changesUntilPowerFails = story.rig.random.below(120)
             do {
@@ -35,6 +35,34 @@ import Testing
         try story.releaseAll()
         #expect(try story.wrongSegments() == [] && story.rig.stored(story.path(0)).count < 500)
         #expect(before > 100_000 && abs(3 * story.keptBytes - 2 * before) < before / 10)
+    }
+
+    @Test func anErasureLeavesOnlyReferencedBytes() throws {
+        let story = try SplicedStory(seed: 0, filled: true, blockBytes: 4_096)
+        try story.delete(1)
+        try story.releaseAll()
+        let referenced = story.contents.joined().count { $0 != 0 } - 8 * "stamp".count
+        #expect((referenced + 1..<referenced + 2_000).contains(story.keptBytes))
+        let ledger = try #require(story.disk.ledger)
+        ledger.beginErasure()
+        #expect(!ledger.isErased)
+        while try story.disk.reclaim() {}
+        #expect(try ledger.isErased && story.keptBytes == referenced && story.wrongSegments() == [])
+    }
+
+    @Test(arguments: [0, 1] as [UInt64]) func aMostlyDeadFileIsRewrittenOnce(seed: UInt64) throws {
+        let story = try SplicedStory(seed: seed, holesFreeSpace: false)
+        try story.append(0, lengths: [2_000])
+        try story.append(1, lengths: [20_000])
+        try story.releaseAll()
+        let path = try #require(story.keptFiles.first)
+        let original = story.rig.raw.file(at: path)
+        try story.delete(1)
+        try story.releaseAll()
+        let copy = story.rig.raw.file(at: path)
+        #expect(copy !== original && story.keptBytes < 2_500)
+        try story.restart(losingPower: false)
+        #expect(try story.rig.raw.file(at: path) === copy && story.wrongSegments() == [])
     }
 
     @Test func oneWrongByteInAReferenceIsCorrectedAndReported() throws {
@@ -109,11 +137,21 @@ private final class SplicedStory {
     private var files: [Int: FileID] = [:]
     private var index = LogIndex.zero
     private let isEncrypted: Bool
+    private let policy: ExtentPolicy
     private let log = GroupID(9)
 
-    init(seed: UInt64, filled isFilled: Bool = false) throws {
+    init(
+        seed: UInt64,
+        filled isFilled: Bool = false,
+        blockBytes: Int = 1,
+        holesFreeSpace: Bool = true
+    ) throws {
+        var policy = ExtentPolicy()
+        (policy.payloadBytesMin, policy.percentMin) = (30, 0)
+        (policy.blockBytes, policy.holesFreeSpace) = (blockBytes, holesFreeSpace)
+        self.policy = policy
         let rig = Rig(seed: seed)
-        let (journal, disk, _) = try Self.open(rig, isEncrypted: seed % 2 == 1)
+        let (journal, disk, _) = try Self.open(rig, policy, isEncrypted: seed % 2 == 1)
         self.rig = rig
         self.journal = journal
         self.disk = disk
@@ -126,10 +164,9 @@ private final class SplicedStory {
 
     private static func open(
         _ rig: Rig,
+        _ policy: ExtentPolicy,
         isEncrypted: Bool
     ) throws -> (Journal<SimulatedDisk>, Spliced, JournalIndex) {
-        var policy = ExtentPolicy()
-        (policy.payloadBytesMin, policy.percentMin, policy.blockBytes) = (30, 0, 1)
         let (cipher, ledger) = (isEncrypted ? rig.cipher : nil, ExtentLedger(policy))
         var settings = JournalSettings()
         (settings.cipher, settings.ledger, settings.fileBytes) = (cipher, ledger, 32_768)
@@ -218,7 +255,7 @@ private final class SplicedStory {
         expecting expected: ExpectedReferences = ExpectedReferences()
     ) throws {
         if losingPower { rig.crash() } else { rig.raw.restart() }
-        let (journal, disk, found) = try Self.open(rig, isEncrypted: isEncrypted)
+        let (journal, disk, found) = try Self.open(rig, policy, isEncrypted: isEncrypted)
         self.journal = journal
         self.disk = disk
         index = found.indexes(of: log)?.upperBound ?? found.groups.first?.marker?.index ?? .zero
