@@ -57,7 +57,12 @@ import Testing
             source: .empty(.partition),
             restored: restored
         )
-        return GroupCopy(node: NodeID(UInt64(node + 1)), name: "", shard: .home, replica: replica)
+        return GroupCopy(node: NodeID(UInt64(node + 1)), name: "", shard: .home, replica: replica) {
+            _,
+            _,
+            _,
+            _ in .empty
+        }
     }
 
     @Test(arguments: [false, true]) func noSurvivingCommittedEntryIsLost(hasSnapshots: Bool) {

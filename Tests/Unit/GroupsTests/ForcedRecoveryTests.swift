@@ -93,7 +93,7 @@ import Testing
         try other.log(.append, "newer", in: partitions[0], term: 3)
         try own.log(.append, "own", in: partitions[1])
         try other.log(.append, "covered", in: partitions[2])
-        try await other.snapshot(partition: partitions[2])
+        try await other.snapshot(partitions[2], as: .empty(.partition))
         try other.log(.append, "only", in: partitions[2])
         try other.log(.put, PutRequest(key: "key", value: "value").encoded, in: .defaultKeyspace)
         try log(.keyspaceCreated("missed"), on: other)
@@ -108,7 +108,9 @@ import Testing
         #expect(logs[0] == shared + ["newer"])
         #expect(logs[1] == shared + ["own"])
         #expect(logs[2] == ["only"])
-        let keyspace = try #require(try own.replica(.defaultKeyspace).source.value as? Keyspace)
+        let keyspace = try #require(
+            try own.replica(.defaultKeyspace).source.value as? KeyspaceReplica
+        ).keyspace
         #expect(keyspace.keyCount == 1)
         #expect(keyspace.revision == Revision(2 + IdentifierGap.revisions))
         let image = try recoveredImage()

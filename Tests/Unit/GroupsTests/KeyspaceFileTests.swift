@@ -35,10 +35,10 @@ import Testing
         return keyspace
     }
 
-    private static func file(of keyspace: Keyspace, blocks: Int = 32 * 1024) -> [ByteSlice] {
+    private static func file(of keyspace: Keyspace, blocks: Int = 32 * 1024) throws -> [ByteSlice] {
         var writer = KeyspaceFileWriter(keyspace)
         var file: [ByteSlice] = []
-        while let block = writer.next(blocks) { file.append(block) }
+        while let block = try writer.next(blocks) { file.append(block) }
         return file
     }
 
@@ -46,7 +46,7 @@ import Testing
 
     private static func read(
         _ bytes: [UInt8]
-    ) throws(KeyspaceFileError) -> (Keyspace, digest: ByteSlice) {
+    ) throws -> (Keyspace, digest: ByteSlice) {
         let slice = ByteSlice(bytes)
         var reader = try KeyspaceFileReader(byteCount: slice.count) { offset, count in
             slice[min(offset, slice.count)..<min(offset + count, slice.count)]
@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: 0..<8)
     func whatIsSavedIsRestored(seed: UInt64) throws {
         let keyspace = Self.keyspace(seed: seed, writes: seed == 0 ? 0 : 400)
-        let bytes = Self.bytes(Self.file(of: keyspace))
+        let bytes = try Self.bytes(Self.file(of: keyspace))
         let (restored, digest) = try Self.read(bytes)
         #expect(restored.snapshotHeader() == keyspace.snapshotHeader())
         #expect(restored.leaseRecords == keyspace.leaseRecords)
@@ -72,24 +72,37 @@ import Testing
             var writer = KeyspaceFileWriter(keyspace)
             var left = writer.remaining
             var hash = SHA256()
-            while let block = writer.next(32 * 1024), left > 0 || block.count != 32 {
+            while let block = try writer.next(32 * 1024), left > 0 || block.count != 32 {
                 left -= block.count
                 #expect(writer.remaining == left)
                 #expect(block.count == 32 * 1024 || left == 0)
                 hash.add(block)
             }
-            let blocks = Self.file(of: keyspace)
+            let blocks = try Self.file(of: keyspace)
             #expect(blocks.last == hash.digest)
             #expect(Self.bytes(blocks).count % 512 == 32)
         }
     }
 
-    @Test func theFileDoesNotDependOnItsBlocks() {
+    @Test func theFileDoesNotDependOnItsBlocks() throws {
         let keyspace = Self.keyspace(seed: 5, writes: 300)
-        let whole = Self.bytes(Self.file(of: keyspace))
+        let whole = try Self.bytes(Self.file(of: keyspace))
         for blocks in [1_000, 4_096, 1 << 24] {
-            #expect(Self.bytes(Self.file(of: keyspace, blocks: blocks)) == whole)
+            #expect(try Self.bytes(Self.file(of: keyspace, blocks: blocks)) == whole)
         }
+    }
+
+    @Test func theLengthAndTheHashNeedNoValues() throws {
+        let keyspace = Self.keyspace(seed: 4, writes: 700)
+        let file = ByteSlice(Self.bytes(try Self.file(of: keyspace)))
+        var reader = try KeyspaceFileReader(byteCount: file.count) { file[$0..<$0 + $1] }
+        var spool = ValueSpool(seed: 1, bytesMax: 0, flush: nil)
+        let index = try reader.keyspace { try spool.drain(&$0) }
+        #expect(index.cachedByteCount == 0 && index.evictedByteCount > 0)
+        #expect(try index.hash(at: .zero) == keyspace.hash(at: .zero))
+        var writer = KeyspaceFileWriter(index)
+        #expect(writer.remaining == file.count - 32)
+        #expect(throws: KeyspaceError.value(.evicted)) { try writer.next(1 << 20) }
     }
 
     @Test func alarmsAreNotSaved() throws {
@@ -101,8 +114,8 @@ import Testing
         #expect(restored.keyCount == keyspace.keyCount)
     }
 
-    @Test func damageAnywhereIsFound() {
-        let bytes = Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 40)))
+    @Test func damageAnywhereIsFound() throws {
+        let bytes = try Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 40)))
         for place in bytes.indices where place < 64 || place % 97 == 0 || place > bytes.count - 600
         {
             var damaged = bytes
@@ -111,8 +124,8 @@ import Testing
         }
     }
 
-    @Test func aFileThatBrokeOffIsRefused() {
-        let bytes = Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 40)))
+    @Test func aFileThatBrokeOffIsRefused() throws {
+        let bytes = try Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 40)))
         for length in Array(0..<80) + Array(stride(from: 80, to: bytes.count, by: 511)) {
             #expect(throws: KeyspaceFileError.self, "\(length) bytes") {
                 try Self.read(Array(bytes[..<length]))
@@ -120,14 +133,14 @@ import Testing
         }
     }
 
-    @Test func foreignFilesAreToldApart() {
+    @Test func foreignFilesAreToldApart() throws {
         var bolt = [UInt8](repeating: 0, count: 8_192)
         bolt.replaceSubrange(16..<20, with: [0xed, 0xda, 0x0c, 0xed])
         #expect(throws: KeyspaceFileError.boltFile) { try Self.read(bolt) }
         let text = [UInt8](String(repeating: "hello ", count: 200).utf8)
         #expect(throws: KeyspaceFileError.foreign) { try Self.read(text) }
         #expect(throws: KeyspaceFileError.tooShort) { try Self.read([]) }
-        var newer = Self.bytes(Self.file(of: Keyspace()))
+        var newer = try Self.bytes(Self.file(of: Keyspace()))
         newer[8] = 9
         #expect(throws: KeyspaceFileError.newerFormat(found: 9, supported: 1)) {
             try Self.read(newer)
@@ -135,8 +148,8 @@ import Testing
     }
 
     /// Bytes that hash as they should may still be nonsense.
-    @Test func nonsenseWithARightDigestIsRefused() {
-        let bytes = Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 5)))
+    @Test func nonsenseWithARightDigestIsRefused() throws {
+        let bytes = try Self.bytes(Self.file(of: Self.keyspace(seed: 3, writes: 5)))
         let body = Array(bytes.dropLast(32))
         for place in 16..<(body.count - 512) {
             var changed = body

@@ -24,10 +24,10 @@ import Testing
         return keyspace
     }
 
-    private static func file(of keyspace: Keyspace) -> [UInt8] {
+    private static func file(of keyspace: Keyspace) throws -> [UInt8] {
         var writer = KeyspaceFileWriter(keyspace)
         var bytes: [UInt8] = []
-        while let block = writer.next(4_096) { bytes += block.array }
+        while let block = try writer.next(4_096) { bytes += block.array }
         return bytes
     }
 
@@ -335,7 +335,7 @@ import Testing
 
     @Test func theDecoderRejectsAnyChangeOfAFile() {
         var random = SeededGenerator(seed: 3)
-        let file = Self.file(of: Self.source(&random))
+        let file = try Self.file(of: Self.source(&random))
         for index in stride(from: 0, to: file.count, by: 7) {
             var changed = file
             changed[index] ^= 1 << (index % 8)

@@ -1,5 +1,6 @@
 import Foundation
 import MartletBytes
+import MartletEnvironment
 import MartletJournal
 import MartletModel
 import MartletRaftCore
@@ -63,25 +64,21 @@ final class SurvivorDisk: SurvivorStorage {
         try write(batch)
     }
 
-    /// Covers the partition's log by a snapshot without records.
-    func snapshot(partition group: GroupID) async throws {
+    /// Covers the group's log by a snapshot.
+    func snapshot(_ group: GroupID, as source: SnapshotSource) async throws {
         let log = try replica(group)
         let mark = SnapshotMetadata(
             index: log.lastIndex,
             term: log.lastTerm,
             configuration: founders
         )
-        _ = await run(.save(group, mark, .empty(.partition)), on: .home)
+        _ = await run(.save(group, mark, source), on: .home)
     }
 
     /// Reads the disk as a start does, after which jobs can run.
     func open() throws -> Survivor {
         let (journal, groups) = try journal()
-        let store = try SnapshotStore(
-            on: SystemDisk(root: root),
-            in: "groups",
-            settings: JournalSettings()
-        )
+        let store = try snapshotStore()
         let seeds = GroupSeed.ofNewCluster(founders)
         let found = try Recovery.snapshots(of: seeds, in: store, hasPeers: true)
         threads = (JournalThread(journal), SnapshotThread(store))
@@ -92,7 +89,26 @@ final class SurvivorDisk: SurvivorStorage {
             seeded: try Recovery.replicas(of: seeds, journal: groups, snapshots: found.loaded),
             held: [HeldReplicas(besides: seeds, journal: groups, snapshots: found)],
             map: .single
+        ) { [root] (handle, files, group, _) throws(StorageError) in
+            try ValueReader(on: SystemDisk(root: root), in: "groups").value(
+                of: handle,
+                in: files,
+                group: group
+            )
+        }
+    }
+
+    func snapshotStore() throws -> SnapshotStore<SystemDisk> {
+        try SnapshotStore(on: SystemDisk(root: root), in: "groups", settings: JournalSettings())
+    }
+
+    func damageFirstValue() throws {
+        let file = URL(
+            filePath: ValueFolder(in: root + "/groups", of: .defaultKeyspace).path(of: 1)
         )
+        var bytes = try Data(contentsOf: file)
+        bytes[1] ^= 1
+        try bytes.write(to: file)
     }
 
     func replica(_ group: GroupID) throws -> RecoveredReplica {

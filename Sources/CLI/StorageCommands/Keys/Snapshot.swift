@@ -86,13 +86,12 @@ struct Snapshot: AsyncParsableCommand {
     }
 
     private static func load(
-        _ path: String,
-        revisionBump: Int64 = 0
+        _ path: String
     ) async throws -> (file: SnapshotFile, saved: SavedKeyspace) {
         let file = try await open(path)
         do {
             return try await Progress.during("reading \(path)") {
-                (file, try SavedKeyspace(file, revisionBump: revisionBump))
+                (file, try SavedKeyspace(file))
             }
         } catch let error as CLIError {
             throw CommandFailure(error)
@@ -164,22 +163,26 @@ struct Snapshot: AsyncParsableCommand {
             }
             let configuration = try Settings(flags: flags).nodeConfiguration()
             let source = try encryption.source()
-            let (snapshot, saved) = try await Snapshot.load(
-                file,
-                revisionBump: bump.bumpRevision ?? 0
-            )
+            let snapshot = try await Snapshot.open(file)
+            let keyspace: Keyspace
             do {
                 var keys: UnlockedKeys?
                 if let source {
                     keys = try await .create(wrappedBy: WrappingKey(source, dataDirectory: dataDir))
                 }
-                try await Progress.during("writing \(dataDir)") { [keys] in
-                    try saved.restore(for: configuration, keys: keys)
+                keyspace = try await Progress.during("writing \(dataDir)") { [keys] in
+                    let directory = RestoredDirectory(for: configuration, keys: keys)
+                    let saved = try SavedKeyspace(
+                        snapshot,
+                        revisionBump: bump.bumpRevision ?? 0,
+                        flush: directory.flush
+                    )
+                    try directory.finish(with: saved)
+                    return saved.keyspace
                 }
             } catch let error as CLIError {
                 throw CommandFailure(error)
             }
-            let keyspace = saved.keyspace
             let value: OutputValue = [
                 "node": .text(configuration.name), "data_dir": .text(dataDir),
                 "keys": .number(Int64(keyspace.keyCount)),

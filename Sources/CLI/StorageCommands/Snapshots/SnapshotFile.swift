@@ -47,7 +47,7 @@ final class SnapshotFile {
 
     /// The bytes that are read at once, and the items of an etcd snapshot that are added at once.
     private static let bytesReadAtOnce = 1 << 20
-    private static let itemsAddedAtOnce = 256
+    private static let itemsAddedAtOnce = 64
 
     let byteCount: Int
     private let path: String
@@ -90,18 +90,18 @@ final class SnapshotFile {
         (self.path, self.source, self.byteCount) = (path, source, byteCount)
     }
 
-    /// Reads the whole keyspace into memory.
-    func keyspace() throws(CLIError) -> Keyspace {
+    /// Loads the keyspace, and leaves it to `spool` which values stay in memory.
+    func keyspace(through spool: inout ValueSpool) throws(CLIError) -> Keyspace {
         do {
             let keyspace: Keyspace
             switch content {
-            case .martlet(var reader): keyspace = try reader.keyspace()
-            case .etcd(let snapshot): keyspace = try Self.assemble(snapshot)
+            case .martlet(var reader): keyspace = try reader.keyspace { try spool.drain(&$0) }
+            case .etcd(let snapshot): keyspace = try Self.assemble(snapshot, &spool)
             }
             try source.check()
             return keyspace
         } catch {
-            throw Self.invalid(source.failure ?? error, path)
+            throw error as? CLIError ?? Self.invalid(source.failure ?? error, path)
         }
     }
 
@@ -153,7 +153,10 @@ final class SnapshotFile {
     }
 
     /// Validates and builds the keyspace as a running cluster's import does.
-    private static func assemble(_ snapshot: EtcdSnapshot) throws -> Keyspace {
+    private static func assemble(
+        _ snapshot: EtcdSnapshot,
+        _ spool: inout ValueSpool
+    ) throws -> Keyspace {
         var snapshot = snapshot
         guard case .header(let header) = try snapshot.next() else {
             preconditionFailure("a snapshot begins with its header")
@@ -165,6 +168,13 @@ final class SnapshotFile {
             guard chunk.itemCount == itemsAddedAtOnce else { continue }
             try pending.add(chunk)
             chunk = ImportChunk()
+            var content = pending.content
+            try spool.drain(&content)
+            pending = PendingImport(
+                id: pending.id,
+                chunkCount: pending.chunkCount,
+                content: content
+            )
         }
         try pending.add(chunk)
         return try pending.finished(at: .zero)

@@ -34,25 +34,40 @@ public struct KeyspaceFileReader {
         guard hash.digest == digest else { throw .damaged }
     }
 
-    public mutating func keyspace() throws(KeyspaceFileError) -> Keyspace {
+    /// Loads the keyspace; `afterChunk` may evict values from what has been loaded so far.
+    ///
+    /// - Throws: `KeyspaceFileError`, or the error of `afterChunk`.
+    public mutating func keyspace(
+        afterChunk: (inout Keyspace) throws -> Void = { _ in }
+    ) throws -> Keyspace {
         var assembler = KeyspaceAssembler()
         while let chunk = try chunk() {
-            do throws(DecodeError) {
-                var reader = ByteReader(chunk)
-                let number = try reader.byte()
-                guard let kind = SnapshotChunkKind(rawValue: number), kind != .keyspaceImport else {
-                    throw .malformed("unknown chunk kind \(number)")
-                }
-                try assembler.receive(kind, &reader)
-            } catch {
-                throw .malformed("\(error)")
-            }
+            try Self.add(chunk, to: &assembler)
+            try assembler.modify(afterChunk)
         }
-        guard let keyspace = assembler.keyspace else { throw .malformed("missing header") }
+        guard let keyspace = assembler.keyspace else {
+            throw KeyspaceFileError.malformed("missing header")
+        }
         guard ImportOrigin.restore.admits(keyspace) else {
-            throw .malformed("a revision or version is above 2^62")
+            throw KeyspaceFileError.malformed("a revision or version is above 2^62")
         }
         return keyspace
+    }
+
+    private static func add(
+        _ chunk: ByteSlice,
+        to assembler: inout KeyspaceAssembler
+    ) throws(KeyspaceFileError) {
+        do throws(DecodeError) {
+            var reader = ByteReader(chunk)
+            let number = try reader.byte()
+            guard let kind = SnapshotChunkKind(rawValue: number), kind != .keyspaceImport else {
+                throw .malformed("unknown chunk kind \(number)")
+            }
+            try assembler.receive(kind, &reader)
+        } catch {
+            throw .malformed("\(error)")
+        }
     }
 
     /// Nil at the end.

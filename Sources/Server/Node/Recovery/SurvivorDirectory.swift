@@ -32,7 +32,8 @@ struct SurvivorDirectory {
             incarnation: directory.incarnation,
             seeded: storage.seeded,
             held: storage.held,
-            map: ShardMap(directory.shards)
+            map: ShardMap(directory.shards),
+            readValue: storage.valueReader(at: directory.path)
         )
     }
 

@@ -1,16 +1,19 @@
 internal import MartletClientCore
 public import MartletEncryption
+internal import MartletEnvironment
 internal import MartletEtcdWire
 public import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
 public import MartletNodeSettings
+internal import MartletSegments
 public import MartletSystemEnvironment
 public import MartletTelemetry
 public import MartletTransport
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
+internal import Synchronization
 
 /// The sockets and storage threads that a node uses before it runs, which the simulator replaces.
 public protocol NodeMachine: Sendable {
@@ -40,6 +43,9 @@ public protocol StoppedStorage: SurvivorStorage {
     /// The other replicas, indexed by shard.
     var held: [HeldReplicas] { get }
     var isDamaged: Bool { get }
+
+    /// `path` is that of the data directory.
+    func valueReader(at path: String) -> Survivor.ReadValue
     func close()
 }
 
@@ -87,6 +93,26 @@ extension NodeStorage: StoppedStorage {
 
     func run(_ job: JournalJob, on shard: ShardID) async -> StorageCompletion? {
         await shards[shard.number].storage.run(job)
+    }
+
+    func valueReader(at path: String) -> Survivor.ReadValue {
+        let readers = Mutex<[ShardID: ValueReader<GroupsDisk>]>([:])
+        let ciphers = shards.map(\.storage.cipher)
+        return { (handle, files, group, shard) throws(StorageError) in
+            try readers.withLock { (readers) throws(StorageError) in
+                let reader =
+                    readers[shard]
+                    ?? ValueReader(
+                        on: shard.groupsDisk(
+                            on: SystemDisk(root: path),
+                            cipher: ciphers[shard.number]
+                        ),
+                        in: shard.groupsFolder
+                    )
+                readers[shard] = reader
+                return try reader.value(of: handle, in: files, group: group)
+            }
+        }
     }
 
     func close() { for shard in shards { shard.storage.stop() } }

@@ -7,6 +7,7 @@ struct GroupCopy: Sendable {
     let name: String
     let shard: ShardID
     let replica: RecoveredReplica
+    let readValue: Survivor.ReadValue
 
     /// Nil if its segments are intact, or were not read.
     var finding: RecordSurvey.Finding?

@@ -2,9 +2,11 @@ internal import MartletBytes
 internal import MartletControlPlane
 public import MartletController
 internal import MartletCoordinators
+internal import MartletEnvironment
 internal import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
+internal import MartletValueFiles
 
 /// Why a node's data cannot become a cluster.
 public enum ForcedRecoveryError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -60,6 +62,9 @@ public struct ForcedRecovery: Sendable {
     private(set) var erased: [[GroupID]]
     private(set) var takeovers: [Takeover] = []
     private(set) var control: Takeover?
+
+    /// The keyspaces with values that no survivor has intact.
+    private var lackingValues: Set<GroupID> = []
 
     private let scope: Scope
     private let survey: RecordSurvey
@@ -177,10 +182,10 @@ public struct ForcedRecovery: Sendable {
             control = Takeover(metadata, with: .control(recovered), in: nextTerm(of: metadata))
         }
         let keys = try Self.choose(seeded: .defaultKeyspace, among: survivors)
+        if !keys.isSettled || !keys.own.replica.storesConfiguration { try takeOver(keys) }
         note("keyspace \(KeyspaceName.ofDefault)", outcome(of: keys), keys)
-        if !keys.isSettled || !keys.own.replica.storesConfiguration { takeOver(keys) }
         let founded = WantedGroup.all(recovered).filter { $0.id > image.lastGroup }
-        for wanted in founded { takeOver(CopyChoice([try survivors[0].copy(of: wanted)])) }
+        for wanted in founded { try takeOver(CopyChoice([survivors[0].copy(of: wanted)])) }
         discardUnknownGroups(besides: founded.map(\.id))
     }
 
@@ -212,19 +217,20 @@ public struct ForcedRecovery: Sendable {
         let isLost = best.replica.lastIndex == .zero && !isNew
         guard scope != .lostPartitions || isLost && wanted.kind == .partition else { return }
         if choice.isSettled { return note(wanted.name, .recovered, choice) }
+        if isLost, !recreates(wanted) { return note(wanted.name, .lost, choice) }
+        try takeOver(choice)
         if isLost {
-            guard recreates(wanted) else { return note(wanted.name, .lost, choice) }
             note(wanted.name, .recreated, choice)
         } else {
             let isCurrent = wanted.isHeld(by: best.node) && !wanted.isArriving(at: best.node)
             note(wanted.name, isCurrent ? outcome(of: choice) : .incomplete, choice)
         }
-        takeOver(choice)
     }
 
     private func outcome(of choice: CopyChoice) -> RecoveryReport.Outcome {
         choice.best.replica.isDamaged || choice.lacksRecords
             || choice.best.replica.lastIndex == .zero
+            || lackingValues.contains(choice.best.replica.id)
             ? .incomplete : .recovered
     }
 
@@ -247,10 +253,10 @@ public struct ForcedRecovery: Sendable {
         return choice.best.replica.lastIndex == .zero ? max(term, firstTerm) : term
     }
 
-    private mutating func takeOver(_ choice: CopyChoice) {
+    private mutating func takeOver(_ choice: CopyChoice) throws(ForcedRecoveryError) {
         let term = nextTerm(of: choice)
         let takeover =
-            advancedState(of: choice).map { Takeover(choice, with: $0, in: term) }
+            try advancedState(of: choice).map { Takeover(choice, with: $0, in: term) }
             ?? Takeover(partition: choice, in: term)
         if takeover.erases, survivors[0].held[takeover.shard.number].has(takeover.group) {
             erased[takeover.shard.number].append(takeover.group)
@@ -259,15 +265,12 @@ public struct ForcedRecovery: Sendable {
     }
 
     /// A keyspace or coordinator at the end of its best log, with its counters advanced; nil for a partition.
-    private func advancedState(of choice: CopyChoice) -> SnapshotSource? {
+    private mutating func advancedState(
+        of choice: CopyChoice
+    ) throws(ForcedRecoveryError) -> SnapshotSource? {
         let replica = choice.best.replica
         switch replica.source {
-        case .keyspace(var keyspace):
-            replica.replay(over: &keyspace)
-            guard !choice.isSettled, keyspace.assignsRevisions else { return .keyspace(keyspace) }
-            // It fails only for a revision that an import has set close to the limit.
-            try? keyspace.bumpRevision(by: IdentifierGap.revisions, from: .restore)
-            return .keyspace(keyspace)
+        case .keyspace(let stored): return .keyspace(try advance(stored.keyspace, of: choice))
         case .coordinator(var state):
             replica.replay(over: &state)
             let count = firstProducer - state.producersTaken
@@ -278,6 +281,32 @@ public struct ForcedRecovery: Sendable {
             return .coordinator(state)
         case .partition, .control, .encoded: return nil
         }
+    }
+
+    /// Saving the result copies the values that the node lacks from the other survivors.
+    private mutating func advance(
+        _ stored: Keyspace,
+        of choice: CopyChoice
+    ) throws(ForcedRecoveryError) -> KeyspaceReplica {
+        let (best, values) = (choice.best.replica, SurvivorValues(choice))
+        let finding = survey.values[best.id] ?? SurvivorValues.Finding()
+        var result = KeyspaceReplica(stored, files: values.ownFiles)
+        do throws(StorageError) {
+            let isWhole = try best.replay(over: &result.keyspace, reading: values)
+            if !isWhole || finding.lacksValues { lackingValues.insert(best.id) }
+        } catch {
+            throw .unreadable(.storage(error))
+        }
+        if !choice.isSettled, result.keyspace.assignsRevisions {
+            // It fails only for a revision that an import has set close to the limit.
+            try? result.keyspace.bumpRevision(by: IdentifierGap.revisions, from: .restore)
+        }
+        result.fetch = values.fetch
+        result.flushesTail = true
+        result.repairs = finding.damagedFiles.map {
+            ValueFileRepair(number: $0, allowsMissing: true)
+        }
+        return result
     }
 
     private mutating func note(

@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletCoordinators
+internal import MartletEnvironment
 internal import MartletKeyspace
 internal import MartletModel
 
@@ -21,11 +22,32 @@ extension RecoveredReplica {
         return controller.image
     }
 
-    func replay(over keyspace: inout Keyspace) {
+    /// Returns false if it stopped before a command whose outcome depends on a value that is lost.
+    func replay(
+        over keyspace: inout Keyspace,
+        reading values: SurvivorValues
+    ) throws(StorageError) -> Bool {
         for (header, body) in commands {
             guard let command = try? KeyspaceCommand(header.kind, decoding: body) else { continue }
-            _ = keyspace.apply(command, at: header.time, by: header.login)
+            if keyspace.isQuick(command, returnsValues: false, keysMax: .max) {
+                _ = keyspace.apply(command, at: header.time, by: header.login, returnsValues: false)
+                continue
+            }
+            let readable = keyspace.reading(from: values)
+            guard
+                let applied = try? readable.applying(
+                    command,
+                    at: header.time,
+                    by: header.login,
+                    returnsValues: false
+                )
+            else {
+                try values.checkLastRead()
+                return false
+            }
+            keyspace = applied.keyspace
         }
+        return true
     }
 
     func replay(over state: inout CoordinatorState) {

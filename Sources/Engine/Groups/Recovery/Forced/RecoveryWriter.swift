@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletJournal
 public import MartletModel
 internal import MartletRaftCore
+internal import MartletValueFiles
 
 /// Runs jobs on the storage of a stopped node.
 public protocol SurvivorStorage {
@@ -57,8 +58,7 @@ public struct RecoveryWriter {
             }
             switch takeover.snapshot {
             case .kept: break
-            case .saved(let state):
-                try check(await own.run(.save(takeover.group, takeover.metadata, state), on: shard))
+            case .saved(let state): try await save(state, for: takeover)
             case .transferred(let source):
                 if let reason = await transfer(takeover, from: source) {
                     failures.append("group \(takeover.group) of \(source.name): \(reason)")
@@ -73,6 +73,22 @@ public struct RecoveryWriter {
         }
         if !batch.isEmpty { try check(await own.run(.append(batch), on: shard)) }
         return failures
+    }
+
+    private func save(
+        _ state: SnapshotSource,
+        for takeover: Takeover
+    ) async throws(ForcedRecoveryError) {
+        let completion = await own.run(
+            .save(takeover.group, takeover.metadata, state),
+            on: takeover.shard
+        )
+        try check(completion)
+        guard case .keyspace(let replica) = state,
+            case .snapshotSaved(_, _, _, _, let saved) = completion,
+            !Set(replica.repairs.map(\.number)).isDisjoint(with: saved.files.map(\.number))
+        else { return }
+        throw .writeFailed("group \(takeover.group): cannot rewrite a damaged value file")
     }
 
     /// Returns the name of the survivor on which it failed.

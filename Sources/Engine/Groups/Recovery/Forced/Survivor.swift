@@ -1,15 +1,24 @@
+public import MartletBytes
 public import MartletControlPlane
+public import MartletEnvironment
+public import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
+public import MartletValueFiles
 
 /// What one stopped node has on its disk.
 public struct Survivor: Sendable {
+    /// Reads from the node's value files like a `ValueReader`, on any thread.
+    public typealias ReadValue =
+        @Sendable (ValueHandle, ValueManifest, GroupID, ShardID) throws(StorageError) -> ByteSlice
+
     public let node: NodeID
     public let name: String
     let incarnation: Incarnation
     let seeded: [RecoveredReplica]
     let held: [HeldReplicas]
     private let map: ShardMap
+    private let readValue: ReadValue
 
     /// `seeded` are the home shard's groups that need no metadata, and `held` has each shard's other groups.
     public init(
@@ -18,7 +27,8 @@ public struct Survivor: Sendable {
         incarnation: Incarnation,
         seeded: [RecoveredReplica],
         held: [HeldReplicas],
-        map: ShardMap
+        map: ShardMap,
+        readValue: @escaping ReadValue
     ) {
         self.node = node
         self.name = name
@@ -26,11 +36,18 @@ public struct Survivor: Sendable {
         self.seeded = seeded
         self.held = held
         self.map = map
+        self.readValue = readValue
     }
 
     func copy(ofSeeded group: GroupID) throws(ForcedRecoveryError) -> GroupCopy {
         guard let replica = seeded.first(where: { $0.id == group }) else { throw .noMetadata }
-        return GroupCopy(node: node, name: name, shard: .home, replica: replica)
+        return GroupCopy(
+            node: node,
+            name: name,
+            shard: .home,
+            replica: replica,
+            readValue: readValue
+        )
     }
 
     /// The group's replica; one that the node has given away is empty and damaged.
@@ -52,7 +69,13 @@ public struct Survivor: Sendable {
                 mayBeLost: isDropped || held.disk.isJournalDamaged,
                 hasPeers: true
             )
-            return GroupCopy(node: node, name: name, shard: shard, replica: replica)
+            return GroupCopy(
+                node: node,
+                name: name,
+                shard: shard,
+                replica: replica,
+                readValue: readValue
+            )
         } catch {
             throw .unreadable(error)
         }

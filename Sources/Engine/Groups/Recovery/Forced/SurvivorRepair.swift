@@ -2,7 +2,7 @@ public import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
 
-/// What reading all of the survivors' segments has found.
+/// What reading all of the survivors' segments and values has found.
 public struct RecordSurvey: Sendable {
     /// The damage in one survivor's copy of a partition.
     struct Finding: Sendable {
@@ -13,10 +13,11 @@ public struct RecordSurvey: Sendable {
     }
 
     var findingsByGroup: [GroupID: [NodeID: Finding]] = [:]
+    var values: [GroupID: SurvivorValues.Finding] = [:]
 
     public init() {}
 
-    public var isEmpty: Bool { findingsByGroup.isEmpty }
+    public var isEmpty: Bool { findingsByGroup.isEmpty && values.isEmpty }
 }
 
 /// Finds damaged records on stopped nodes, and repairs them from each other as running nodes would.
@@ -27,10 +28,15 @@ public struct SurvivorRepair {
 
     public init(_ storage: [NodeID: any SurvivorStorage]) { self.storage = storage }
 
-    /// Reads every copy of the partitions that `recovery` takes over, and changes nothing.
+    /// Reads every copy of the partitions that `recovery` takes over, and its keyspaces; changes nothing.
     public func survey(_ recovery: ForcedRecovery) async -> RecordSurvey {
         var survey = RecordSurvey()
-        for choice in recovery.takeovers.map(\.choice) {
+        for takeover in recovery.takeovers {
+            let choice = takeover.choice
+            if case .saved(.keyspace(let replica)) = takeover.snapshot {
+                let finding = SurvivorValues(choice).survey(replica.keyspace)
+                if finding != .init() { survey.values[takeover.group] = finding }
+            }
             for copy in choice.copies {
                 guard case .partition(let state) = copy.replica.source else { continue }
                 var replica = open(copy, state)
@@ -61,7 +67,7 @@ public struct SurvivorRepair {
             let metadata = copy.replica.restored.snapshot
             let save = SnapshotJob.save(copy.replica.id, metadata, .partition(state))
             let completion = await storage[copy.node]?.run(save, on: copy.shard)
-            guard case .snapshotSaved(_, _, _, let saved) = completion else { return false }
+            guard case .snapshotSaved(_, _, _, let saved, _) = completion else { return false }
             // A segment with read errors and no other copy stays as it is.
             let isUnchanged = saved.segments.contains(where: repair.segment.isEdition)
             if isUnchanged, isComplete || !choice.lacksRecords { return false }
