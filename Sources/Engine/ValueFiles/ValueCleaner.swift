@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletKeyspace
 internal import MartletModel
+internal import MartletJournal
 
 /// Copies the retained versions of damaged, mostly dead and small files to new ones, for one snapshot.
 ///
@@ -73,7 +74,10 @@ struct ValueCleaner<Storage: Disk> {
     private func needsCleaning(_ entry: Entry) -> Bool {
         guard entry.deadBytes > 0 else { return false }
         return entry.file.number < replica.cleansFilesBelow
-            || entry.liveBytes * 4 <= entry.file.versionBytes
+            || CleaningPolicy.isWorthRewriting(
+                liveBytes: entry.liveBytes,
+                of: entry.file.versionBytes
+            )
     }
 
     private func isSmall(_ entry: Entry) -> Bool { entry.liveBytes < store.settings.smallFileBytes }

@@ -30,7 +30,7 @@ public struct ValueLoader<Storage: Disk> {
         keyspace.restore(layout)
         var history = ValueManifest.History(
             id: layout.history,
-            compactRevision: keyspace.compactRevision
+            compactRevision: loaded.histories.isEmpty ? keyspace.compactRevision : nil
         )
         while remaining.first?.history == layout.history {
             let listed = remaining.removeFirst()

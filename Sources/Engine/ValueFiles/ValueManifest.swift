@@ -32,7 +32,9 @@ public struct ValueManifest: Sendable, Equatable {
         let id: HistoryID
 
         /// The compaction that the entries reflect.
-        var compactRevision: Revision
+        ///
+        /// Nil for an unfinished import, whose end removes versions without another compaction.
+        var compactRevision: Revision?
 
         /// Ascending; the bounds of their retained positions do not overlap.
         var entries: [Entry] = []

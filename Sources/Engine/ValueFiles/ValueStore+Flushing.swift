@@ -39,8 +39,11 @@ extension ValueStore {
             guard let layout = keyspace.valueLayout else { continue }
             var history =
                 (earlier ?? replica.files)[layout.history]
-                ?? .init(id: layout.history, compactRevision: keyspace.compactRevision)
+                ?? .init(id: layout.history)
             history.applyCompaction(of: keyspace)
+            if flush.manifest.histories.isEmpty {
+                history.compactRevision = keyspace.compactRevision
+            }
             let bytesMin = replica.flushesTail ? 0 : settings.flushBytesMin
             while case let tail = RetainedVersions(of: keyspace, from: history.flushedEnd),
                 tail.reaches(bytesMin)
@@ -76,7 +79,6 @@ extension ValueManifest.History {
     /// Removes the versions that were compacted away, and the files that have no others.
     fileprivate mutating func applyCompaction(of keyspace: Keyspace) {
         guard compactRevision != keyspace.compactRevision else { return }
-        compactRevision = keyspace.compactRevision
         entries = entries.compactMap { entry in
             let bounds = entry.retained.bounds
             if bounds.lowerBound.revision > keyspace.compactRevision { return entry }

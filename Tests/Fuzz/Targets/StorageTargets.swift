@@ -344,7 +344,7 @@ extension FuzzTarget {
     private static func file(of keyspace: Keyspace) -> ByteSlice {
         var writer = KeyspaceFileWriter(keyspace)
         var blocks: [ByteSlice] = []
-        while let block = writer.next(4_096) { blocks.append(block) }
+        while let block = try? writer.next(4_096) { blocks.append(block) }
         return .joined(blocks)
     }
 

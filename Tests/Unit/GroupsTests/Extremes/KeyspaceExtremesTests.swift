@@ -22,7 +22,7 @@ import Testing
             let result = restarting.apply(command, at: time, by: .server)
             try #require(result == expected)
             guard step % 30 == 1 else { continue }
-            restarting = try folder.reloaded(restarting)
+            restarting = try folder.reloaded(KeyspaceReplica(restarting)).keyspace
             try #require(
                 try restarting.contentHash == steady.contentHash
                     && listings(of: restarting) == listings(of: steady)
@@ -49,7 +49,7 @@ import Testing
     private func restored(_ keyspace: Keyspace) throws -> Keyspace {
         var (writer, decoder) = (KeyspaceFileWriter(keyspace), KeyspaceFileDecoder())
         var (begin, chunk, copy) = (ImportBegin(), ImportChunk(), Keyspace())
-        while let bytes = writer.next(1 << 20) {
+        while let bytes = try writer.next(1 << 20) {
             for item in try decoder.append(bytes) {
                 if case .header(let header) = item { begin = header } else { chunk.append(item) }
             }
