@@ -3,7 +3,8 @@ public import MartletModel
 extension Raft {
     /// Whether `takeReady` may return work; false positives are possible, false negatives are not.
     public var hasReady: Bool {
-        !outbox.isEmpty || (log.hasUnwritten && !isBatching) || !state.isWritten || hasBacklog
+        !outbox.isEmpty || (log.hasUnwritten && !isBatching) || !state.isWritten
+            || (hasBacklog && !isApplyPaused)
             || !readable.isEmpty || !droppedReads.isEmpty || (leadership?.hasWork ?? false)
     }
 
@@ -46,6 +47,23 @@ extension Raft {
         precondition(index <= deliveredIndex, "entry \(index) was never given out to be applied")
         appliedIndex = max(appliedIndex, index)
     }
+
+    /// Reports that the entries before `index` are applied, and takes back the delivered ones from there on.
+    ///
+    /// They are delivered again after `resumeApply`. The replica keeps voting and appending meanwhile.
+    public mutating func pauseApply(at index: LogIndex) {
+        precondition(index > appliedIndex, "entry \(index) is already applied")
+        applied(upTo: index.previous)
+        deliveredIndex = appliedIndex
+        isApplyPaused = true
+    }
+
+    public mutating func resumeApply() { isApplyPaused = false }
+
+    /// Whether the committed entries that are not applied weigh more than `byteCount`; this is linear.
+    public func hasBacklog(above byteCount: Int) -> Bool {
+        log.index(before: commitIndex, weighing: byteCount) > appliedIndex
+    }
 }
 
 // Persistence, and the messages that wait for it.
@@ -81,7 +99,7 @@ extension Raft {
             appliedIndex <= deliveredIndex && deliveredIndex <= commitIndex,
             "entries must be committed, delivered and applied in that order"
         )
-        guard deliveredIndex < commitIndex else { return [] }
+        guard hasBacklog, !isApplyPaused else { return [] }
         let batch = log.batch(
             from: deliveredIndex.next,
             through: commitIndex,

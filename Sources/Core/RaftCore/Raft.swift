@@ -66,6 +66,9 @@ public struct Raft: Sendable {
     var deliveredIndex: LogIndex
     public internal(set) var appliedIndex: LogIndex
 
+    /// Whether `Ready.committed` stays empty until `resumeApply`.
+    public internal(set) var isApplyPaused = false
+
     var timer: ElectionTimer
 
     /// Whether the group is idle and `tick` has no effect.

@@ -83,6 +83,10 @@ extension EffectBuffer: KeyspaceOutput {
     func complete(_ waiter: Waiter, with result: Result<KeyspaceResponse, KeyspaceError>) {
         complete(waiter, .applied(result))
     }
+
+    func deleteValueFiles(_ numbers: [UInt64], of group: GroupID) {
+        submit(snapshotJob: .deleteValueFiles(group, numbers))
+    }
 }
 
 extension EffectBuffer: PartitionOutput {

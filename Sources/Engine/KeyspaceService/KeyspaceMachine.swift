@@ -2,13 +2,15 @@ internal import MartletAccess
 public import MartletBytes
 internal import MartletControlPlane
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletEtcdWire
 public import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletKeyspaceWire
 public import MartletModel
-internal import MartletRaftCore
+public import MartletRaftCore
 public import MartletReplication
+public import MartletValueFiles
 
 /// A keyspace's state on this node, with the watchers that follow it here.
 public final class KeyspaceMachine: ReplicatedStateMachine {
@@ -36,11 +38,22 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     /// When the watches' retained changes are dropped.
     private var retainedUntil = Tick.zero
 
-    /// The compacted changes that one tick frees: a few milliseconds of work at most.
-    private static let changesSweptPerTick = 500
+    let values: ReplicaValues
+    private var nextLayoutProposal = Tick.zero
+    private var paused: PausedCommand?
 
-    init(_ keyspace: Keyspace, service: KeyspaceService) {
-        self.keyspace = keyspace
+    /// Whether too many committed commands waited behind `paused` at the last tick.
+    private var isBacklogged = false
+
+    /// Compactions that are answered once their history is swept, and so no longer counts for the quota.
+    private var physicalCompactions: [(waiter: Waiter, response: KeyspaceResponse)] = []
+
+    /// The compacted changes that one turn frees: a few milliseconds of work at most.
+    private static let changesSweptPerTurn = 500
+
+    init(_ stored: KeyspaceReplica, service: KeyspaceService) {
+        keyspace = stored.keyspace
+        values = ReplicaValues(stored, service: service)
         self.service = service
     }
 
@@ -63,29 +76,68 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public var time: GroupTime? { keyspace.time }
 
     public func apply(_ committed: CommittedCommand, in replica: Replica) {
-        let (header, service) = (committed.header, service)
-        // Watchers get the events that a compaction is about to discard.
-        if header.kind == .compact || header.kind == .expireHistory {
-            collectWatchEvents()
-            retainChanges(compactedBy: committed.body, in: replica)
-            account?.view?.follow(keyspace)
-        }
+        let header = committed.header
         // A command that does not decode is skipped, on every replica alike.
         guard var command = try? KeyspaceCommand(header.kind, decoding: committed.body) else {
-            if let waiter = committed.waiter {
-                service.engine.context.refuse(waiter, .malformedCommand)
-            }
-            return
+            return refuse(committed.waiter, .malformedCommand)
         }
         let byteCount = committed.body.count
         if byteCount > KeyspaceCommand.sharedBytesMax {
             command.detachSmallPuts(byteCount: byteCount)
         }
-        service.logs?.noteApplied(byteCount: byteCount)
+        precondition(
+            paused == nil || paused?.index == committed.index,
+            "a paused command was skipped"
+        )
+        var waiter = committed.waiter ?? paused?.waiter
+        let result: Result<KeyspaceResponse, KeyspaceError>
+        let before = inspect { ($0.isImporting, $0.revision, $0.leaseCount) }
+        if let paused, case .finished(let outcome) = paused.stage {
+            let isLarge =
+                command.mayReplaceHistory
+                || keyspace.keyCount - outcome.keyspace.keyCount > service.settings.values.keysMax
+            if isLarge {
+                replaceKeyspace(with: outcome.keyspace)
+            } else {
+                keyspace = outcome.keyspace
+            }
+            result = outcome.result
+            // This is the only refusal after which a client must assume that its write took effect.
+            if !outcome.isComplete { refuse(waiter.take(), .timedOut) }
+        } else if pauses(for: command, committed, hasWaiter: waiter != nil, in: replica) {
+            return
+        } else {
+            result = keyspace.apply(
+                command,
+                at: header.time,
+                by: header.login,
+                returnsValues: waiter != nil
+            )
+        }
+        paused = nil
+        didApply(command, committed, before: before, in: replica)
+        if case .success(let response) = result { counters.count(command, response) }
+        guard let waiter else { return }
+        if header.kind == .compact, case .compact(let request) = command, request.physical,
+            case .success(let response) = result, keyspace.isCompacting
+        {
+            return physicalCompactions.append((waiter, response))
+        }
+        service.output.complete(waiter, with: result)
+    }
+
+    private func didApply(
+        _ command: KeyspaceCommand,
+        _ committed: CommittedCommand,
+        before: (isImporting: Bool, revision: Revision, leaseCount: Int),
+        in replica: Replica
+    ) {
+        let (header, service) = (committed.header, service)
+        let (wasImporting, revision, leaseCount) = before
+        service.logs?.noteApplied(byteCount: committed.body.count)
         hasChanges = true
-        let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
-        let (wasImporting, revision) = inspect { ($0.isImporting, $0.revision) }
-        let result = keyspace.apply(command, at: header.time, by: header.login)
+        if values.usesFiles { values.storage.unsavedBytes += committed.body.count }
+        if header.kind == .useValueFiles { values.join(keyspace, in: replica) }
         // Watchers catch up with imported history at their own pace, as after a snapshot.
         let isReplaced =
             (header.kind == .replaceKeyspace || header.kind == .mirrorImport)
@@ -97,7 +149,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         date(committed, after: revision, isImported: isImported, in: replica)
         if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
-        if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes, inspect({ $0.byteCount }) > limit {
             quota.noteExcess(after: header.kind, alarms: keyspace.alarms)
         }
@@ -105,7 +156,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             counters.leasesExpired += UInt64(leaseCount - keyspace.leaseCount)
             leases.didApplyExpiry(of: keyspace, in: replica, service.engine)
         }
-        if let waiter = committed.waiter { service.output.complete(waiter, with: result) }
     }
 
     /// Updates the timeline for a command that was applied at revision `previous`.
@@ -143,7 +193,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
         // The rest of the disk reserve is for small keyspaces, deletions and cleaning.
-        if service.plane.monitor.isMajorityOutOfSpace(in: replica), keyspace.valueLayout != nil,
+        if values.usesFiles,
+            service.plane.monitor.isMajorityOutOfSpace(in: replica)
+                || values.rejectsWrites,
             KeyspaceCommand.mayGrow(payload)
         {
             return .storageFull
@@ -151,11 +203,26 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         return account?.admit(payload) == false ? .memoryFull : nil
     }
 
-    public func snapshot() -> any MachineSnapshot { keyspace }
+    public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
+        isBacklogged ? .tooManyRequests : nil
+    }
+
+    /// A replica that waits for a repair keeps appending, since its group may need it for a majority.
+    public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
+        !isBacklogged || append.entries.isEmpty || stalledValue != nil
+    }
+
+    public var canLead: Bool { stalledValue == nil }
+
+    public func snapshot() -> any MachineSnapshot { values.beginSave(of: keyspace) }
 
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
-        guard let restored = snapshot as? Keyspace else { return false }
-        keyspace = restored
+        guard let stored = snapshot as? KeyspaceReplica else { return false }
+        let restored = stored.keyspace
+        refuse(paused.take()?.waiter, .timedOut)
+        replica.raft.resumeApply()
+        replaceKeyspace(with: restored)
+        values.didRestore(stored, in: replica)
         watches.reset(to: restored)
         hasChanges = true
         clock = ClockRecorder()
@@ -168,37 +235,46 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func isIdle(in replica: Replica) -> Bool {
         !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
             && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
-            && watches.retained.isEmpty && clock.isIdle
+            && watches.retained.isEmpty && clock.isIdle && !watches.awaitsValues
+            && paused == nil && !isBacklogged && values.storage.isIdle && !needsFiles(replica)
     }
 
     public func didOpen(_ replica: Replica) {
         service.register(self, for: replica)
         account = service.openAccount(of: replica.id, keyspace)
+        values.join(keyspace, in: replica)
     }
 
     public func willClose(_ replica: Replica, failingWith refusal: Refusal) {
+        // The command is committed, so other replicas apply it.
+        refuse(paused.take()?.waiter, .timedOut)
+        answerCompactions()
+        values.close()
         account.take()?.close()
         service.register(nil, for: replica)
     }
 
     public func willStep(_ replica: Replica) {
+        if let paused, mayResume(paused) { replica.raft.resumeApply() }
         if leases.hasBacklog { leases.proposeExpiry(of: keyspace, in: replica, service.engine) }
     }
 
     public func didStep(_ replica: Replica) {
+        if hasChanges || watches.hasBacklog {
+            hasChanges = false
+            collectWatchEvents(in: replica)
+            if watches.hasBacklog { service.engine.replicas.touch(replica) }
+        }
+        if paused?.freezesKeyspace != true { freeMemory(replica) }
         account?.didStep(keyspace, in: replica)
         if replica.raft.snapshot.index != trimmedIndex {
             trimmedIndex = replica.raft.snapshot.index
             service.logs?.trimLog(
                 of: replica,
-                keyspaceBytes: keyspace.byteCount,
+                keyspaceBytes: inspect { max(0, $0.byteCount - $0.evictedByteCount) },
                 keyspaceCount: service.count
             )
         }
-        guard hasChanges || watches.hasBacklog else { return }
-        hasChanges = false
-        collectWatchEvents()
-        if watches.hasBacklog { service.engine.replicas.touch(replica) }
     }
 
     public func tick(_ replica: Replica) {
@@ -210,7 +286,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             let alarm = AlarmRequest(action: .activate, memberID: member, alarm: .noSpace)
             engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
         }
-        if keyspace.isCompacting { keyspace.sweep(limit: Self.changesSweptPerTick) }
+        tickPause(replica)
+        if needsFiles(replica) { proposeLayout(in: replica) }
+        values.tick(replica)
         if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
         clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
         account?.tick(keyspace)
@@ -231,24 +309,225 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         service.engine.proposals.propose(.expireHistory, body: request.encoded, in: replica)
     }
 
-    /// Only a keyspace on a subset of the members has watches that change their replica.
-    private func retainChanges(compactedBy body: ByteSlice, in replica: Replica) {
-        guard replica.placement.replicas != nil,
-            let request = try? CompactionRequest(decoding: body)
-        else { return }
-        let context = service.engine.context
-        watches.retained.extend(through: Revision(request.revision), of: keyspace)
-        retainedUntil = context.tick + context.settings.requestTimeoutTicks
+    private func collectWatchEvents(in replica: Replica) {
+        watches.collect(from: keyspace, into: &service.output.watchDeliveries)
+        startWatchLoads(in: replica)
     }
 
-    private func collectWatchEvents() {
-        watches.collect(from: keyspace, into: &service.output.watchDeliveries)
+    private func startWatchLoads(in replica: Replica) {
+        while let load = watches.takeLoad() {
+            let (copy, slot) = (readable(admits: false), replica.slot)
+            service.offload {
+                load.read(from: copy)
+            } completion: { service, loaded in
+                service.deliver(to: slot) { machine, _ in machine.watches.finish(loaded) }
+            }
+        }
+    }
+
+    private func replaceKeyspace(with next: Keyspace) {
+        let old = exchange(&keyspace, with: next)
+        if let host = service.host { host.discard(consume old) }
+    }
+
+    private func refuse(_ waiter: Waiter?, _ refusal: Refusal) {
+        if let waiter { service.engine.context.refuse(waiter, refusal) }
+    }
+
+    private func answerCompactions() {
+        for (waiter, response) in exchange(&physicalCompactions, with: []) {
+            service.output.complete(waiter, with: .success(response))
+        }
     }
 }
 
-extension Keyspace: MachineSnapshot {}
+// Commands that cannot be applied at once.
+extension KeyspaceMachine {
+    /// The value that keeps this replica from applying its next command, because it cannot be read.
+    public var stalledValue: ValueHandle? { paused?.unreadable }
+
+    /// Pauses apply and starts what the command waits for; false if it can be applied now.
+    private func pauses(
+        for command: KeyspaceCommand,
+        _ committed: CommittedCommand,
+        hasWaiter: Bool,
+        in replica: Replica
+    ) -> Bool {
+        let (kind, keysMax) = (committed.header.kind, service.settings.values.keysMax)
+        let stage: PausedCommand.Stage
+        if kind == .compact || kind == .expireHistory, !prepareCompaction(command, in: replica) {
+            stage = .awaitingWatches
+        } else if values.awaitsFlush, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
+            service.cache.counters.throttledCommands += 1
+            stage = .awaitingFlush
+        } else if !inspect({ $0.isQuick(command, returnsValues: hasWaiter, keysMax: keysMax) }),
+            let host = service.host
+        {
+            offload(command, committed, hasWaiter: hasWaiter, to: host, in: replica)
+            stage = .running
+        } else {
+            return false
+        }
+        paused = paused ?? PausedCommand(committed, stage: stage, at: service.engine.context.tick)
+        paused?.stage = stage
+        replica.raft.pauseApply(at: committed.index)
+        return true
+    }
+
+    /// Gives watchers the events that a compaction is about to discard; false until their values are read.
+    private func prepareCompaction(_ command: KeyspaceCommand, in replica: Replica) -> Bool {
+        guard let revision = command.compactRevision else { return true }
+        collectWatchEvents(in: replica)
+        // Only a keyspace on a subset of the members has watches that change their replica.
+        let retains = replica.placement.replicas != nil
+        let isReady = watches.prepareCompaction(at: revision, retains: retains, in: keyspace)
+        startWatchLoads(in: replica)
+        if retains { retainedUntil = service.engine.context.requestDeadline }
+        account?.view?.follow(keyspace)
+        return isReady
+    }
+
+    private func offload(
+        _ command: KeyspaceCommand,
+        _ committed: CommittedCommand,
+        hasWaiter: Bool,
+        to host: KeyspaceHost,
+        in replica: Replica
+    ) {
+        // In a long run of such commands, this is the only moment at which the keyspace may change.
+        freeMemory(replica)
+        let job = OffloadedCommand(
+            command: command,
+            header: committed.header,
+            keyspace: readable(),
+            responding: hasWaiter
+                ? readable(bytesMax: service.settings.values.responseBytesMax) : nil
+        )
+        let (slot, index) = (replica.slot, committed.index)
+        service.cache.counters.offloadedCommands += 1
+        host.offload(to: host.values.appliers, job.run) { service, result in
+            service.deliver(to: slot) { $0.didRun(index, result, in: $1) }
+        }
+    }
+
+    private func didRun(
+        _ index: LogIndex,
+        _ result: Result<OffloadedCommand.Outcome, ValueError>,
+        in replica: Replica
+    ) {
+        // A peer's snapshot may have overtaken the command.
+        guard let paused, paused.index == index else { return }
+        let context = service.engine.context
+        switch result {
+        case .success(let outcome): paused.stage = .finished(outcome)
+        case .failure(.unreadable(let handle)):
+            // The first failure may be transient, or repaired at once.
+            if paused.unreadable != nil, replica.isLeader, let next = replica.raft.likelySuccessor {
+                service.engine.transfers.transfer(replica, to: NodeID(next.number))
+            }
+            paused.unreadable = handle
+            paused.stage = .failed(retryAt: context.tick + context.settings.storageRetryTicks)
+        case .failure(.evicted), .failure(.tooLarge):
+            preconditionFailure("a command's source must supply any amount of values")
+        }
+    }
+
+    /// Whether the paused command is worth another attempt.
+    private func mayResume(_ paused: PausedCommand) -> Bool {
+        switch paused.stage {
+        case .awaitingFlush: !values.awaitsFlush
+        case .running: false
+        case .awaitingWatches, .finished: true
+        case .failed(let retryAt): service.engine.context.tick >= retryAt
+        }
+    }
+
+    private func tickPause(_ replica: Replica) {
+        let context = service.engine.context
+        isBacklogged =
+            paused != nil && replica.raft.hasBacklog(above: service.settings.values.backlogBytesMax)
+        if let paused, context.tick >= paused.since + context.settings.requestTimeoutTicks {
+            refuse(paused.waiter.take(), .timedOut)
+        }
+        if context.tick.number.isMultiple(of: UInt64(max(1, context.settings.storageRetryTicks))) {
+            watches.retryFailedLoads()
+        }
+    }
+}
+
+// Value files.
+extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
+    /// The files of the latest durable snapshot, which hold every evicted value; a copy pins them.
+    public var files: ValueManifest { values.storage.manifest }
+
+    public var erasureProgress: ErasureProgress { values.storage.erasureProgress }
+
+    public func beginErasure() { if values.usesFiles { values.storage.beginErasure() } }
+
+    public func pinFiles() -> any Sendable { files }
+
+    /// Returns a copy that reads evicted values from files, and so must be used only off the shard.
+    ///
+    /// - Parameters:
+    ///   - bytesMax: The most that it reads in all, beyond which it throws `ValueError.tooLarge`.
+    ///   - admits: Whether the values that it reads return to the cache.
+    public func readable(bytesMax: Int? = nil, admits: Bool = true) -> Keyspace {
+        keyspace.reading(from: values.makeSource(bytesMax: bytesMax ?? .max, admits: admits))
+    }
+
+    /// Whether this replica should propose `useValueFiles`.
+    func needsFiles(_ replica: Replica) -> Bool {
+        guard !values.usesFiles, service.allowsFiles, replica.isLeader,
+            inspect({ $0.indexByteCount }) >= service.settings.values.filesFromBytes
+        else { return false }
+        // A service's view holds all values of its keyspace anyway.
+        return service.plane.cluster.image.keyspace(of: replica.id).map {
+            !KeyspaceName.isSystem(TenantName.localName(of: $0.name))
+        } ?? (replica.id == .defaultKeyspace)
+    }
+
+    func didSave(_ files: ValueManifest) {
+        values.didSave(files)
+        // The snapshot may have repaired a file.
+        if case .failed = paused?.stage { paused?.stage = .failed(retryAt: .zero) }
+    }
+
+    /// Sweeps and evicts for one turn, and asks for another if there is more.
+    private func freeMemory(_ replica: Replica) {
+        if inspect({ $0.isCompacting }) {
+            keyspace.sweep(limit: Self.changesSweptPerTurn)
+            service.engine.replicas.touch(replica)
+        } else if !physicalCompactions.isEmpty {
+            answerCompactions()
+        }
+        if values.usesFiles { values.update(&keyspace, in: replica) }
+    }
+
+    /// A repeated proposal has no effect.
+    private func proposeLayout(in replica: Replica) {
+        let context = service.engine.context
+        guard context.tick >= nextLayoutProposal, let seed = service.host?.random.next() else {
+            return
+        }
+        nextLayoutProposal = context.tick + context.settings.storageRetryTicks
+        let body = InitialLayoutCodec.encode(
+            seed: seed,
+            inlineBytesMax: service.settings.values.inlineBytesMax
+        )
+        service.engine.proposals.propose(.useValueFiles, body: body, in: replica)
+    }
+}
+
+extension KeyspaceReplica: MachineSnapshot {}
 
 extension KeyspaceCommand {
+    fileprivate var compactRevision: Revision? {
+        switch self {
+        case .compact(let request), .expireHistory(let request): Revision(request.revision)
+        default: nil
+        }
+    }
+
     fileprivate var mayReplaceHistory: Bool {
         switch self {
         case .replaceKeyspace(let request), .mirrorImport(let request):

@@ -1,3 +1,4 @@
+internal import MartletBytes
 public import MartletControlPlane
 internal import MartletController
 public import MartletEnvironment
@@ -5,6 +6,7 @@ public import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
 public import MartletReplication
+public import MartletValueFiles
 
 /// Collects the effects of a shard's keyspaces.
 ///
@@ -13,6 +15,9 @@ public protocol KeyspaceOutput: AnyObject {
     var watchDeliveries: [WatchDelivery] { get set }
 
     func complete(_ waiter: Waiter, with result: Result<KeyspaceResponse, KeyspaceError>)
+
+    /// Deletes files that no snapshot needs, after the snapshot jobs submitted so far.
+    func deleteValueFiles(_ numbers: [UInt64], of group: GroupID)
 }
 
 public struct KeyspaceSettings: Sendable {
@@ -46,6 +51,14 @@ public final class KeyspaceService {
     /// Without one, revisions are not dated.
     public var wallClock: (any WallClock)?
 
+    /// Without one, no value leaves memory and every command is applied on the shard.
+    public var host: KeyspaceHost?
+    let cache: ValueCache
+    public private(set) lazy var repairs = ValueRepair(self)
+
+    /// Whether all nodes supported value files at the last tick.
+    private(set) var allowsFiles = false
+
     /// The node's budget for keys; without one, neither keys nor logs are limited.
     public let memory: KeyMemory?
     var logs: LogTrimmer?
@@ -71,13 +84,36 @@ public final class KeyspaceService {
         plane.membership.keyMemory = memory
         // The logs of all shards get an eighth of the node's memory.
         logs = memory.map { LogTrimmer(budgetBytes: $0.limitBytes / 3 / plane.cluster.map.count) }
+        cache = ValueCache(settings: settings.values, shardCount: plane.cluster.map.count)
         self.engine = engine
         self.settings = settings
         self.output = output
+        plane.inbox.receiveValueRepair = { [unowned self] (note, node) throws(DecodeError) in
+            try repairs.receive(note, from: node)
+        }
     }
 
-    public func makeMachine(_ keyspace: Keyspace) -> any ReplicatedStateMachine {
-        KeyspaceMachine(keyspace, service: self)
+    public func makeMachine(_ stored: KeyspaceReplica) -> any ReplicatedStateMachine {
+        KeyspaceMachine(stored, service: self)
+    }
+
+    public var valueUsage: ValueUsage { cache.usage }
+
+    /// Whether snapshots at a clean stop would make the next start much faster.
+    public var needsCheckpoint: Bool { cache.storedBytes > settings.values.checkpointBytesMin }
+
+    /// A snapshot with these files is durable; it does nothing unless the replica is a keyspace's.
+    public func didSave(_ files: ValueManifest, in replica: Replica) {
+        machines[replica]?.didSave(files)
+    }
+
+    public func didDeleteFiles(_ numbers: [UInt64], of group: GroupID) {
+        self[group]?.values.storage.retired.didDelete(numbers)
+    }
+
+    public func didFailToDeleteFiles(of group: GroupID) {
+        let retryAt = engine.context.tick + engine.context.settings.storageRetryTicks
+        self[group]?.values.storage.retired.retryDeleting(at: retryAt)
     }
 
     /// Nil unless the group is a keyspace on this shard.
@@ -105,9 +141,10 @@ public final class KeyspaceService {
         if passed >= policy.roundTicks { historyRound = (tick, 0) }
     }
 
-    /// Bounds the logs and, on the home shard, tells `memory` of other nodes and their keyspaces.
+    /// Bounds the logs and the cache and, on the home shard, tells `memory` of other nodes and their keyspaces.
     public func tickMemory() {
         logs?.tick(engine, machines)
+        tickValues()
         guard let memory, plane.cluster.isHome else { return }
         let isChanged = followedVersion != plane.cluster.version
         let isDue = engine.context.tick.number % Self.ticksBetweenSurveys == 0
@@ -125,6 +162,33 @@ public final class KeyspaceService {
         findBlockedCopies(in: image, memory, examinesMoves: isDue || !image.leavingMembers.isEmpty)
         followedVersion = plane.cluster.version
         if isChanged { memory.follow(image) }
+    }
+
+    private func tickValues() {
+        guard let host else { return }
+        cache.tick(engine, host.ledger)
+        repairs.tick()
+        let allows = plane.cluster.knowsAllNodes && plane.cluster.commonLevel >= .valueFiles
+        guard exchange(&allowsFiles, with: allows) != allows else { return }
+        engine.wakeLeaders { machines[$0]?.needsFiles($0) == true }
+    }
+
+    /// Runs `work` on a thread that may wait for the disk, and then `completion` on the shard.
+    func offload<Value: Sendable>(
+        _ work: @escaping @Sendable () -> Value,
+        completion: @escaping @Sendable (KeyspaceService, Value) -> Void
+    ) {
+        guard let host else { preconditionFailure("value files need a host") }
+        host.offload(to: host.values.readers, work, completion: completion)
+    }
+
+    /// Passes a result from another thread to a machine and steps it, unless it has been closed.
+    func deliver(to slot: Int, _ body: (KeyspaceMachine, Replica) -> Void) {
+        guard let replica = engine.replicas[slot: slot], let machine = machines[replica] else {
+            return
+        }
+        body(machine, replica)
+        engine.replicas.touch(replica)
     }
 
     private func findBlockedCopies(

@@ -4,8 +4,8 @@ internal import MartletReplication
 
 /// Bounds the Raft logs of all keyspaces of a shard together.
 ///
-/// A log keeps values in memory that a compaction has discarded. Each may take a quarter of its keyspace's
-/// size, since a snapshot writes all of that; the rest comes from one budget.
+/// A log keeps values in memory that a compaction has discarded. Each may take a quarter of what a
+/// snapshot of its keyspace writes again; the rest comes from one budget.
 struct LogTrimmer {
     private let budgetBytes: Int
     private var uncheckedBytes = 0
@@ -26,7 +26,9 @@ struct LogTrimmer {
         uncheckedBytes = 0
         let logs = engine.replicas.compactMap { replica -> (replica: Replica, excess: Int)? in
             guard let machine = machines[replica] else { return nil }
-            let excess = replica.snapshots.bytesSince - machine.keyspace.byteCount / 4
+            let rewritten =
+                machine.values.usesFiles ? replica.snapshots.lastBytes : machine.keyspace.byteCount
+            let excess = replica.snapshots.bytesSince - rewritten / 4
             return excess > 0 ? (replica, excess) : nil
         }
         let total = logs.reduce(0) { $0 + $1.excess }

@@ -13,6 +13,7 @@ struct GracefulShutdown {
         case transferring(ticksLeft: Int)
         case awaitingTransfers
         case draining(ticksLeft: Int)
+        case saving(ShutdownCheckpoint)
         case drained
     }
 
@@ -24,7 +25,12 @@ struct GracefulShutdown {
 
     private var stage = Stage.running
 
-    mutating func tick(_ shard: Shard, fronts: [any ProtocolFront], barrier: ShutdownBarrier) {
+    mutating func tick(
+        _ shard: Shard,
+        fronts: [any ProtocolFront],
+        storage: any ShardStorage,
+        barrier: ShutdownBarrier
+    ) {
         if case .running = stage, let transfersLeadership = barrier.request {
             stage = .transferring(ticksLeft: transfersLeadership ? shard.handoverTicks : 0)
         }
@@ -46,10 +52,20 @@ struct GracefulShutdown {
                 for front in fronts { front.finishShutdown() }
             }
             guard ticksLeft == 0 || fronts.allSatisfy({ $0.connectionCount == 0 }) else { return }
-            stage = .drained
-            barrier.finishDraining()
+            guard let checkpoint = ShutdownCheckpoint(shard, storage: storage) else {
+                return finish(barrier)
+            }
+            stage = .saving(checkpoint)
+        case .saving(var checkpoint):
+            shard.engine.journal.recordCommits()
+            if checkpoint.tick(shard) { stage = .saving(checkpoint) } else { finish(barrier) }
         case .running, .transferring, .awaitingTransfers, .drained: return
         }
+    }
+
+    private mutating func finish(_ barrier: ShutdownBarrier) {
+        stage = .drained
+        barrier.finishDraining()
     }
 }
 

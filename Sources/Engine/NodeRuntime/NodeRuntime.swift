@@ -1,4 +1,5 @@
 public import MartletBytes
+internal import MartletGroups
 public import MartletModel
 public import MartletPeerWire
 public import MartletSessions
@@ -17,6 +18,7 @@ public final class NodeRuntime: Sendable {
     let fronts: [FrontFactory]
     let shutdown: ShutdownBarrier
     let quotas = QuotaLedger()
+    let values = ValueLedger()
 
     /// The audit events of all shards.
     public let audit = AuditQueue()

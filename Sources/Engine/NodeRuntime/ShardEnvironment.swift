@@ -18,6 +18,9 @@ public struct ShardEnvironment {
     public var random: any RandomSource
     public var workers: any Workers
     public var codecWorkers: any Workers
+
+    /// Without it, keyspaces keep all values in memory and apply every command on the shard.
+    public var values: ValueEnvironment?
     public var observer: (any ShardObserver)?
 
     public init(
@@ -29,6 +32,7 @@ public struct ShardEnvironment {
         random: any RandomSource,
         workers: any Workers,
         codecWorkers: (any Workers)? = nil,
+        values: ValueEnvironment? = nil,
         observer: (any ShardObserver)? = nil
     ) {
         self.scheduler = scheduler
@@ -39,6 +43,7 @@ public struct ShardEnvironment {
         self.random = random
         self.workers = workers
         self.codecWorkers = codecWorkers ?? workers
+        self.values = values
         self.observer = observer
     }
 }

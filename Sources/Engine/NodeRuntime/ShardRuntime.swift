@@ -64,6 +64,11 @@ public final class ShardRuntime {
         metrics = ShardMetrics(of: .defaultKeyspace, peers: shard.peers)
         quotas = QuotaEnforcer(shard: shard, ledger: node.quotas, clock: environment.clock)
         shard.keyspaces.wallClock = environment.wallClock
+        shard.keyspaces.host = environment.values.map { [mailbox] in
+            KeyspaceHost(values: $0, ledger: node.values, random: environment.random) { message in
+                mailbox.post(.task { message($0.shard.keyspaces) })
+            }
+        }
         let context = FrontContext(
             shard: shard,
             cluster: node.settings.cluster,
@@ -74,6 +79,7 @@ public final class ShardRuntime {
             random: environment.random,
             workers: environment.workers,
             codecWorkers: environment.codecWorkers,
+            readers: environment.values?.readers,
             quotas: quotas,
             audit: node.audit,
             tokens: node.settings.tokens,
@@ -172,7 +178,7 @@ public final class ShardRuntime {
         environment.observer?.didTick(shard)
         quietTicks += 1
         if quietTicks == Self.quietTicksBeforeSeal { environment.storage.sealJournal() }
-        shutdown.tick(shard, fronts: fronts, barrier: node.shutdown)
+        shutdown.tick(shard, fronts: fronts, storage: environment.storage, barrier: node.shutdown)
         turn()
         diskSpace?.tick(shard, storage: environment.storage)
         nextTick = environment.clock.now + shard.tickNanoseconds

@@ -14,6 +14,9 @@ public protocol ReplicatedStateMachine: AnyObject {
     var time: GroupTime? { get }
 
     /// Applies one committed command, and completes `command.waiter` if there is one.
+    ///
+    /// A machine that must wait calls `Raft.pauseApply` instead, and keeps the waiter. It gets the command
+    /// again, without the waiter, once it has resumed.
     func apply(_ command: CommittedCommand, in replica: Replica)
 
     /// Returns the current state as a value, which another thread writes. It should take constant time.

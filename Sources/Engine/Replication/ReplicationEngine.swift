@@ -336,7 +336,8 @@ extension ReplicationEngine {
         while replica.raft.hasReady {
             let ready = replica.raft.takeReady()
             process(ready, of: replica)
-            guard !ready.committed.isEmpty, replica.raft.hasBacklog else { continue }
+            guard !ready.committed.isEmpty, replica.raft.hasBacklog, !replica.raft.isApplyPaused
+            else { continue }
             // The rest of a long backlog waits for the next turn, so that other groups do not wait for it.
             replicas.touch(replica)
             break
@@ -378,7 +379,7 @@ extension ReplicationEngine {
             "each entry is applied once, in order"
         )
         let cluster = context.cluster
-        var byteCount = 0
+        var (entryCount, byteCount) = (0, 0)
         for entry in entries {
             // Skipping a command of a newer version would make this replica diverge.
             guard entry.kind != .command || cluster.canApply(entry.payload) else {
@@ -389,12 +390,15 @@ extension ReplicationEngine {
                 proposals.reproposeLost(before: entry.term, in: replica)
             }
             if entry.kind == .command { apply(entry, in: replica) }
+            if replica.raft.isApplyPaused { break }
+            entryCount += 1
             byteCount += entry.payload.count
         }
-        snapshots.noteApplied(entryCount: entries.count, byteCount: byteCount, in: replica)
-        replica.raft.applied(upTo: last.index)
-        if replica.isLeader, last.term == replica.raft.term {
-            replica.time.lead(in: last.term, at: context.now)
+        guard let applied = entries[..<entryCount].last else { return }
+        snapshots.noteApplied(entryCount: entryCount, byteCount: byteCount, in: replica)
+        replica.raft.applied(upTo: applied.index)
+        if replica.isLeader, applied.term == replica.raft.term {
+            replica.time.lead(in: applied.term, at: context.now)
         }
     }
 

@@ -16,10 +16,10 @@ public final class WorkerPool: Workers {
     private let threads: Mutex<[SystemThread]>
 
     /// With `isBackground` false the threads have normal priority, for jobs on the write path.
-    public init(name: String, isBackground: Bool = true) {
+    public init(name: String, isBackground: Bool = true, threadCount: Int? = nil) {
         let queue = queue
         threads = Mutex(
-            (1...Limits.workersPerNode).map { number in
+            (1...(threadCount ?? Limits.workersPerNode)).map { number in
                 SystemThread("\(name)-\(number)", isBackground ? .low : .normal) {
                     while let job = queue.takeFirst() { job.body() }
                 }

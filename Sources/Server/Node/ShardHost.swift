@@ -52,6 +52,10 @@ final class ShardHost: Sendable {
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
     private let reportWorkers = WorkerPool(name: "report", isBackground: false)
+    private let applyWorkers = WorkerPool(name: "apply", isBackground: false)
+
+    /// They mostly wait for the disk, so there are more of them than of the others.
+    private let readWorkers = WorkerPool(name: "read", isBackground: false, threadCount: 4)
 
     init(
         _ configuration: NodeConfiguration,
@@ -134,7 +138,7 @@ final class ShardHost: Sendable {
     ) async throws {
         try await shards[id.number].start { [self] scheduler in
             Scheduler.hasten()
-            let path = configuration.dataDirectory
+            let (path, cipher) = (configuration.dataDirectory, storage[id.number].cipher)
             let environment = ShardEnvironment(
                 scheduler: scheduler,
                 storage: ThreadedStorage(
@@ -142,7 +146,7 @@ final class ShardHost: Sendable {
                     records: RecordWorkers(
                         root: path,
                         shard: id,
-                        cipher: storage[id.number].cipher,
+                        cipher: cipher,
                         workers: workers
                     ),
                     in: path,
@@ -154,6 +158,9 @@ final class ShardHost: Sendable {
                 random: SystemRandomSource(),
                 workers: workers,
                 codecWorkers: codecWorkers,
+                values: ValueEnvironment(readers: readWorkers, appliers: applyWorkers) {
+                    FileValueSource($1, of: $0, root: path, shard: id, cipher: cipher)
+                },
                 observer: ServerObserver(
                     of: id,
                     dataDirectory: path,
@@ -207,6 +214,8 @@ final class ShardHost: Sendable {
         workers.stop()
         codecWorkers.stop()
         reportWorkers.stop()
+        applyWorkers.stop()
+        readWorkers.stop()
         if freesShards { for shard in shards { shard.freeWhenLoopEnds() } }
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()

@@ -12,16 +12,26 @@ public struct ValueSettings: Sendable {
     /// The bytes of values that all keyspaces of the node keep in memory.
     public var cacheBytes = 256 << 20
 
-    /// Writes are rejected once the values in memory exceed the cache by this much, until flushes catch up.
-    public var excessBytesMax = 256 << 20
+    /// Writes wait for a flush once unflushed values exceed the cache by this much.
+    public var excessBytesMax = 64 << 20
+
+    /// A replica whose apply is paused takes no more commands once this many committed bytes wait.
+    public var backlogBytesMax = 64 << 20
+
+    /// The evicted values that the response to a write may hold.
+    public var responseBytesMax = 256 << 20
+
+    /// The delay between a compaction and the snapshot that frees its disk space: 2 seconds.
+    public var cleaningDelayTicks = 40
 
     /// A full cache flushes only keyspaces with at least this many bytes that are in no file.
-    ///
-    /// It must not be less than the smallest flush that writes a file.
-    public var unflushedBytesMin = 512 << 10
+    public var unflushedBytesMin = 256 << 10
 
     /// How long a reader that makes no progress keeps files that were replaced: 10 minutes.
     public var pinTicksMax = 12_000
+
+    /// A clean stop empties the journal of a shard that has this much in keyspaces with files.
+    public var checkpointBytesMin = 16 << 20
 
     public init() {}
 }

@@ -38,11 +38,14 @@ public final class InMemoryNode {
     private let link = Link()
 
     /// Creates a node of a new cluster whose voters are `settings.initialMembers`.
+    ///
+    /// With `openValues` its keyspaces use value files, and read them on ``workers``.
     public init(
         _ settings: RuntimeSettings,
         shardCount: Int = 1,
         shardSettings: ShardSettings = ShardSettings(),
         random: any RandomSource,
+        openValues: ValueEnvironment.Opener? = nil,
         fronts: [FrontFactory]
     ) {
         let runtime = NodeRuntime(settings, shardCount: shardCount, fronts: fronts) { _ in }
@@ -59,6 +62,9 @@ public final class InMemoryNode {
                 wallClock: clock,
                 random: random,
                 workers: workers,
+                values: openValues.map { [workers] in
+                    ValueEnvironment(readers: workers, appliers: workers, open: $0)
+                },
                 observer: link
             )
             shards.append(ShardRuntime(shard, of: runtime, environment: environment))

@@ -45,6 +45,9 @@ public final class JournalWriter {
     /// Whether any shard of the node has just written to a keyspace or the metadata.
     public var isCoordinationActive: Bool { planner.isCoordinationActive(at: context.now) }
 
+    /// Whether a saved snapshot has yet to release the entries that it covers.
+    public var hasPendingMarkers: Bool { !queuedMarkers.isEmpty || !writingMarkers.isEmpty }
+
     var hasWork: Bool { queue.canAppend || !backlog.isEmpty && !queue.isBusy }
 
     /// Makes this journal yield to the coordination writes of all journals that share `activity`.

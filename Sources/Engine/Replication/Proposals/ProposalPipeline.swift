@@ -309,6 +309,7 @@ extension ProposalPipeline {
             return .tooManyUncommittedBytes
         }
         guard let refusal = replica.machine.validate(payload, in: replica) else { return nil }
+        if refusal == .tooManyRequests { return .tooManyUncommittedBytes }
         return refusal == .learnerNotReady || refusal == .olderNodes ? .learnerNotReady : .notLeader
     }
 }

@@ -22,6 +22,9 @@ public final class SnapshotScheduler {
         context.replicas.touch(replica)
     }
 
+    /// Lets the next snapshot go ahead of followers that are catching up, which may then need another transfer.
+    public func stopWaitingForFollowers(of replica: Replica) { replica.snapshots.catchingUp = [] }
+
     /// Has a bulk machine write its data to its files, with or without a snapshot.
     public func requestFlush(_ replica: Replica) {
         replica.snapshots.isFlushRequested = true

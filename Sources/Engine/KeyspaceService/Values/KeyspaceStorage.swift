@@ -1,0 +1,122 @@
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletReplication
+internal import MartletValueFiles
+
+/// One replica's value files, and the work that they need from its next snapshots.
+struct KeyspaceStorage {
+    /// The part of a keyspace's state that changes when versions in its files die.
+    private struct Retention: Equatable {
+        let layout: ValueLayout?
+        let compactRevision: Revision
+        let hasImport: Bool
+
+        init(_ keyspace: Keyspace) {
+            layout = keyspace.valueLayout
+            compactRevision = keyspace.compactRevision
+            hasImport = if case .running = keyspace.importState { true } else { false }
+        }
+    }
+
+    private enum Erasure {
+        /// The snapshot in progress may still write deleted data, so the next one fixes the set of files.
+        case requested
+        case cleaning(below: UInt64)
+        case cleaned(below: UInt64)
+        case failed
+    }
+
+    /// The files of the latest durable snapshot.
+    private(set) var manifest: ValueManifest
+    var retired = RetiredFiles()
+
+    /// The bytes of the commands since that snapshot, once the keyspace uses files.
+    var unsavedBytes = 0
+
+    /// Whether the next snapshot is needed to free memory.
+    var flushesTail = false
+    private(set) var hasSaveFailed = false
+
+    /// The part of `unsavedBytes` that the snapshot in progress covers.
+    private var savingBytes: Int?
+
+    /// When a snapshot is due that migrates or cleans.
+    private var saveAt: Tick?
+    private var retention: Retention
+    private var erasure = Erasure.cleaned(below: 0)
+
+    init(_ stored: KeyspaceReplica) {
+        manifest = stored.files
+        retention = Retention(stored.keyspace)
+        resumeCleaning()
+    }
+
+    var isIdle: Bool { saveAt == nil && savingBytes == nil && retired.isEmpty }
+
+    var erasureProgress: ErasureProgress {
+        switch erasure {
+        case .requested, .cleaning: .needsSnapshot
+        case .cleaned(let number): retired.containsFile(below: number) ? .waiting : .done
+        case .failed: .failed
+        }
+    }
+
+    mutating func beginErasure() { erasure = .requested }
+
+    /// Schedules a snapshot if the keyspace has begun to use files, or some of their data has died.
+    mutating func follow(_ keyspace: Keyspace, at now: Tick, delayTicks: Int) {
+        let current = Retention(keyspace)
+        guard current != retention else { return }
+        if retention.layout == nil {
+            saveAt = now
+        } else if !manifest.isEmpty || savingBytes != nil {
+            saveAt = saveAt ?? now + delayTicks
+        }
+        retention = current
+    }
+
+    /// Whether to request a snapshot; it also notices that the last one has failed.
+    mutating func isSaveDue(at now: Tick, _ snapshots: SnapshotState) -> Bool {
+        guard !snapshots.isSaving else { return false }
+        if savingBytes.take() != nil { (hasSaveFailed, saveAt) = (true, snapshots.retryAt) }
+        return saveAt.map { now >= $0 } ?? false
+    }
+
+    mutating func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
+        var replica = KeyspaceReplica(keyspace, files: manifest)
+        replica.flushesTail = exchange(&flushesTail, with: false)
+        if case .requested = erasure { erasure = .cleaning(below: manifest.nextNumber) }
+        if case .cleaning(let number) = erasure { replica.cleansFilesBelow = number }
+        if savingBytes != nil { hasSaveFailed = true }
+        (savingBytes, saveAt) = (unsavedBytes, nil)
+        return replica
+    }
+
+    mutating func didSave(_ saved: ValueManifest, at now: Tick) {
+        retired.retire(manifest, for: saved, at: now)
+        manifest = saved
+        unsavedBytes -= savingBytes.take() ?? 0
+        hasSaveFailed = false
+        if saved.hasMoreToClean { saveAt = now }
+        guard case .cleaning(let number) = erasure else { return }
+        if !saved.hasDeadData(inFilesBelow: number) {
+            erasure = .cleaned(below: number)
+        } else if !saved.hasMoreToClean {
+            erasure = .failed
+        }
+    }
+
+    mutating func didRestore(_ stored: KeyspaceReplica, at now: Tick) {
+        retired.retire(manifest, for: stored.files, at: now)
+        manifest = stored.files
+        retention = Retention(stored.keyspace)
+        (unsavedBytes, savingBytes, hasSaveFailed) = (0, nil, false)
+        if case .cleaning = erasure { erasure = .requested }
+        resumeCleaning()
+    }
+
+    /// A stored snapshot may have been one of several that a large compaction needs.
+    private mutating func resumeCleaning() {
+        saveAt = manifest.entries.contains { $0.deadBytes > $0.liveBytes } ? .zero : nil
+    }
+}

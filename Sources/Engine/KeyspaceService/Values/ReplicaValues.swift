@@ -1,0 +1,121 @@
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletReplication
+internal import MartletValueFiles
+
+/// Connects one replica of a keyspace to its value files, their readers and the node's cache.
+final class ReplicaValues {
+    /// The share of the cache that one reader may fill, so that a scan does not displace all hot values.
+    private static let cacheShareOfReader = 16
+
+    var storage: KeyspaceStorage
+    var cached = CachedValues()
+
+    private unowned let service: KeyspaceService
+
+    /// Nil until the keyspace has a layout.
+    private var address: (group: GroupID, slot: Int)?
+
+    init(_ stored: KeyspaceReplica, service: KeyspaceService) {
+        storage = KeyspaceStorage(stored)
+        self.service = service
+    }
+
+    var usesFiles: Bool { address != nil }
+
+    /// Whether writes must wait for a flush.
+    var awaitsFlush: Bool { isOverfull && !storage.hasSaveFailed }
+
+    /// While flushes fail, writes are rejected instead, so that a deletion can still make room.
+    var rejectsWrites: Bool { storage.hasSaveFailed && isOverfull }
+
+    private var isOverfull: Bool { usesFiles && service.cache.isOverfull(cached.footprint) }
+    private var now: Tick { service.engine.context.tick }
+
+    /// Takes up a state that was opened or installed, or has just been given a layout.
+    func join(_ keyspace: Keyspace, in replica: Replica) {
+        guard keyspace.valueLayout != nil else { return }
+        if !usesFiles { service.cache.add(self, of: replica) }
+        address = (replica.id, replica.slot)
+        service.repairs.didChangeFiles(of: replica.id)
+    }
+
+    func close() { if usesFiles { service.cache.remove(self) } }
+
+    /// Returns a source that pins the current files; nil if no value can have been evicted.
+    func makeSource(bytesMax: Int, admits: Bool) -> (any ValueSource)? {
+        guard let (group, slot) = address, let host = service.host else { return nil }
+        let share = max(1, service.settings.values.cacheBytes / Self.cacheShareOfReader)
+        return ReportingValueSource(
+            host.open(group, storage.manifest),
+            bytesMax: bytesMax,
+            admittedBytesMax: admits ? share : 0,
+            reads: service.cache.reads
+        ) { [post = host.post, generation = storage.retired.generation] report in
+            post { $0.deliver(to: slot) { $0.values.receive(report, generation, in: $1) } }
+        }
+    }
+
+    func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
+        guard let address else { return KeyspaceReplica(keyspace) }
+        var replica = storage.beginSave(of: keyspace)
+        replica.repairs = service.repairs.requests(for: address.group)
+        return replica
+    }
+
+    func didSave(_ files: ValueManifest) {
+        guard let address else { return }
+        storage.didSave(files, at: now)
+        cached.didFlush()
+        publish(cachedBytes: cached.footprint.cachedBytes)
+        service.repairs.didChangeFiles(of: address.group)
+    }
+
+    func didRestore(_ stored: KeyspaceReplica, in replica: Replica) {
+        storage.didRestore(stored, at: now)
+        cached.didRestore()
+        join(stored.keyspace, in: replica)
+    }
+
+    /// Admits and evicts values for one turn, and accounts for what the keyspace has applied.
+    func update(_ keyspace: inout Keyspace, in replica: Replica) {
+        if cached.hasWork {
+            let evicted = cached.update(&keyspace, files: storage.manifest)
+            service.cache.counters.evictedBytes += UInt64(evicted)
+            if cached.hasWork { service.engine.replicas.touch(replica) }
+        }
+        publish(cachedBytes: keyspace.cachedByteCount)
+        storage.follow(keyspace, at: now, delayTicks: service.settings.values.cleaningDelayTicks)
+    }
+
+    func tick(_ replica: Replica) {
+        guard !storage.isIdle else { return }
+        if storage.isSaveDue(at: now, replica.snapshots) {
+            service.engine.snapshots.request(replica)
+        }
+        // A transfer has a stall timeout of its own.
+        if replica.snapshots.isStreaming { storage.retired.noteProgress(ofGeneration: 0, at: now) }
+        let numbers = storage.retired.beginDeleting(
+            at: now,
+            pinTicksMax: service.settings.values.pinTicksMax
+        )
+        if !numbers.isEmpty { service.output.deleteValueFiles(numbers, of: replica.id) }
+    }
+
+    private func receive(_ report: ReadReport, _ generation: Int, in replica: Replica) {
+        switch report {
+        case .loaded(let handle, let value): cached.didLoad(value, as: handle)
+        case .failed(let handle):
+            service.cache.counters.failedReads += 1
+            service.repairs.suspect(handle, of: replica.id)
+        case .progressed: storage.retired.noteProgress(ofGeneration: generation, at: now)
+        }
+    }
+
+    private func publish(cachedBytes: Int) {
+        let unflushedBytes = min(cachedBytes, storage.unsavedBytes)
+        let footprint = ValueFootprint(cachedBytes: cachedBytes, unflushedBytes: unflushedBytes)
+        service.cache.footprint.replace(cached.footprint, with: footprint)
+        cached.footprint = footprint
+    }
+}

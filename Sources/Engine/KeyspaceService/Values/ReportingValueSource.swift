@@ -1,0 +1,66 @@
+internal import MartletBytes
+internal import MartletKeyspace
+internal import Synchronization
+
+/// What a reader on another thread tells its keyspace's machine.
+enum ReadReport: Sendable {
+    case loaded(ValueHandle, ByteSlice)
+    case failed(ValueHandle)
+
+    /// The reader still needs the files that it pins.
+    case progressed
+}
+
+/// The number of values that the readers of one shard have read.
+final class ReadCount: Sendable {
+    private let count = Atomic<UInt64>(0)
+
+    var value: UInt64 { count.load(ordering: .relaxed) }
+
+    func increment() { count.add(1, ordering: .relaxed) }
+}
+
+/// Limits what one copy of a keyspace reads from files, and reports it to the shard.
+final class ReportingValueSource: ValueSource {
+    private static let bytesBetweenReports = 1 << 20
+
+    private let files: any ValueSource
+    private let bytesMax: Int
+    private let admittedBytesMax: Int
+    private let reads: ReadCount
+    private let report: @Sendable (ReadReport) -> Void
+    private let byteCount = Atomic(0)
+
+    /// Values are offered to the cache until `admittedBytesMax` have been read.
+    init(
+        _ files: any ValueSource,
+        bytesMax: Int,
+        admittedBytesMax: Int,
+        reads: ReadCount,
+        report: @escaping @Sendable (ReadReport) -> Void
+    ) {
+        self.files = files
+        self.bytesMax = bytesMax
+        self.admittedBytesMax = admittedBytesMax
+        self.reads = reads
+        self.report = report
+    }
+
+    func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice {
+        let (before, after) = byteCount.add(Int(handle.digest.byteCount), ordering: .relaxed)
+        guard after <= bytesMax else { throw .tooLarge(bytesMax: bytesMax) }
+        let value: ByteSlice
+        do throws(ValueError) {
+            value = try files.value(of: handle)
+        } catch {
+            report(.failed(handle))
+            throw error
+        }
+        reads.increment()
+        if before < admittedBytesMax { report(.loaded(handle, value)) }
+        if before / Self.bytesBetweenReports != after / Self.bytesBetweenReports {
+            report(.progressed)
+        }
+        return value
+    }
+}

@@ -1,0 +1,104 @@
+internal import MartletModel
+internal import MartletReplication
+internal import MartletValueFiles
+
+/// Keeps one shard's keyspaces within the node's budget for values, by ordering evictions and flushes.
+///
+/// A shard may exceed its share while the node has room. The budget is checked at each tick.
+final class ValueCache {
+    let reads = ReadCount()
+    var counters = ValueUsage()
+
+    /// The sum over this shard's keyspaces, which keep it current.
+    var footprint = ValueFootprint()
+
+    private let settings: ValueSettings
+    private let shardCount: Int
+    private var published = ValueFootprint()
+    private var node = ValueFootprint()
+
+    /// The keyspaces that use files.
+    private var members: [(values: ReplicaValues, replica: Replica)] = []
+
+    init(settings: ValueSettings, shardCount: Int) {
+        self.settings = settings
+        self.shardCount = shardCount
+    }
+
+    var usage: ValueUsage {
+        var usage = counters
+        usage.cachedBytes = footprint.cachedBytes
+        usage.unflushedBytes = footprint.unflushedBytes
+        usage.reads = reads.value
+        return usage
+    }
+
+    /// The size of this shard's keyspaces with files: what these hold, and what is still to be flushed.
+    var storedBytes: Int {
+        members.reduce(0) {
+            $0 + $1.values.storage.manifest.liveBytes + $1.values.storage.unsavedBytes
+        }
+    }
+
+    /// Whether the writes of a keyspace that has this much must wait for a flush.
+    func isOverfull(_ own: ValueFootprint) -> Bool {
+        own.unflushedBytes >= flushedBytesMin
+            && excess(over: settings.cacheBytes, \.unflushedBytes) > settings.excessBytesMax
+    }
+
+    func add(_ values: ReplicaValues, of replica: Replica) { members.append((values, replica)) }
+
+    func remove(_ values: ReplicaValues) {
+        members.removeAll { $0.values === values }
+        footprint.replace(values.cached.footprint, with: ValueFootprint())
+    }
+
+    func tick(_ engine: ReplicationEngine, _ ledger: ValueLedger) {
+        guard !members.isEmpty || published != footprint else { return }
+        node = ledger.replace(published, with: footprint)
+        published = footprint
+        orderEvictions(engine)
+        requestFlushes(engine)
+    }
+
+    /// What this shard must give up for the node to be within `limit`.
+    private func excess(over limit: Int, _ measure: (ValueFootprint) -> Int) -> Int {
+        let others = measure(node) - measure(published)
+        return measure(footprint) - max(limit - others, limit / shardCount)
+    }
+
+    /// Takes from the largest keyspaces first, so that a small one keeps its values beside them.
+    private func orderEvictions(_ engine: ReplicationEngine) {
+        var rest = excess(over: settings.cacheBytes, \.cachedBytes)
+        guard rest > 0 else { return }
+        let share = (footprint.cachedBytes - rest) / members.count
+        let candidates = members.filter(\.values.cached.mayEvict).sorted {
+            $0.values.cached.footprint.cachedBytes > $1.values.cached.footprint.cachedBytes
+        }
+        for (values, replica) in candidates {
+            let byteCount = min(rest, values.cached.footprint.cachedBytes - share)
+            guard byteCount > 0 else { return }
+            values.cached.owedBytes = byteCount
+            engine.replicas.touch(replica)
+            rest -= byteCount
+        }
+    }
+
+    /// Keyspaces with far less than the average are spared.
+    private var flushedBytesMin: Int {
+        max(1, settings.unflushedBytesMin, footprint.unflushedBytes / max(1, members.count) / 2)
+    }
+
+    /// Flushes begin at half of the budget, so that the other half takes the writes that arrive meanwhile.
+    private func requestFlushes(_ engine: ReplicationEngine) {
+        guard excess(over: settings.cacheBytes / 2, \.unflushedBytes) > 0 else { return }
+        for (values, replica) in members
+        where values.cached.footprint.unflushedBytes >= flushedBytesMin
+            && !replica.snapshots.isSaving && engine.context.tick >= replica.snapshots.retryAt
+        {
+            values.storage.flushesTail = true
+            engine.snapshots.request(replica)
+            if values.awaitsFlush { engine.snapshots.stopWaitingForFollowers(of: replica) }
+        }
+    }
+}
