@@ -117,14 +117,22 @@ final class ErasureScheduler {
         isJobRunning = false
     }
 
+    /// Until the next pass is due, an incomplete one is repeated for the groups that it lacks.
     private func beginPass() {
+        stage = .groups
+        if let late = blockers.take(), now < passStart + periodTicks {
+            queued = Set(late).sorted()
+            return
+        }
         erasedIndexes = engine.replicas.reduce(into: [:]) { $0[$1.slot] = erasedIndexes[$1.slot] }
         queued = engine.replicas.filter { $0.raft.appliedIndex != erasedIndexes[$0.slot] }.map(\.id)
-        (stage, passStart, blockers) = (.groups, now, nil)
+        passStart = now
     }
 
     private func endPass() {
-        guard blockers == nil else { return stage = .idle(until: now + periodTicks / 4) }
+        guard blockers == nil else {
+            return stage = .idle(until: min(now + periodTicks / 8, passStart + periodTicks))
+        }
         engine.context.counters.erasurePasses += 1
         dueAt = passStart + 2 * periodTicks
         stage = .idle(until: passStart + periodTicks)
