@@ -110,6 +110,7 @@ public final class Shard {
         storage = StorageDispatcher(
             engine: engine,
             plane: controlPlane,
+            keyspaces: keyspaces,
             partitions: partitions,
             manager: manager,
             scrubber: scrubber,

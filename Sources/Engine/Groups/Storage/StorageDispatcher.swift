@@ -1,4 +1,5 @@
 internal import MartletControlPlane
+internal import MartletKeyspaceService
 internal import MartletModel
 internal import MartletPartitionService
 internal import MartletRaftCore
@@ -9,6 +10,7 @@ internal import MartletSegments
 struct StorageDispatcher {
     let engine: ReplicationEngine
     let plane: ControlPlane
+    let keyspaces: KeyspaceService
     let partitions: PartitionService
     let manager: ReplicaManager
     let scrubber: ScrubScheduler
@@ -34,8 +36,12 @@ struct StorageDispatcher {
         case .corruptionFound(let finding): scrubber.repair(finding)
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .examined(let outcome): partitions.repairs.completed(outcome)
-        case .segmentsSwept, .valueFilesDeleted, .valueFilesNotDeleted: break
-        case .snapshotSaved(let group, let metadata, let byteCount, let segments, _):
+        case .segmentsSwept: break
+        case .valueFilesDeleted(let group, let numbers):
+            keyspaces.didDeleteFiles(numbers, of: group)
+        case .valueFilesNotDeleted(let group, _): keyspaces.didFailToDeleteFiles(of: group)
+        case .snapshotSaved(let group, let metadata, let byteCount, let segments, let files):
+            with(group) { keyspaces.didSave(files, in: $0) }
             didSave(metadata, of: group, byteCount: byteCount, segments: segments)
         case .recordsFlushed(let group, let metadata, let segments):
             with(group) {
