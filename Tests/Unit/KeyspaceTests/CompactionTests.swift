@@ -17,9 +17,19 @@ struct CompactionTests {
     }
 
     private func revisions(_ keyspace: Keyspace) -> [Int64] {
-        keyspace.snapshotRecords(from: SnapshotCursor(), limit: .max).records.map {
+        keyspace.records.map {
             $0.position.revision.number
         }
+    }
+
+    @Test func theSweepKeepsUpWithLargeTransactions() {
+        var keyspace = Keyspace()
+        let puts = (0..<128).map { RequestOp.put(ByteSlice("\($0)")) }
+        for _ in 0..<40 { keyspace.transact(then: puts) }
+        keyspace.compact(keyspace.revision.number)
+        #expect(keyspace.isCompacting)
+        for _ in 0..<10 { keyspace.transact(then: puts) }
+        #expect(!keyspace.isCompacting)
     }
 
     @Test func whatIsCompactedOrToComeCannotBeCompacted() {

@@ -67,6 +67,10 @@ extension Keyspace {
         }
     }
 
+    var records: [SnapshotRecord] {
+        indexRecords(from: SnapshotCursor(), limit: .max).records.map(\.record)
+    }
+
     /// The same keyspace, out as a snapshot and back.
     func throughSnapshot(recordsAtOnce: Int = 7) throws -> Keyspace {
         var restored = try Keyspace(header: snapshotHeader(), leases: [])
@@ -74,7 +78,7 @@ extension Keyspace {
         try restored.restore(alarms.members)
         var cursor: SnapshotCursor? = SnapshotCursor()
         while let from = cursor {
-            let (records, next) = snapshotRecords(from: from, limit: recordsAtOnce)
+            let (records, next) = try snapshotRecords(from: from, limit: recordsAtOnce)
             for record in records { try restored.restore(record) }
             cursor = next
         }

@@ -19,7 +19,7 @@ struct KeyAncestryTests {
                 _ = history.add(ByteSlice(key)) { newest, ancestry in
                     KeyVersion(
                         key: ByteSlice(key),
-                        value: ByteSlice("\(number)"),
+                        value: .resident(ByteSlice("\(number)")),
                         position: position,
                         createRevision: revision(1),
                         version: (newest?.version ?? 0) + 1,
@@ -36,7 +36,7 @@ struct KeyAncestryTests {
         let history = Self.history()
         for number in 1...Self.versions {
             let found = history.version(of: "hot", at: Self.revision(number))
-            #expect(found?.value == ByteSlice("\(number)"))
+            #expect(found.flatMap { try? history.value(of: $0) } == ByteSlice("\(number)"))
         }
         #expect(history.version(of: "hot", at: .zero) == nil)
     }
@@ -80,7 +80,7 @@ struct KeyAncestryTests {
         #expect(history.version(of: "hot", at: Self.revision(2_999)) == nil)
         for number in 3_000...Self.versions {
             let found = history.version(of: "hot", at: Self.revision(number))
-            #expect(found?.value == ByteSlice("\(number)"))
+            #expect(found.flatMap { try? history.value(of: $0) } == ByteSlice("\(number)"))
         }
         let oldest = try #require(history.version(of: "hot", at: Self.revision(3_000)))
         #expect(history.predecessor(of: oldest) == nil)

@@ -34,7 +34,8 @@ extension NaiveKeyspace {
         case .txn(let request), .mirrorTxn(let request):
             isGrowth = (request.success + request.failure).contains(where: puts)
         case .deleteRange, .compact, .expireHistory, .leaseRevoke: break
-        case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess, .importKeyspace,
+        case .leaseKeepAlive, .expireLeases, .advanceTime, .useValueFiles, .alarm, .changeAccess,
+            .importKeyspace,
             .restoreKeyspace, .replaceKeyspace, .mirrorImport:
             isChange = false
         }

@@ -12,12 +12,12 @@ import Testing
         keysAtOnce: Int
     ) throws(KeyspaceError) -> RangeResponse {
         var cursor = try RangeCursor(request, in: keyspace)
-        let summary = cursor.summary { $0.value.count + 1 }
+        let summary = cursor.summary { $1 + 1 }
         var response = RangeResponse(header: ResponseHeader(revision: keyspace.revision.number))
         var mayHaveMore = true
         while mayHaveMore {
             var part: [KeyValue] = []
-            mayHaveMore = cursor.next { value in
+            mayHaveMore = try cursor.next { value in
                 part.append(value)
                 return part.count < keysAtOnce
             }
@@ -65,8 +65,8 @@ import Testing
         for key: ByteSlice in ["a", "b", "c"] { keyspace.put(key, "1") }
         keyspace.delete("c")
         var cursor = try RangeCursor(RangeRequest(key: "a", rangeEnd: "z"), in: keyspace)
-        #expect(cursor.next { $0.key != "a" })
-        #expect(!cursor.next { $0.key != "b" })
+        #expect(try cursor.next { $0.key != "a" })
+        #expect(try !cursor.next { $0.key != "b" })
     }
 
     @Test func itReadsTheKeyspaceAsItWas() throws {
@@ -76,7 +76,7 @@ import Testing
         var keys: [String] = []
         var mayHaveMore = true
         while mayHaveMore {
-            mayHaveMore = cursor.next { value in
+            mayHaveMore = try cursor.next { value in
                 keys.append(value.key.text)
                 #expect(value.value == "old")
                 return keys.count % 7 != 0

@@ -29,8 +29,8 @@ struct SnapshotTests {
         #expect(try restored.hash(at: .zero) == keyspace.hash(at: .zero))
         #expect(restored.texts() == keyspace.texts())
         #expect(restored.keyCount == keyspace.keyCount)
-        let records = keyspace.snapshotRecords(from: SnapshotCursor(), limit: .max)
-        #expect(restored.snapshotRecords(from: SnapshotCursor(), limit: .max) == records)
+        let records = keyspace.records
+        #expect(restored.records == records)
         for lease in keyspace.leases {
             #expect(
                 restored.timeToLive(of: lease, at: .zero, keys: true)

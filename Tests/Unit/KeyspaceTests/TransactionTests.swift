@@ -38,7 +38,7 @@ struct TransactionTests {
         let changes = try keyspace.changes(from: Revision(3), limit: 10)
         #expect(changes.map(\.revision) == [Revision(3)])
         #expect(changes.first?.events.map(\.kv?.key) == ["b", "a", "x"])
-        let records = keyspace.snapshotRecords(from: SnapshotCursor(), limit: 10).records
+        let records = keyspace.records
         #expect(records.map(\.position.sub) == [0, 0, 1, 2])
     }
 
@@ -199,7 +199,7 @@ struct TransactionTests {
         keyspace.put("b")
         keyspace.compact(3)
         #expect(keyspace.texts() == ["b="])
-        #expect(keyspace.snapshotRecords(from: SnapshotCursor(), limit: 9).records.count == 1)
+        #expect(keyspace.records.count == 1)
     }
 
     @Test func aDeletionToTheEndMayBeFollowedByAPut() {
