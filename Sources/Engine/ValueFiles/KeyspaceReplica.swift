@@ -1,8 +1,12 @@
 public import MartletBytes
+public import MartletEnvironment
 public import MartletKeyspace
 
 /// A keyspace with the files that hold its evicted values, and what its snapshot is to do to them.
 public struct KeyspaceReplica: Sendable {
+    /// Returns nil if no intact copy of the value exists.
+    public typealias Fetch = @Sendable (ValueHandle) throws(StorageError) -> ByteSlice?
+
     public var keyspace: Keyspace
     public var files: ValueManifest
 
@@ -14,6 +18,14 @@ public struct KeyspaceReplica: Sendable {
 
     /// A repair has succeeded if the saved manifest no longer lists its file.
     public var repairs: [ValueFileRepair] = []
+
+    /// In a forced recovery, supplies the evicted values that `files` lack or have damaged.
+    ///
+    /// It requires `flushesTail`.
+    public var fetch: Fetch?
+
+    /// Whether versions are still arriving, and the compaction is yet to apply, as in an import.
+    public var isLoading = false
 
     public init(_ keyspace: Keyspace = Keyspace(), files: ValueManifest = ValueManifest()) {
         self.keyspace = keyspace

@@ -354,7 +354,7 @@ extension FuzzTarget {
     }
 
     private static func restored(from file: ByteSlice) -> Keyspace? {
-        do throws(KeyspaceFileError) {
+        do {
             var reader = try KeyspaceFileReader(byteCount: file.count) { offset, count in
                 let start = min(offset, file.count)
                 return file[start..<min(start + count, file.count)]
