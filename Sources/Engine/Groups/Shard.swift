@@ -106,7 +106,7 @@ public final class Shard {
             output: output
         )
         manager = ReplicaManager(engine, factory: factory, held: held, settings: settings)
-        scrubber = .init(engine, partitions: partitions, output: output, settings: settings)
+        scrubber = .init(engine, keyspaces, partitions, output: output, settings: settings)
         storage = StorageDispatcher(
             engine: engine,
             plane: controlPlane,

@@ -40,17 +40,16 @@ public struct ValueFileRepair: Sendable, Equatable {
     /// Replacements for evicted values; one that does not match its digest is ignored.
     public var values: [ChangePosition: ByteSlice]
 
-    /// Whether a value that is corrupt and has no replacement is recorded as missing, instead of
-    /// failing the repair.
-    public var allowsMissing: Bool
+    /// The values that are recorded as missing if they are corrupt; any other one fails the repair.
+    public var abandoned: Set<ChangePosition>
 
     public init(
         number: UInt64,
         values: [ChangePosition: ByteSlice] = [:],
-        allowsMissing: Bool = false
+        abandoned: Set<ChangePosition> = []
     ) {
         self.number = number
         self.values = values
-        self.allowsMissing = allowsMissing
+        self.abandoned = abandoned
     }
 }

@@ -120,7 +120,7 @@ struct ValueCleaner<Storage: Disk> {
         do throws(StorageError) {
             return try reader.value(at: position, digest, in: entry.file, of: group)
         } catch {
-            if case .damaged = error, repair?.allowsMissing == true { return nil }
+            if case .damaged = error, repair?.abandoned.contains(position) == true { return nil }
             unreadable.append((entry.file.number, error))
             throw error
         }

@@ -11,7 +11,7 @@ public final class SnapshotThread<Storage: Disk> {
     let snapshots: SnapshotStore<Storage>
     let partitions: PartitionStorage<Storage>
     let values: ValueStore<Storage>
-    private let chunkBytes: Int
+    let chunkBytes: Int
     private let scrubber: Scrubber<Storage>
     private var valueScrubber: ValueScrubber<Storage>
 
@@ -25,7 +25,7 @@ public final class SnapshotThread<Storage: Disk> {
     private var failedReads = 0
 
     /// What goes to followers; what was begun last is at the end.
-    private var bundles: [(target: ReplicaID, bundle: SnapshotBundle)] = []
+    var bundles: [(target: ReplicaID, bundle: SnapshotBundle)] = []
 
     var receivers: [GroupID: Receiving] = [:]
 
@@ -35,13 +35,13 @@ public final class SnapshotThread<Storage: Disk> {
     /// Partitions whose newest snapshot is lost, and whose files the one that was loaded may not list.
     var outdated: Set<GroupID> = []
 
-    /// Partitions whose last transfer ended with a corrupt segment, which may have been their own.
+    /// Groups whose last transfer ended with a corrupt file, which may have been their own.
     var suspects: Set<GroupID> = []
 
     /// Why the node is stopping, if the disk has a snapshot that the shard does not know.
     var fatalFailure: StorageError?
 
-    private let indexes = SegmentIndexCache()
+    let indexes = SegmentIndexCache()
 
     /// What partitions have in segments that were flushed since their last snapshots: readers go by it.
     var flushed: [GroupID: SegmentManifest] = [:]
@@ -224,70 +224,6 @@ public final class SnapshotThread<Storage: Disk> {
         } catch {
             return .failed("\(error)")
         }
-    }
-
-    private func read(
-        _ group: GroupID,
-        _ metadata: SnapshotMetadata,
-        offset: UInt64,
-        target: ReplicaID
-    ) -> StorageCompletion {
-        var segment: SegmentState?
-        do throws(StorageError) {
-            let offset = Int(clamping: offset)
-            guard let bundle = try bundle(of: group, to: target, from: offset),
-                bundle.snapshot.index == metadata.index
-            else {
-                return .snapshotUnreadable(
-                    group,
-                    metadata,
-                    target: target,
-                    "superseded by a newer snapshot"
-                )
-            }
-            segment = bundle.location(of: offset).map { bundle.segments.segments[$0.segment] }
-            return .snapshotRead(
-                group,
-                metadata,
-                offset: UInt64(offset),
-                totalBytes: UInt64(bundle.totalBytes),
-                bytes: try bundle.bytes(from: offset, count: chunkBytes, of: snapshots, indexes),
-                target: target
-            )
-        } catch {
-            return .snapshotUnreadable(
-                group,
-                metadata,
-                target: target,
-                "\(error)",
-                segment: segment
-            )
-        }
-    }
-
-    /// The snapshot that a follower is being sent, with what it names; the newest if it is sent none yet.
-    ///
-    /// Once its own file has been sent, another may replace it.
-    private func bundle(
-        of group: GroupID,
-        to target: ReplicaID,
-        from offset: Int
-    ) throws(StorageError) -> SnapshotBundle? {
-        let index = bundles.firstIndex { $0.target == target && $0.bundle.snapshot.group == group }
-        if let index {
-            if offset > 0 { return bundles[index].bundle }
-            bundles.remove(at: index)
-        }
-        guard let latest = try snapshots.latest(of: group) else { return nil }
-        let bundle = SnapshotBundle(snapshot: latest, segments: try segments(in: latest))
-        if bundles.count >= Limits.bundlesMax { bundles.removeFirst() }
-        bundles.append((target, bundle))
-        return bundle
-    }
-
-    /// Its segments are replaced, or go.
-    func forgetBundles(of group: GroupID) {
-        bundles.removeAll { $0.bundle.snapshot.group == group }
     }
 
     func segments(in snapshot: SnapshotDescriptor) throws(StorageError) -> SegmentManifest {

@@ -66,9 +66,9 @@ struct StorageDispatcher {
                 totalBytes: totalBytes
             )
             with(group) { engine.snapshotSender.didRead(range, bytes: bytes, for: target, in: $0) }
-        case .snapshotUnreadable(let group, let metadata, let target, let reason, let segment):
+        case .snapshotUnreadable(let group, let metadata, let target, let reason, let file):
             with(group) { engine.snapshotSender.didFailToRead(metadata, for: target, in: $0) }
-            if let segment { partitions.repairs.suspect(segment, of: group, blocksTransfer: true) }
+            if let file { scrubber.repair(unsent: file, of: group) }
             engine.context.report(.snapshotFailed(group, reason))
         case .snapshotChunkReceived(let group, let metadata, let received):
             with(group) { engine.snapshotInstaller.didWrite(metadata, received: received, in: $0) }

@@ -129,13 +129,13 @@ public enum StorageCompletion: Sendable {
         target: ReplicaID
     )
 
-    /// `segment` is set if one of a partition's segments is the cause.
+    /// `file` is set if one that the snapshot names is the cause.
     case snapshotUnreadable(
         GroupID,
         SnapshotMetadata,
         target: ReplicaID,
         String,
-        segment: SegmentState? = nil
+        file: BundledFile? = nil
     )
     case snapshotChunkReceived(GroupID, SnapshotMetadata, received: UInt64)
     case snapshotReceived(GroupID, SnapshotMetadata, SnapshotSource)

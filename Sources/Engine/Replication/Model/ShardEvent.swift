@@ -23,6 +23,9 @@ public enum ShardEvent: Sendable, Equatable {
     /// Damaged records of a partition were found, repaired or given up. The replica keeps voting.
     case recordRepair(GroupID, DamagedRecords, RecordRepairStep)
 
+    /// Damaged values of a keyspace were found, repaired or found to be lost. The replica keeps voting.
+    case valueRepair(GroupID, DamagedValues, RecordRepairStep)
+
     /// The replica has lost its snapshot at the index and nothing else, and asks its peers for one.
     case snapshotLost(GroupID, LogIndex)
 

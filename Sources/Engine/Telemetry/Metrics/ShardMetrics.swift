@@ -69,7 +69,7 @@ public struct ShardMetrics {
         case .becameLeader, .followsLeader, .lostLeadership, .membersChanged, .snapshotTaken,
             .snapshotInstalled, .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
             .snapshotFailed, .recordsUnreadable, .damaged, .corruptionFound, .halted, .repaired,
-            .recordRepair, .snapshotLost, .snapshotRestored,
+            .recordRepair, .valueRepair, .snapshotLost, .snapshotRestored,
             .erasureOverdue, .diskRefused, .outdated, .storageFailed:
             return
         }
