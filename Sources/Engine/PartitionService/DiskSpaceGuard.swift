@@ -137,7 +137,9 @@ public final class DiskSpaceGuard {
     @discardableResult
     private func publishUnwrittenBytes() -> Int {
         let unsaved =
-            isAmple ? memory.shardBytes : engine.replicas.reduce(0) { $0 + nextSaveBytes(of: $1) }
+            isAmple
+            ? memory.shardBytes
+            : engine.replicas.reduce(0) { $0 + nextSaveBytes(of: $1) + unflushedValueBytes(of: $1) }
         let byteCount = unsaved + 2 * engine.journal.queuedBytes
         return resources.publish(byteCount, as: \.unwrittenBytes, of: shard)
     }
@@ -160,6 +162,14 @@ public final class DiskSpaceGuard {
         guard let machine = table[replica] else { return replica.snapshots.lastBytes }
         let start = max(machine.segments.endOffset ?? .zero, machine.partition.localStartOffset)
         return machine.partition.byteCount(from: start)
+    }
+
+    /// The most that a keyspace's next snapshot adds to its value files.
+    private func unflushedValueBytes(of replica: Replica) -> Int {
+        guard table[replica] == nil, let keyspace = replica.machine as? any SizedStateMachine,
+            keyspace.indexByteCount != nil
+        else { return 0 }
+        return min(replica.snapshots.bytesSince, keyspace.dataByteCount)
     }
 
     /// Takes the snapshots that release journal files and deleted segments, as far as they fit.
