@@ -33,6 +33,9 @@ public final class DiskSpaceGuard {
         self.memory = memory
         monitor = plane.monitor
         shard = plane.cluster.shard
+        engine.snapshotInstaller.hasSpace = { byteCount, replica in
+            Self.hasSpace(for: byteCount, isNew: replica.isArriving, in: resources.diskReserve)
+        }
     }
 
     /// Whether the driver should measure free space at every tick.
@@ -91,10 +94,16 @@ public final class DiskSpaceGuard {
     }
 
     func hasSpace(forCopyOf byteCount: Int, replacing storedBytes: Int) -> Bool {
-        let reserve = resources.diskReserve
-        let growth = byteCount - storedBytes
+        Self.hasSpace(
+            for: byteCount - storedBytes,
+            isNew: storedBytes == 0,
+            in: resources.diskReserve
+        )
+    }
+
+    private static func hasSpace(for growth: Int, isNew: Bool, in reserve: DiskReserve) -> Bool {
         // A new replica must stay out of the reserve, or it would stop the producers of other topics.
-        let allowance = storedBytes > 0 ? reserve.byteCount / 2 : 0
+        let allowance = isNew ? 0 : reserve.byteCount / 2
         return growth <= ReplicationLimits.snapshotChunkBytes
             || growth - allowance <= reserve.headroom
     }

@@ -1,4 +1,5 @@
 internal import MartletJournal
+internal import MartletKeyspaceService
 internal import MartletModel
 internal import MartletPartitionService
 internal import MartletReplication
@@ -7,7 +8,7 @@ internal import MartletSegments
 /// Has a shard's cold data verified at a bounded rate, and replaces what is corrupt.
 ///
 /// A running node has the correct state in memory, so it writes a snapshot and the corrupt file is deleted.
-/// Records that have left memory are for `RecordRepair`.
+/// Records and values that have left memory are for `RecordRepair` and `ValueRepair`.
 final class ScrubScheduler {
     private enum State {
         case betweenPasses(until: Tick)
@@ -20,6 +21,7 @@ final class ScrubScheduler {
     }
 
     private let engine: ReplicationEngine
+    private let keyspaces: KeyspaceService
     private let partitions: PartitionService
     private let output: EffectBuffer
     private let bytesPerSecond: Int
@@ -28,11 +30,13 @@ final class ScrubScheduler {
 
     init(
         _ engine: ReplicationEngine,
-        partitions: PartitionService,
+        _ keyspaces: KeyspaceService,
+        _ partitions: PartitionService,
         output: EffectBuffer,
         settings: ShardSettings
     ) {
         self.engine = engine
+        self.keyspaces = keyspaces
         self.partitions = partitions
         self.output = output
         // The rate is for the whole node.
@@ -82,6 +86,17 @@ final class ScrubScheduler {
                 return
             }
             partitions.repairs.suspect(segment, of: group)
+        case .valueFile(let group, let number, _):
+            keyspaces.repairs.suspect(file: number, of: group)
+        }
+    }
+
+    /// A transfer could not read the file.
+    func repair(unsent file: BundledFile, of group: GroupID) {
+        switch file {
+        case .segment(let segment):
+            partitions.repairs.suspect(segment, of: group, blocksTransfer: true)
+        case .valueFile(let number): keyspaces.repairs.suspect(file: number, of: group)
         }
     }
 

@@ -2,26 +2,34 @@ internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletJournal
 internal import MartletModel
-internal import MartletSegments
+internal import MartletReplication
+public import MartletSegments
+internal import MartletValueFiles
 
-/// A partition's snapshot as it goes to a follower: its file, and behind it what it only names.
+/// A file that a snapshot names, and that a transfer sends behind it.
+public enum BundledFile: Sendable {
+    case segment(SegmentState)
+    case valueFile(number: UInt64)
+}
+
+/// A snapshot as it goes to a follower: its file, and behind it the files that it names.
 ///
-///     MRTLPRCL · length of the snapshot's file: UInt64 · that file
-///     · each segment's file, as long as the snapshot says
+///     `BundleHead` · the snapshot's file · each segment or value file, as long as the snapshot says
 ///
-/// The follower says which byte it wants next, and leaves out what it has. Snapshots that name no
-/// segments go as they are.
+/// The follower says which byte it wants next, and leaves out what it has. Other snapshots go as they are.
 struct SnapshotBundle {
     let snapshot: SnapshotDescriptor
     let segments: SegmentManifest
 
-    static let headByteCount = 16
-    private static let magic: ByteSlice = "MRTLPRCL"
+    /// Set for a keyspace that uses value files, even while it has none.
+    let values: ValueExport?
 
-    private var isBare: Bool { segments.isEmpty }
+    private var isBare: Bool { segments.isEmpty && values == nil }
+    private var fileEnd: Int { BundleHead.byteCount + snapshot.byteCount }
 
     var totalBytes: Int {
-        isBare
+        if let values { return fileEnd + values.byteCount }
+        return isBare
             ? snapshot.byteCount
             : Self.position(ofSegment: segments.segments.count, in: segments, snapshot.byteCount)
     }
@@ -32,34 +40,43 @@ struct SnapshotBundle {
         in manifest: SegmentManifest,
         _ snapshotBytes: Int
     ) -> Int {
-        manifest.segments[..<number].reduce(headByteCount + snapshotBytes) { $0 + $1.byteCount }
+        manifest.segments[..<number].reduce(BundleHead.byteCount + snapshotBytes) {
+            $0 + $1.byteCount
+        }
     }
 
-    /// The length of the snapshot's file, if a bundle begins with these bytes.
-    static func snapshotByteCount(in bytes: ByteSlice) -> Int? {
-        guard bytes.count >= headByteCount, bytes[0..<8] == magic else { return nil }
-        var reader = ByteReader(bytes[8..<headByteCount])
-        return (try? reader.integer(UInt64.self)).flatMap { $0 < 1 << 48 ? Int($0) : nil }
+    /// The named file that has the bundle's byte at `offset`.
+    func file(at offset: Int) -> BundledFile? {
+        values?.file(at: offset - fileEnd).map(BundledFile.valueFile)
+            ?? location(of: offset).map { .segment(segments.segments[$0.segment]) }
     }
 
     /// Some bytes from `offset` on, all of them of one file.
     func bytes<Storage: Disk>(
         from offset: Int,
         count: Int,
-        of store: SnapshotStore<Storage>,
-        _ indexes: SegmentIndexCache
+        on thread: SnapshotThread<Storage>
     ) throws(StorageError) -> ByteSlice {
+        let store = thread.snapshots
         guard !isBare else { return try store.read(snapshot, at: offset, count: count) }
-        guard offset >= Self.headByteCount else {
+        guard offset >= BundleHead.byteCount else {
             var writer = ByteWriter()
-            writer.slice(Self.magic)
-            writer.integer(UInt64(snapshot.byteCount))
+            BundleHead(snapshotBytes: snapshot.byteCount).encode(into: &writer)
             writer.slice(try store.read(snapshot, at: 0, count: count))
             let bytes = writer.slice
             return bytes[offset..<bytes.count]
         }
-        guard offset >= Self.headByteCount + snapshot.byteCount else {
-            return try store.read(snapshot, at: offset - Self.headByteCount, count: count)
+        guard offset >= fileEnd else {
+            return try store.read(snapshot, at: offset - BundleHead.byteCount, count: count)
+        }
+        if let values {
+            let position = offset - fileEnd
+            return try values.bytes(
+                from: position,
+                count: count,
+                of: snapshot.group,
+                in: thread.values
+            )
         }
         guard let (number, position) = location(of: offset) else { return .empty }
         let reader = SegmentReader(
@@ -67,14 +84,14 @@ struct SnapshotBundle {
             in: store.directory,
             of: snapshot.group,
             manifest: segments,
-            cache: indexes
+            cache: thread.indexes
         )
         return try reader.file(of: number, at: position, count: count)
     }
 
     /// The segment that has the bundle's byte at `offset`, and the position in its file; nil if none.
-    func location(of offset: Int) -> (segment: Int, position: Int)? {
-        var position = offset - Self.headByteCount - snapshot.byteCount
+    private func location(of offset: Int) -> (segment: Int, position: Int)? {
+        var position = offset - fileEnd
         for (number, segment) in segments.segments.enumerated() where position >= 0 {
             if position < segment.byteCount { return (number, position) }
             position -= segment.byteCount
@@ -89,13 +106,23 @@ final class BundleReceiver<Storage: Disk> {
     private var state: State
 
     private enum State {
-        /// The snapshot's file; becomes `segments`.
+        /// The snapshot's file; becomes `segments` or `values`.
         case snapshot
 
         case segments(SegmentIntake<Storage>, PartitionReplica)
+        case values(ValueIntake<Storage>)
     }
 
-    init(snapshotBytes: Int) {
+    /// The value files that this attempt and the interrupted ones before it have verified.
+    var verifiedFiles: [ValueFile] { valueIntake?.verified ?? inherited }
+    private var inherited: [ValueFile]
+
+    var valueIntake: ValueIntake<Storage>? {
+        if case .values(let intake) = state { intake } else { nil }
+    }
+
+    init(snapshotBytes: Int, verifiedFiles: [ValueFile]) {
+        inherited = verifiedFiles
         self.snapshotBytes = snapshotBytes
         state = .snapshot
     }
@@ -114,20 +141,26 @@ final class BundleReceiver<Storage: Disk> {
         !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd <= totalBytes
     }
 
-    private var snapshotEnd: UInt64 { UInt64(SnapshotBundle.headByteCount + snapshotBytes) }
+    private var snapshotEnd: UInt64 { UInt64(BundleHead.byteCount + snapshotBytes) }
 
     /// The snapshot names these segments of its sender's.
     func expect(_ segments: SegmentIntake<Storage>, of replica: PartitionReplica) {
         state = .segments(segments, replica)
     }
 
+    func expect(_ values: ValueIntake<Storage>) { (state, inherited) = (.values(values), []) }
+
     func append(_ bytes: ByteSlice) throws(StorageError) {
-        guard case .segments(let intake, _) = state else { return }
-        try intake.append(bytes)
+        switch state {
+        case .snapshot: return
+        case .segments(let intake, _): try intake.append(bytes)
+        case .values(let intake): try intake.append(bytes)
+        }
     }
 
     /// Which byte of the bundle is wanted next; nil if all is here.
     var next: UInt64? {
+        if let valueIntake { return valueIntake.next.map { snapshotEnd + UInt64($0) } }
         guard case .segments(let intake, let replica) = state, let missing = intake.missing else {
             return nil
         }
@@ -148,5 +181,6 @@ final class BundleReceiver<Storage: Disk> {
 
     func abandon() {
         if case .segments(let intake, _) = state { intake.abandon() }
+        valueIntake?.abandon()
     }
 }

@@ -1,10 +1,13 @@
 internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletJournal
+internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletReplication
 internal import MartletSegments
 internal import MartletStreams
+internal import MartletValueFiles
 
 // The follower's side of a snapshot on its way: chunks are written as they come, and the last makes it
 // complete. Nothing that the node could start from is touched before.
@@ -56,6 +59,7 @@ extension SnapshotThread {
         _ metadata: SnapshotMetadata,
         _ bytes: ByteSlice
     ) throws(StorageError) {
+        let verifiedFiles = receivers[group]?.bundle?.verifiedFiles ?? []
         receivers.removeValue(forKey: group)?.abandon()
         receivers[group] = Receiving(
             metadata: metadata,
@@ -65,8 +69,8 @@ extension SnapshotThread {
                 term: metadata.term
             ),
             received: 0,
-            bundle: SnapshotBundle.snapshotByteCount(in: bytes).map {
-                BundleReceiver(snapshotBytes: $0)
+            bundle: BundleHead(of: bytes).map {
+                BundleReceiver(snapshotBytes: $0.snapshotBytes, verifiedFiles: verifiedFiles)
             }
         )
     }
@@ -86,18 +90,24 @@ extension SnapshotThread {
             receiver.abandon()
             return .snapshotChunkRefused(group, metadata, "\(error)")
         }
+        if case .keyspace(let replica) = source, replica.keyspace.valueLayout != nil {
+            throw .damaged(path: received.path, offset: 0, reason: "the value files were not sent")
+        }
         try receiver.publish()
         forgetBundles(of: group)
         flushed[group] = nil
         return afterPublishing { () throws(StorageError) in
             if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
+            if case .keyspace(let replica) = source {
+                try didSave(replica, of: group, at: metadata)
+            }
             didAccountForFiles(of: group)
             return .snapshotReceived(group, metadata, source)
         }
     }
 }
 
-// Of a partition, its snapshot and then the segments that this disk lacks.
+// Bundles: a snapshot, and then the files that this disk lacks.
 extension SnapshotThread {
     private func receive(
         _ group: GroupID,
@@ -106,19 +116,24 @@ extension SnapshotThread {
     ) throws(StorageError) -> StorageCompletion {
         guard let receiving = receivers[group] else { preconditionFailure("nothing is received") }
         if bundle.takesSnapshot {
-            let start = receiving.received == 0 ? SnapshotBundle.headByteCount : 0
+            let start = receiving.received == 0 ? BundleHead.byteCount : 0
             try receiving.receiver.append(bytes[start..<bytes.count])
             let received = receiving.received + UInt64(bytes.count)
             receivers[group]?.received = received
             guard bundle.isSnapshotComplete(at: received) else {
                 return .snapshotChunkReceived(group, receiving.metadata, received: received)
             }
-            try expectSegments(of: group, receiving, bundle)
+            let snapshot = try receiving.receiver.verified()
+            if let listing = try SnapshotCodec.listing(in: snapshot, from: snapshots) {
+                try expectValueFiles(listing, of: group, bundle)
+            } else {
+                try expectSegments(of: group, in: snapshot, bundle)
+            }
         } else {
             do throws(StorageError) {
                 try bundle.append(bytes)
             } catch {
-                if case .damaged = error { suspects.insert(group) }
+                if case .damaged = error, bundle.valueIntake == nil { suspects.insert(group) }
                 throw error
             }
         }
@@ -127,12 +142,54 @@ extension SnapshotThread {
         return .snapshotChunkReceived(group, receiving.metadata, received: next)
     }
 
-    private func expectSegments(
+    private func expectValueFiles(
+        _ listing: ValueListing,
+        of group: GroupID,
+        _ bundle: BundleReceiver<Storage>
+    ) throws(StorageError) {
+        let held = suspects.contains(group) ? [] : values.manifest(of: group)?.files ?? []
+        bundle.expect(
+            try ValueIntake(
+                listing,
+                of: group,
+                in: values,
+                held: held,
+                verified: bundle.verifiedFiles
+            )
+        )
+    }
+
+    /// The received state, with the files as this disk has them.
+    private func source(
         of group: GroupID,
         _ receiving: Receiving,
         _ bundle: BundleReceiver<Storage>
-    ) throws(StorageError) {
+    ) throws(StorageError) -> SnapshotSource {
+        if let replica = try bundle.finished() { return .partition(replica) }
+        guard let listing = try bundle.valueIntake?.finish() else {
+            preconditionFailure("a bundle without files")
+        }
         let received = try receiving.receiver.verified()
+        do throws(RecoveryError) {
+            return try SnapshotCodec.source(
+                of: received,
+                of: group,
+                from: snapshots,
+                values: values,
+                listing: listing
+            )
+        } catch {
+            suspects.insert(group)
+            if case .storage(let failure) = error { throw failure }
+            throw .damaged(path: received.path, offset: 0, reason: "\(error)")
+        }
+    }
+
+    private func expectSegments(
+        of group: GroupID,
+        in received: SnapshotDescriptor,
+        _ bundle: BundleReceiver<Storage>
+    ) throws(StorageError) {
         let source: SnapshotSource
         do throws(RecoveryError) {
             source = try SnapshotCodec.source(of: received, of: group, from: snapshots)
@@ -190,15 +247,13 @@ extension SnapshotThread {
         _ receiving: Receiving,
         _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
-        guard let replica = try bundle.finished() else {
-            preconditionFailure("a bundle without a partition")
-        }
+        let source = try source(of: group, receiving, bundle)
         receivers.removeValue(forKey: group)
         receiving.receiver.abandon()
         let save = SnapshotToSave(
             group: group,
             metadata: receiving.metadata,
-            source: .partition(replica)
+            source: source
         )
         let completion = write([save])[0]
         if case .snapshotNotSaved(_, _, let reason) = completion {
@@ -208,8 +263,10 @@ extension SnapshotThread {
         forgetBundles(of: group)
         suspects.remove(group)
         return afterPublishing { () throws(StorageError) in
-            try partitions.settle(group, on: replica.segments)
-            return .snapshotReceived(group, receiving.metadata, .partition(replica))
+            if case .partition(let replica) = source {
+                try partitions.settle(group, on: replica.segments)
+            }
+            return .snapshotReceived(group, receiving.metadata, source)
         }
     }
 }

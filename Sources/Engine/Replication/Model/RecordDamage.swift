@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// The condition of the records that a partition's replica has in its segments.
+/// The condition of the records in a replica's segments, or of the values in its value files.
 ///
 /// Damage there does not affect the replica's log, term or vote (ADR 82).
 public enum RecordCondition: Sendable, Equatable {
@@ -30,7 +30,18 @@ public struct DamagedRecords: Sendable, Equatable {
     public var span: String { "\(offsets.lowerBound)-\(offsets.upperBound + -1)" }
 }
 
-/// What has become of damaged records.
+/// The damaged values of one file; their keys stay out of the log.
+public struct DamagedValues: Sendable, Equatable {
+    public let count: Int
+    public let firstRevision: Revision
+
+    public init(count: Int, firstRevision: Revision) {
+        self.count = count
+        self.firstRevision = firstRevision
+    }
+}
+
+/// What has become of damaged records or values.
 public enum RecordRepairStep: Sendable, Equatable {
     case found, repaired
 

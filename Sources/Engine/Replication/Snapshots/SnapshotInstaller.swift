@@ -115,8 +115,10 @@ public final class SnapshotInstaller {
         guard var incoming = replica.snapshots.incoming, incoming.metadata == chunk.metadata,
             incoming.leader == chunk.leader, incoming.received == chunk.offset
         else { return }
-        if let fileEnd = incoming.fileEnd, chunk.offset >= fileEnd, !incoming.isSpaceChecked {
-            // By now the transfer has skipped the files that this disk has.
+        if let fileEnd = incoming.fileEnd, chunk.offset >= fileEnd, !incoming.isSpaceChecked,
+            chunk.bytes.count > 1
+        {
+            // This is the first file that the disk lacks: of the others, at most one byte is sent.
             let byteCount = Int(clamping: chunk.totalBytes - min(chunk.offset, chunk.totalBytes))
             guard hasSpace(byteCount, replica) else {
                 abandonForSpace(chunk, in: replica)

@@ -44,6 +44,7 @@ extension ShardEvent {
                 [.group(group), .text("reason", reason)]
             )
         case .recordRepair(let group, let records, let step): step.record(of: records, in: group)
+        case .valueRepair(let group, let values, let step): step.record(of: values, in: group)
         case .snapshotLost(let group, let index):
             LogRecord(
                 .error,
@@ -128,6 +129,27 @@ extension LogRecord.Field {
 }
 
 extension RecordRepairStep {
+    fileprivate func record(of values: DamagedValues, in group: GroupID) -> LogRecord {
+        let (level, message): (LogLevel, String) =
+            switch self {
+            case .found: (.error, "values are damaged on disk; fetching them from another replica")
+            case .repaired: (.info, "damaged values are repaired")
+            case .lost, .abandoned:
+                (
+                    .error,
+                    "values are lost: no replica has an intact copy; 'martlet doctor' names their keys"
+                )
+            }
+        return LogRecord(
+            level,
+            message,
+            [
+                .group(group), .number("count", UInt64(values.count)),
+                .number("first_revision", UInt64(values.firstRevision.number)),
+            ]
+        )
+    }
+
     fileprivate func record(of records: DamagedRecords, in group: GroupID) -> LogRecord {
         let (level, message): (LogLevel, String) =
             switch self {

@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletDoctor
@@ -12,6 +13,7 @@ internal import MartletUserInput
 struct ShardConditions {
     private static let quotaWarningShare = 0.8
     private static let damagedRangesListedMax = 20
+    private static let keyCharactersShownMax = 200
 
     let context: FrontContext
     let image: MetadataImage
@@ -31,6 +33,8 @@ struct ShardConditions {
             found.append(Condition(.integrity, .critical, finding, fix: fix))
         }
         found += shard.partitions.repairs.findings.prefix(Self.damagedRangesListedMax).map(damage)
+        found += shard.keyspaces.repairs.findings.prefix(Self.damagedRangesListedMax)
+            .compactMap { damage($0.values, in: $0.group) }
         if shard.id == .home, shard.isRecordMemoryFull {
             let finding = "the memory for records is full, and producers are rejected"
             let fix = "check the disk's speed, or add memory; see docs/operations/memory.md"
@@ -84,6 +88,34 @@ struct ShardConditions {
             fix: "\(fix); see docs/operations/damaged-data.md"
         )
         .about(subject, of: TenantName.split(records.topic)?.tenant ?? TenantName.ofDefault)
+    }
+
+    private func damage(_ values: [DamagedValue], in group: GroupID) -> Condition? {
+        guard let stored = image.keyspace(of: group)?.name else { return nil }
+        let (name, lost) = (TenantName.localName(of: stored), values.filter(\.isLost))
+        let (finding, fix): (String, String)
+        if lost.isEmpty {
+            finding = "keyspace \(name) has damaged values that await repair: \(values.count)"
+            fix = "start the nodes that are down, and check the disk space"
+        } else {
+            // Whoever may see the cluster's health need not be allowed to list a guarded keyspace.
+            let showsKeys = context.shard.keyspace(group)?.isGuarded == false
+            let versions = lost.map { value in
+                let key = String(value.key.text.prefix(Self.keyCharactersShownMax)).debugDescription
+                return "\(showsKeys ? key : "a key") at revision \(value.handle.position.revision)"
+            }
+            finding =
+                "keyspace \(name) has lost values, of which no replica has an intact copy: "
+                + versions.abridged(to: Self.damagedRangesListedMax)
+            fix = "overwrite or delete the keys, then run 'martlet keyspace compact \(name)'"
+        }
+        return Condition(
+            .integrity,
+            .critical,
+            finding,
+            fix: "\(fix); see docs/operations/damaged-data.md"
+        )
+        .about(stored: stored)
     }
 
     private func rejection(_ cause: RejectedConnections.Cause) -> Condition {

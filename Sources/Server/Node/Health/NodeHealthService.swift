@@ -82,7 +82,9 @@ final class NodeHealthService: Sendable {
 extension ConditionBoard {
     func note(_ event: ShardEvent) {
         switch event {
-        case .corruptionFound, .recordsUnreadable, .recordRepair(_, _, .found): noteDamage()
+        case .corruptionFound, .recordsUnreadable, .recordRepair(_, _, .found),
+            .valueRepair(_, _, .found):
+            noteDamage()
         case .snapshotFailed(let group, let reason):
             let finding = "a replica's latest snapshot failed: \(reason)"
             let fix = "check the data directory's disk; the journal grows until one succeeds"
