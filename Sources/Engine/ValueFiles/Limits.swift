@@ -9,7 +9,7 @@ enum Limits {
     /// Fewer new bytes than this are cheaper to save again with each snapshot than to keep in a file.
     static let flushBytesMin = 256 << 10
 
-    /// Merging writes data once more, so it waits until a keyspace has this many small files.
+    /// Merging writes data once more, so it waits until it saves this many files.
     static let smallFilesMax = 64
 
     /// Other groups' snapshots wait while a job copies this much.

@@ -6,7 +6,7 @@ internal import MartletJournal
 
 /// Copies the retained versions of damaged, mostly dead and small files to new ones, for one snapshot.
 ///
-/// A failure keeps the old files. The snapshot must not fail with it, because it frees the journal.
+/// A file stays if it cannot be read or its copy lacks space, because the snapshot must free the journal.
 struct ValueCleaner<Storage: Disk> {
     typealias Entry = ValueManifest.Entry
 
@@ -15,6 +15,9 @@ struct ValueCleaner<Storage: Disk> {
 
     private(set) var hasMore = false
     private(set) var unreadable: [(number: UInt64, error: StorageError)] = []
+
+    /// The largest copy that is still tried, after one has lacked space.
+    private var spaceBytes = Int.max
 
     private let replica: KeyspaceReplica
     private let group: GroupID
@@ -30,8 +33,13 @@ struct ValueCleaner<Storage: Disk> {
     }
 
     /// Returns entries with the same versions.
-    mutating func clean(_ entries: [Entry], of keyspace: Keyspace, layout: ValueLayout) -> [Entry] {
-        let merges = entries.count(where: isSmall) > store.settings.smallFilesMax
+    mutating func clean(
+        _ entries: [Entry],
+        of keyspace: Keyspace,
+        layout: ValueLayout
+    ) throws(StorageError) -> [Entry] {
+        let smallPairs = zip(entries, entries.dropFirst()).count { isSmall($0) && isSmall($1) }
+        let merges = smallPairs >= store.settings.smallFilesMax
         var (result, rest) = ([Entry](), entries[...])
         while let first = rest.first {
             let batch = nextBatch(of: rest, merges: merges)
@@ -41,22 +49,26 @@ struct ValueCleaner<Storage: Disk> {
                 result.append(rest.removeFirst())
                 continue
             }
-            let unreadableCount = unreadable.count
-            if let entry = try? rewrite(batch, of: keyspace, layout: layout) {
+            do throws(StorageError) {
+                let entry = try rewrite(batch, of: keyspace, layout: layout)
                 result.append(entry)
                 rest.removeFirst(batch.count)
                 bytesLeft -= entry.liveBytes
-            } else if unreadable.count == unreadableCount {
-                // The write has failed. After a failed read, the batch is retried without that file.
-                break
+            } catch .full {
+                spaceBytes = batch.reduce(0) { $0 + $1.liveBytes } / 2
+            } catch {
+                // After a failed read, the batch is planned again without that file.
+                if batch.allSatisfy(isReadable) { throw error }
             }
         }
-        return result + rest
+        return result
     }
 
     /// The leading entries that are to become one file; none if the first one stays.
     private func nextBatch(of entries: ArraySlice<Entry>, merges: Bool) -> ArraySlice<Entry> {
-        guard let first = entries.first, isReadable(first) else { return [] }
+        guard let first = entries.first, isReadable(first), first.liveBytes <= spaceBytes else {
+            return []
+        }
         if repair(of: first) != nil { return [first] }
         var (byteCount, versionCount) = (first.liveBytes, first.retained.count)
         func isWanted(_ entry: Entry) -> Bool { needsCleaning(entry) || merges && isSmall(entry) }
@@ -65,7 +77,7 @@ struct ValueCleaner<Storage: Disk> {
             byteCount += entry.liveBytes
             versionCount += entry.retained.count
             return isWanted(entry) && isReadable(entry) && repair(of: entry) == nil
-                && byteCount <= store.settings.fileBytes
+                && byteCount <= min(store.settings.fileBytes, spaceBytes)
                 && versionCount <= Limits.versionsPerFileMax
         }
         return others.isEmpty && !needsCleaning(first) ? [] : entries.prefix(1 + others.count)

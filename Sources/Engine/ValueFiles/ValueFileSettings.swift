@@ -7,7 +7,7 @@ public struct ValueFileSettings: Sendable, Equatable {
     /// The newest versions stay in the snapshot until they reach this size.
     public var flushBytesMin = Limits.flushBytesMin
 
-    /// Adjacent small files are merged once a keyspace has more of them.
+    /// Adjacent small files are merged once this many of them follow another.
     public var smallFilesMax = Limits.smallFilesMax
 
     /// A snapshot cleans no further file once it has copied this much.

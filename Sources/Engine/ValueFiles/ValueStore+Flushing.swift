@@ -50,7 +50,7 @@ extension ValueStore {
             {
                 history.entries.append(try writeFile(from: tail, in: group, layout: layout))
             }
-            history.entries = cleaner.clean(history.entries, of: keyspace, layout: layout)
+            history.entries = try cleaner.clean(history.entries, of: keyspace, layout: layout)
             flush.manifest.histories.append(history)
         }
         flush.manifest.nextNumber = nextNumber

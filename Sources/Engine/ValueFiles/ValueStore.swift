@@ -148,6 +148,18 @@ public final class ValueStore<Storage: Disk> {
         for file in manifest.files { groups[group, default: Group()].doubtful.insert(file.number) }
     }
 
+    /// Deletes what the last flush wrote for a failed snapshot, unless a start could load that.
+    ///
+    /// Either way the next flush cleans nothing, as the copies may have taken the snapshot's space.
+    public func discardFlush(of group: GroupID) throws(StorageError) {
+        guard let (base, result) = unsaved[group], groups[group]?.doubtful.isEmpty ?? true else {
+            return
+        }
+        unsaved[group] = (base, base)
+        let kept = Set(base.files.map(\.number))
+        try delete(result.files.map(\.number).filter { !kept.contains($0) }, of: group)
+    }
+
     /// Deletes the files that are neither listed nor pinned: what crashes and failures have left.
     ///
     /// The caller must know that no newer snapshot was lost.

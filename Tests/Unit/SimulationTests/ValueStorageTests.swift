@@ -76,6 +76,18 @@ import Testing
         try stored.verify()
     }
 
+    @Test func cleaningDoesNotKeepTheSpaceThatASnapshotNeeds() throws {
+        for room in stride(from: 300, to: 1_500, by: 50) {
+            let stored = try flushed()
+            stored.delete((0..<30).filter { $0 % 5 != 0 })
+            stored.compact()
+            try stored.restart()
+            stored.disk.faults.capacity = stored.disk.usedBytes + room
+            #expect(stored.save() || stored.save())
+            try stored.verify()
+        }
+    }
+
     @Test func aShortTailStaysInTheSnapshotUnlessItIsFlushed() throws {
         let stored = try flushed()
         stored.put([40], bytes: 20)

@@ -128,7 +128,9 @@ extension SnapshotThread {
             }
         } catch {
             for writer in writers { writer.abandon() }
-            for save in saves { values.mayHaveSaved(save.source.files, of: save.group) }
+            for save in saves where snapshots.mayLoadDiscardedSnapshot(of: save.group) {
+                values.mayHaveSaved(save.source.files, of: save.group)
+            }
             // As in `afterPublishing`, later jobs would change the segments that it lists.
             if snapshots.isInDoubt { return saves.map { _ in stop(after: error) } }
             return refuse(saves, error)

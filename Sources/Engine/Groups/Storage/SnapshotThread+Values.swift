@@ -12,6 +12,7 @@ extension SnapshotThread {
     ///
     /// Unlike segments, these files are never appended to, so a failed write can be tried again.
     func save(_ replica: KeyspaceReplica, as save: SnapshotToSave) -> [StorageCompletion] {
+        receivers.removeValue(forKey: save.group)?.abandon()
         let flush: ValueFlush
         do throws(StorageError) {
             flush = try values.flush(replica, of: save.group)
@@ -24,7 +25,9 @@ extension SnapshotThread {
         }
         var flushed = save
         flushed.source = .keyspace(KeyspaceReplica(replica.keyspace, files: flush.manifest))
-        return write([flushed])
+        let completions = write([flushed])
+        if case .snapshotNotSaved = completions[0] { try? values.discardFlush(of: save.group) }
+        return completions
             + flush.unreadable.map {
                 .corruptionFound(.valueFile(save.group, number: $0.number, $0.error))
             }
