@@ -46,6 +46,7 @@ public struct EtcdStatus: Sendable, Equatable {
         "etcdserver: no leader": .noLeader,
         "etcdserver: unhealthy cluster": .unhealthyCluster,
         "etcdserver: the keyspace is halted": .unavailable,
+        "martlet: this member cannot read a value": .unavailable,
         "grpc: received message": .messageTooLarge,
         "grpc: trying to send message larger": .messageTooLarge,
         "trying to send message larger": .messageTooLarge,

@@ -120,8 +120,8 @@ final class ActiveCalls {
         /// Whether the node that forwards the call has asked for no more output.
         var isPaused = false
 
-        /// Whether the call has a job, running or not yet, after which it goes on in its replica.
-        var awaitsValues = false
+        /// Whether the call has read value files, which are deleted with its replica.
+        var readsFiles = false
 
         init(call: Call, origin: CallOrigin, arrivedAt: Instant) {
             self.call = call
@@ -221,7 +221,7 @@ final class ActiveCalls {
 
     func hasJob(_ call: Call) -> Bool { jobs.contains(call.id) }
 
-    func awaitsValues(_ call: Call) -> Bool { entries[call.id]?.awaitsValues == true }
+    func readsFiles(_ call: Call) -> Bool { entries[call.id]?.readsFiles == true }
 
     /// Ends a call whose session half is gone.
     func cancel(_ id: SlotID) { _ = remove(id, .cancelled) }
@@ -394,6 +394,7 @@ final class ActiveCalls {
         if standing == .fresh, gate(of: pool).isFull(for: call.holder) {
             return fail(call, ErrorMapping.tooManyRequests)
         }
+        if pool == .readers { entries[call.id]?.readsFiles = true }
         gate(of: pool).submit(for: call.holder) { [unowned self] in
             guard isActive(call) else { return false }
             precondition(!jobs.contains(call.id), "\(call.method) already has a job")
@@ -411,19 +412,6 @@ final class ActiveCalls {
                 fail(call, ErrorMapping.tooManyRequests)
             }
             return job != nil
-        }
-    }
-
-    /// Like `offload` to the readers, for a call that still needs its replica afterwards.
-    func readValues<Value: Sendable>(
-        for call: Call,
-        _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
-        then completion: @escaping (Value) -> Void
-    ) {
-        entries[call.id]?.awaitsValues = true
-        offload(call, to: .readers, work) { [unowned self] value in
-            entries[call.id]?.awaitsValues = false
-            completion(value)
         }
     }
 

@@ -103,7 +103,7 @@ struct CommandProposer {
         guard let lease = context.budgets.requests.lease(payload.count, for: call.holder) else {
             return calls.fail(call, ErrorMapping.tooManyRequests)
         }
-        calls.readValues(for: call, check.run) { [unowned calls] in
+        calls.offload(call, to: .readers, check.run) { [unowned calls] in
             withExtendedLifetime(lease) {}
             // Other proposals may have taken the payload's sequence number.
             CommandProposer(calls).propose(call, kind, body: CommandHeader.body(of: payload))

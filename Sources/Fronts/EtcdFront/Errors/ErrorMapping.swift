@@ -58,7 +58,8 @@ enum ErrorMapping {
     static let unreadableValue = GRPCStatus(
         .unavailable,
         "martlet: this member cannot read a value from its disk; retry the request or use another "
-            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)"
+            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)",
+        reason: .unavailable
     )
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {

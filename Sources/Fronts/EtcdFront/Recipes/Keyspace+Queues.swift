@@ -58,7 +58,7 @@ extension ActiveCalls {
             return completion(first)
         }
         let keyspace = machine.readable()
-        readValues(for: call) {
+        offload(call, to: .readers) {
             keyspace.first(of: prefix).mapError { ErrorMapping.status(of: $0) }
         } then: {
             completion($0)

@@ -31,8 +31,9 @@ struct ObserveRecipe {
         if !reader.isAtEnd { told = try KeyValue(decoding: try reader.lengthPrefixed()) }
     }
 
-    /// The state from which another replica continues.
-    var handoff: ByteSlice {
+    /// The state from which another replica continues; nil while the leader's value is being read.
+    var handoff: ByteSlice? {
+        guard state != .looking else { return nil }
         var writer = ByteWriter()
         writer.lengthPrefixed(prefix)
         if let told { writer.lengthPrefixed(told.encoded) }

@@ -75,7 +75,7 @@ final class RecipeRunner {
     func handOver(_ call: Call) -> ByteSlice? {
         guard let id = recipeOfCall[call.id], let state = running[id] else { return nil }
         switch state.recipe {
-        case .observe(let recipe): return calls.awaitsValues(call) ? nil : recipe.handoff
+        case .observe(let recipe): return recipe.handoff
         case .queue(let recipe):
             guard let (request, key, place) = recipe.handoff else { return nil }
             recipeOfCall.remove(call.id)

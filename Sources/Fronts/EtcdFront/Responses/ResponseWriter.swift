@@ -143,9 +143,9 @@ final class ResponseWriter {
         refill(call, response, as: .fresh)
     }
 
-    /// Whether the call's response is under way, which needs only a copy of the keyspace.
+    /// Whether the call's response is under way, and no longer needs the replica.
     func isResponding(to call: Call) -> Bool {
-        paused.contains(call.id) || calls.hasJob(call) && !calls.awaitsValues(call)
+        (paused.contains(call.id) || calls.hasJob(call)) && !calls.readsFiles(call)
     }
 
     /// Continues the call's response, if one was waiting for the client.
