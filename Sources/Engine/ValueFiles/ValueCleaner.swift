@@ -130,6 +130,10 @@ struct ValueCleaner<Storage: Disk> {
         let repair = repair(of: entry)
         if let value = repair?.values[position], ValueDigest(of: value) == digest { return value }
         do throws(StorageError) {
+            if repair != nil, let fetch = replica.fetch {
+                let history = entry.file.history
+                return try fetch(ValueHandle(history: history, position: position, digest: digest))
+            }
             return try reader.value(at: position, digest, in: entry.file, of: group)
         } catch {
             if case .damaged = error, repair?.abandoned.contains(position) == true { return nil }

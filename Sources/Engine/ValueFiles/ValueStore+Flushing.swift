@@ -41,14 +41,16 @@ extension ValueStore {
                 (earlier ?? replica.files)[layout.history]
                 ?? .init(id: layout.history)
             history.applyCompaction(of: keyspace)
-            if flush.manifest.histories.isEmpty {
+            if flush.manifest.histories.isEmpty, !replica.isLoading {
                 history.compactRevision = keyspace.compactRevision
             }
             let bytesMin = replica.flushesTail ? 0 : settings.flushBytesMin
             while case let tail = RetainedVersions(of: keyspace, from: history.flushedEnd),
                 tail.reaches(bytesMin)
             {
-                history.entries.append(try writeFile(from: tail, in: group, layout: layout))
+                history.entries.append(
+                    try writeFile(from: tail, in: group, layout: layout, fetch: replica.fetch)
+                )
             }
             history.entries = try cleaner.clean(history.entries, of: keyspace, layout: layout)
             flush.manifest.histories.append(history)
@@ -63,11 +65,19 @@ extension ValueStore {
     private func writeFile(
         from versions: RetainedVersions,
         in group: GroupID,
-        layout: ValueLayout
+        layout: ValueLayout,
+        fetch: KeyspaceReplica.Fetch?
     ) throws(StorageError) -> ValueManifest.Entry {
         try write(in: group, layout: layout) { (writer) throws(StorageError) in
-            for version in versions {
-                precondition(version.digest == nil, "a value was evicted before it was flushed")
+            for var version in versions {
+                if let digest = version.digest {
+                    guard let fetch else { preconditionFailure("an unflushed value was evicted") }
+                    let (history, position) = (layout.history, version.record.position)
+                    let handle = ValueHandle(history: history, position: position, digest: digest)
+                    if let value = try fetch(handle) {
+                        (version.record.value, version.digest) = (value, nil)
+                    }
+                }
                 try writer.append(version)
                 if writer.isFull { break }
             }

@@ -281,6 +281,13 @@ struct KeyspaceAssembler {
         }
     }
 
+    /// Changes what has been assembled so far, if the header has arrived.
+    mutating func modify(_ body: (inout Keyspace) throws -> Void) rethrows {
+        guard var taken = current.take() else { return }
+        defer { current = taken }
+        try body(&taken)
+    }
+
     /// Takes a `keyspaceLayout` chunk, which only a replica's snapshot may have.
     ///
     /// `load` restores the layout, and the versions in its files.

@@ -6,6 +6,7 @@ internal import MartletModel
 internal import MartletNode
 internal import MartletNodeSettings
 internal import MartletPeerWire
+internal import MartletSegments
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTransport
@@ -59,7 +60,8 @@ struct SimulatedMachine: NodeMachine {
         let stored = try StoredNode(configuration, in: directory, log: log)
         do {
             return StoppedShards(
-                shards: try ShardRecovery.all(of: owner, stored, host, host.options)
+                shards: try ShardRecovery.all(of: owner, stored, host, host.options),
+                disks: owner.volumes.map { owner.groupsDisk(on: $0) }
             )
         } catch {
             throw CLIError(
@@ -73,6 +75,7 @@ struct SimulatedMachine: NodeMachine {
 
 private struct StoppedShards: StoppedStorage {
     let shards: [ShardRecovery]
+    let disks: [GroupsDisk]
 
     var seeded: [RecoveredReplica] { shards[ShardID.home.number].fixed }
     var held: [HeldReplicas] { shards.map(\.held) }
@@ -84,6 +87,13 @@ private struct StoppedShards: StoppedStorage {
 
     func run(_ job: JournalJob, on shard: ShardID) -> StorageCompletion? {
         shards[shard.number].journal.run(job)
+    }
+
+    func valueReader(at path: String) -> Survivor.ReadValue {
+        let readers = ThreadConfined(disks.map { ValueReader(on: $0, in: "groups") })
+        return { (handle, files, group, shard) throws(StorageError) in
+            try readers.value[shard.number].value(of: handle, in: files, group: group)
+        }
     }
 
     func close() { for shard in shards { _ = shard.journal.seal() } }
