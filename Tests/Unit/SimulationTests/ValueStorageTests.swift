@@ -228,7 +228,7 @@ import Testing
         stored.replica.repairs = [ValueFileRepair(number: 1, values: lost.mapValues { _ in "no" })]
         stored.save()
         #expect(stored.listed == [1, 2, 3])
-        stored.replica.repairs = [ValueFileRepair(number: 1, allowsMissing: true)]
+        stored.replica.repairs = [ValueFileRepair(number: 1, abandoned: Set(lost.keys))]
         stored.save()
         stored.put([9])
         stored.compact()
@@ -246,7 +246,8 @@ import Testing
     @Test func aFailedReadGivesUpNoValue() throws {
         let stored = try flushed()
         stored.disk.faults.readFaultPermille = 1_000
-        stored.replica.repairs = [ValueFileRepair(number: 1, allowsMissing: true)]
+        let all = Set(stored.replica.files.entries[0].retained)
+        stored.replica.repairs = [ValueFileRepair(number: 1, abandoned: all)]
         stored.save()
         stored.disk.faults.readFaultPermille = 0
         try stored.verify()
