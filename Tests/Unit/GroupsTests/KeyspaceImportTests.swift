@@ -333,7 +333,7 @@ import Testing
         }
     }
 
-    @Test func theDecoderRejectsAnyChangeOfAFile() {
+    @Test func theDecoderRejectsAnyChangeOfAFile() throws {
         var random = SeededGenerator(seed: 3)
         let file = try Self.file(of: Self.source(&random))
         for index in stride(from: 0, to: file.count, by: 7) {

@@ -303,9 +303,7 @@ public struct ForcedRecovery: Sendable {
         }
         result.fetch = values.fetch
         result.flushesTail = true
-        result.repairs = finding.damagedFiles.map {
-            ValueFileRepair(number: $0, allowsMissing: true)
-        }
+        result.repairs = finding.damagedFiles.map { ValueFileRepair(number: $0) }
         return result
     }
 
