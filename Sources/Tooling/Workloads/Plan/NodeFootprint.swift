@@ -45,7 +45,7 @@ public struct NodeFootprint: Sendable, Equatable {
     /// The same as the budget for keys counts it.
     private(set) var keyBudgetBytes = 0.0
 
-    /// The keyspace's files if nothing compresses, and half of them awaits cleaning.
+    /// The keyspace's files if nothing compresses, and all are about to be cleaned: a quarter is live.
     public private(set) var valueFileBytes = 0.0
 
     /// The records of topics.
@@ -109,7 +109,7 @@ public struct NodeFootprint: Sendable, Equatable {
         keyspaceBytes = holds * size(overhead: Self.versionQuotaBytes)
         keyBudgetBytes = keyspaceBytes - holds * evictable
         keyspaceMemoryBytes = holds * (size(overhead: Self.versionMemoryBytes) - evictable)
-        valueFileBytes = holds * 2 * size(overhead: Self.versionFileBytes)
+        valueFileBytes = holds * 4 * size(overhead: Self.versionFileBytes)
         memoryBytes += holds * min(evictable, Double(budget.valueCacheBytes))
         replicas += holds
         memoryBytes += keyspaceMemoryBytes + holds * max(0, logged - history * entryBytes)
