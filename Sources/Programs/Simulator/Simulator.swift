@@ -40,6 +40,12 @@ struct Simulator: AsyncParsableCommand {
     @Option(help: "The largest number of shards on a node.")
     var shards: Int?
 
+    @Flag(inversion: .prefixedNo, help: "Use value files and a tiny cache; half of the seeds do.")
+    var valueFiles: Bool?
+
+    @Flag(inversion: .prefixedNo, help: "Run erasure passes; a quarter of the seeds do.")
+    var erasure: Bool?
+
     @Option(help: "Run each so-manieth seed twice, to check that it replays; 0: none.")
     var twice: UInt64 = 1
 
@@ -70,7 +76,9 @@ struct Simulator: AsyncParsableCommand {
         campaign.isVerbose = verbose
         campaign.repeatEvery = once ? 0 : twice
         if let jobs { campaign.jobs = max(1, jobs) }
-        campaign.options = { [mode] in mode.options(seed: $0) }
+        campaign.options = { [mode, valueFiles, erasure] in
+            mode.options(seed: $0, usesValueFiles: valueFiles, erases: erasure)
+        }
         guard !mutants, mutant == nil else {
             throw ValidationError(
                 "This build has no mutants: use the one that `make mutants` builds."

@@ -54,6 +54,15 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// What rots under a running process is found and written anew, and nothing else is taken for rot.
     case scrubbing = "S4"
 
+    /// A replica's files hold every value that it has evicted, and a read fails only after a fault.
+    case valueDurability = "S5"
+
+    /// An idle node has no unreferenced value file, few dead values, and a cache within its budget.
+    case valueSpace = "S6"
+
+    /// Once faults end, erasure passes complete, and leave no compacted value in any file.
+    case erasure = "S7"
+
     /// A node starts in one cluster, with its own ID and data directory, and a new boot number.
     case nodeIdentity = "N1"
 

@@ -74,7 +74,9 @@ struct OpenCalls {
     /// Kinds of calls that may have made a change, at first sight.
     func kinds(thatMayMake change: HistoricChange) -> [Int] {
         for event in change.events where event.type == .put {
-            return event.kv.flatMap { byValuePut[$0.value] } ?? []
+            guard let value = event.kv?.value else { return [] }
+            // A request with `ignore_value` has an empty value, and may have put any.
+            return (value.isEmpty ? [] : byValuePut[value] ?? []) + (byValuePut[.empty] ?? [])
         }
         guard let key = change.events.first?.kv?.key else { return [] }
         return (byKeyDeleted[key] ?? []) + othersDeleting

@@ -4,7 +4,8 @@ public import MartletKeyspaceModel
 /// A keyspace as simple as it can be: sorted keys, no history, no leases of its own.
 ///
 /// It is the judge of the real one, so it shares none of its code. Requests it does not know
-/// (reads of earlier revisions inside a transaction, `ignore_value`) must not be given to it.
+/// (reads of earlier revisions inside a transaction, `ignore_value` for a missing key) must not be
+/// given to it.
 public struct ReferenceKeyspace: Sendable {
     /// The revision of a keyspace that nobody has written to.
     public static let initialRevision: Int64 = 1
@@ -69,7 +70,12 @@ public struct ReferenceKeyspace: Sendable {
         let interval = KeyInterval(key: request.key, rangeEnd: request.rangeEnd)
         var found = keyValues(in: interval)
         let count = found.count
-        if request.sortOrder == .descend { found.reverse() }
+        if request.sortTarget == .value {
+            // The sort is stable, so equal values stay in key order.
+            found.sort { request.sortOrder == .descend ? $1.value < $0.value : $0.value < $1.value }
+        } else if request.sortOrder == .descend {
+            found.reverse()
+        }
         let isCut = request.limit > 0 && found.count > Int(request.limit)
         if isCut { found.removeLast(found.count - Int(request.limit)) }
         if request.keysOnly { for place in found.indices { found[place].value = .empty } }
@@ -98,7 +104,7 @@ extension ReferenceKeyspace {
             createRevision: previous?.createRevision ?? change.revision,
             modRevision: change.revision,
             version: (previous?.version ?? 0) + 1,
-            value: request.value,
+            value: request.ignoreValue ? previous?.value ?? .empty : request.value,
             lease: request.lease
         )
         insert(keyValue)

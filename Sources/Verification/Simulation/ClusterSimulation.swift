@@ -67,7 +67,11 @@ public final class ClusterSimulation {
             TenantsWorkload(clientNetwork),
             DamageSweep(host),
         ]
-        workloads = standard + host.features
+        let storageChecks: [any Workload] = [
+            ErasureCheck(cluster, monitor: monitors.keyspaces),
+            ValueFileCheck(cluster, monitor: monitors.keyspaces),
+        ]
+        workloads = standard + host.features + storageChecks
         faults = FaultInjector(
             host: host,
             transfers: transfers,

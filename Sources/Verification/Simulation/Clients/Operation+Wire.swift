@@ -85,6 +85,6 @@ extension OperationOutcome {
         "etcdserver: no leader", "etcdserver: too many requests",
         "etcdserver: the keyspace is halted", "etcdserver: rpc not supported for learner",
         "martlet: no node with a replica of the keyspace is available",
-        "martlet: the node has not caught up",
+        "martlet: the node has not caught up", "martlet: this member cannot read a value",
     ]
 }

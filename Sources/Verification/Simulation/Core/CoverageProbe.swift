@@ -10,6 +10,8 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case diedAtDeletingFile, diedAtJournalFolderSync
     case diedAtSnapshotWrite, diedAtSnapshotSync, diedAtNamingSnapshot, diedAtSnapshotFolderSync
     case diedAtDeletingSnapshot
+    case diedAtValueWrite, diedAtValueSync, diedAtValueFolderSync, diedAtDeletingValues
+    case diedWhileMigrating, diedWhileCleaning
     case diedBeforeTurnsWork, diedAmidFrames, diedAfterFrames, diedAfterAnswers
 
     // What strikes links.
@@ -28,6 +30,7 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case bitRotted, bitWorn, bitFlipped, sectorZeroed, sectorGarbled, sectorMisdirected,
         sectorUnreadable, writeLost
     case fileTruncated, fileLost, recordsRotted, allNodesDamaged
+    case valueReadStalled, valueReadFailed, valueReadCorrupted, valueFileDamaged
     case diskWiped, diskRolledBack, journalRolledBack, diskCopied, journalEndHurt, journalEndLost
     case clockChanged, clockLeapt, clockStopped
 
@@ -46,6 +49,12 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case diskRefused
     case malformedFrameRefused
     case appendBatched, leftBroken
+
+    // Value files and erasure.
+    case keyspaceMigrated, valueFileFlushed, valueFileCleaned, valueFileDeleted, valueFileRepaired
+    case valueFileReceived, valueFileReused, valueRead, retiredFileRead
+    case commandOffloaded, commandAwaitedFlush, commandAwaitedValue, watchLostValue
+    case storedValuesCompared, erasedValuesSearched
 
     // What Raft comes to.
     case leaderElected, electionUndecided, leaderSteppedDown, leadersOverlapped
@@ -99,7 +108,8 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case denyRuleApplied, allowRuleMissing, foreignNameTried
 
     // Encryption at rest.
-    case journalEncrypted, snapshotEncrypted, segmentEncrypted, keyRotated, ciphertextTorn
+    case journalEncrypted, snapshotEncrypted, segmentEncrypted, valuesEncrypted
+    case keyRotated, ciphertextTorn
 
     // Backups.
     case fullBackupChecked, incrementalBackupChecked, backupExpired, backupChunkDeleted
@@ -130,6 +140,10 @@ extension FaultPoint {
         case .snapshotNamed: .diedAtNamingSnapshot
         case .snapshotFolderSynced: .diedAtSnapshotFolderSync
         case .snapshotDeleted: .diedAtDeletingSnapshot
+        case .valueFileWritten: .diedAtValueWrite
+        case .valueFileSynced: .diedAtValueSync
+        case .valueFolderSynced: .diedAtValueFolderSync
+        case .valueFileDeleted: .diedAtDeletingValues
         case .turnBegun: .diedBeforeTurnsWork
         case .halfOfFrames: .diedAmidFrames
         case .framesSent: .diedAfterFrames

@@ -33,6 +33,7 @@ extension ShardEvent {
         case .corruptionFound: 16
         case .diskRefused: 17
         case .storageFailed: 18
+        case .erasureOverdue: 19
         }
     }
 

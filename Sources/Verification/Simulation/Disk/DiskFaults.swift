@@ -16,6 +16,9 @@ struct DiskFaults {
     /// Each read fails with this likelihood.
     var readFaultPermille = 0
 
+    /// Whether reads return a flipped bit, although the stored bytes are intact.
+    var corruptsReads = false
+
     /// Whether a program may have to stop by what is wrong.
     var mayFail: Bool {
         syncFault != nil || readFaultPermille > 0 || isReadOnly || fullPermille > 0
@@ -70,10 +73,13 @@ enum FaultPoint: Int, CaseIterable {
     case batchWritten, journalSynced, journalFileFilled, journalFileNamed, journalFileKept
     case journalFileDeleted, journalFolderSynced
     case snapshotWritten, snapshotSynced, snapshotNamed, snapshotFolderSynced, snapshotDeleted
+    case valueFileWritten, valueFileSynced, valueFolderSynced, valueFileDeleted
     case turnBegun, halfOfFrames, framesSent, answersGiven
 
     /// Whether it is between the steps of a turn.
     var isOfTurn: Bool { self >= .turnBegun }
+
+    var isOfValueFiles: Bool { self >= .valueFileWritten && !isOfTurn }
 
     static func >= (left: FaultPoint, right: FaultPoint) -> Bool {
         left.rawValue >= right.rawValue

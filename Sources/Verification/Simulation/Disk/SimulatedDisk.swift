@@ -113,7 +113,9 @@ final class SimulatedDisk: Disk {
         {
             throw .failed(path: open.path, reason: "input/output error")
         }
-        return open.file.read(at: offset, count: count)
+        let bytes = open.file.read(at: offset, count: count)
+        guard faults.corruptsReads, !bytes.isEmpty else { return bytes }
+        return random.flippingOneBit(of: ByteSlice(bytes)).array
     }
 
     func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
@@ -401,7 +403,12 @@ extension FaultPoint {
     /// The name of what is done to a file, if it has one.
     fileprivate init?(_ operation: DiskOperation, _ path: String) {
         let isJournal = path.hasPrefix("journal")
+        let isValues = path.hasSuffix("values")
         switch operation {
+        case .write where isValues: self = .valueFileWritten
+        case .sync where isValues: self = .valueFileSynced
+        case .syncFolder where isValues: self = .valueFolderSynced
+        case .delete where isValues: self = .valueFileDeleted
         case .write: self = isJournal ? .batchWritten : .snapshotWritten
         case .sync: self = isJournal ? .journalSynced : .snapshotSynced
         case .fill: self = .journalFileFilled

@@ -1,6 +1,7 @@
 internal import MartletCheckers
 internal import MartletEnvironment
 internal import MartletGroups
+internal import MartletKeyspace
 internal import MartletModel
 internal import MartletSegments
 
@@ -11,9 +12,14 @@ internal import MartletSegments
 final class DamageSweep: SimulationComponent, Workload {
     private enum FileKind: CaseIterable {
         case segment, index, references, referencedBatches, snapshot
+
+        /// A start reads a value file's index, and loses the snapshot if that is damaged.
+        case valueBlock, valueFile
+
+        var isOfValues: Bool { self == .valueBlock || self == .valueFile }
     }
 
-    /// Offsets of a partition that are damaged on a node.
+    /// Offsets of a partition, or revisions of a keyspace, that are damaged on a node.
     private struct Claim {
         let group: GroupID
         let node: NodeID
@@ -55,18 +61,24 @@ final class DamageSweep: SimulationComponent, Workload {
         schedule(after: Self.pause) { self.strike() }
         guard nodes.allSatisfy(\.isRunning) else { return }
         if nodes.allSatisfy({ damage(on: $0) == nil }) { (claims, lostSnapshots) = ([], []) }
+        let kinds = FileKind.allCases.filter { options.usesValueFiles || !$0.isOfValues }
+        let isOnlyValues = options.usesValueFiles && faultRandom.happens(permille: 300)
         let blows = nodes.shuffled(using: &faultRandom).compactMap { node in
-            choose(faultRandom.pick(FileKind.allCases), on: node).map { (node, $0) }
+            let kind = isOnlyValues ? .valueBlock : faultRandom.pick(kinds)
+            return choose(kind, on: node).map { (node, kind, $0) }
         }
         if blows.count == nodes.count { mark(.allNodesDamaged) }
-        for (node, (volume, path)) in blows { damage(path, on: volume, of: node) }
+        for (node, kind, (volume, path)) in blows { damage(kind, at: path, on: volume, of: node) }
     }
 
     /// Picks a file, and claims what it holds; nil if another node may lack that.
     private func choose(_ kind: FileKind, on node: SimulatedNode) -> (SimulatedVolume, String)? {
         let groups =
-            kind == .snapshot
-            ? catalog.fixedGroups + catalog.activeStreamGroups : catalog.partitions
+            switch kind {
+            case .snapshot: catalog.fixedGroups + catalog.activeStreamGroups
+            case .valueBlock, .valueFile: catalog.keyspaceGroups
+            case .segment, .index, .references, .referencedBatches: catalog.partitions
+            }
         guard let group = groups.randomElement(using: &faultRandom),
             let volume = node.process?.owner(of: group).volume
         else { return nil }
@@ -76,6 +88,15 @@ final class DamageSweep: SimulationComponent, Workload {
         case .snapshot:
             path = paths.last { $0.hasPrefix("groups/\(group)/") && $0.hasSuffix(".snap") }
             guard path != nil, claimSnapshot(of: group, on: node) else { return nil }
+        case .valueBlock, .valueFile:
+            let files = node.shard(of: group)?.keyspace(group)?.files.files
+            guard let file = files?.randomElement(using: &faultRandom),
+                paths.contains(file.path(in: group)),
+                kind == .valueFile
+                    ? claimSnapshot(of: group, on: node)
+                    : claimFirstBlock(of: file, group, on: node)
+            else { return nil }
+            path = file.path(in: group)
         case .referencedBatches:
             path = paths.filter { $0.hasPrefix("journal/records-") }.randomElement(
                 using: &faultRandom
@@ -109,6 +130,22 @@ final class DamageSweep: SimulationComponent, Workload {
         return true
     }
 
+    /// In an encrypted file, the block may share a frame with the index.
+    private func claimFirstBlock(
+        of file: ValueFile,
+        _ group: GroupID,
+        on node: SimulatedNode
+    ) -> Bool {
+        guard !options.encrypts, let block = file.positions(inBlock: 0) else { return false }
+        let isEverywhere = nodes.allSatisfy {
+            let end = $0.shard(of: group)?.keyspace(group)?.files.flushedEnd(of: file.history)
+            return end ?? ChangePosition() >= block.upperBound
+        }
+        let (first, last) = (block.lowerBound.revision, block.upperBound.revision)
+        return isEverywhere
+            && claim(Offset(first.number)..<Offset(last.number + 1), of: group, on: node)
+    }
+
     private func claimAllRecords(on node: SimulatedNode) -> Bool {
         lostSnapshots.isEmpty
             && catalog.partitions.allSatisfy { group in
@@ -125,7 +162,10 @@ final class DamageSweep: SimulationComponent, Workload {
             nodes.allSatisfy({ $0.status(group)?.commitIndex ?? .zero >= applied })
         else { return false }
         let isCompacted = options.streams.keys > 0 && catalog.partitions.contains(group)
-        guard !isCompacted || claim(Self.allOffsets, of: group, on: node) else { return false }
+        let hasValues = options.usesValueFiles && catalog.keyspaceGroups.contains(group)
+        guard !isCompacted && !hasValues || claim(Self.allOffsets, of: group, on: node) else {
+            return false
+        }
         lostSnapshots.append(group)
         return true
     }
@@ -140,26 +180,36 @@ final class DamageSweep: SimulationComponent, Workload {
     }
 
     /// A running process has a snapshot's state in memory, and would write on to a file that is gone.
-    private func damage(_ path: String, on volume: SimulatedVolume, of node: SimulatedNode) {
-        let isSnapshot = path.hasSuffix(".snap")
+    private func damage(
+        _ kind: FileKind,
+        at path: String,
+        on volume: SimulatedVolume,
+        of node: SimulatedNode
+    ) {
+        let isSnapshot = kind == .snapshot || kind == .valueFile
         let kinds: [Damage] = [
             .flippedBit, .zeroedSector, .garbledSector, .truncatedFile, .lostFile,
         ]
-        let damage = faultRandom.pick(kinds)
+        let damage = kind == .valueBlock ? .flippedBit : faultRandom.pick(kinds)
         if isSnapshot || damage == .truncatedFile || damage == .lostFile
             || faultRandom.happens(permille: 200)
         {
             host.crash(node, losesPower: false)
             host.start(node, after: 1_000_000)
         }
-        guard let offset = volume.disk.suffer(damage, at: path) else { return }
+        let disk = volume.disk
+        guard
+            let offset = kind == .valueBlock
+                ? disk.rot(path, in: 0..<4) : disk.suffer(damage, at: path)
+        else { return }
         log("node \(node.id): \(path) is corrupted by \(damage) at byte \(offset)")
         mark(damage.mark)
         volume.corruptedPaths.append(path)
+        if kind.isOfValues { return mark(.valueFileDamaged) }
         if !isSnapshot { volume.mayHaveCorruptRecords = true }
     }
 
-    /// Reads all of a node's segments, as the node itself may not have yet.
+    /// Reads all of a node's segments and value files, as the node itself may not have yet.
     private func damage(on node: SimulatedNode) -> Violation? {
         for group in catalog.fixedGroups + catalog.activeStreamGroups {
             guard let shard = node.process?.owner(of: group),
@@ -174,6 +224,6 @@ final class DamageSweep: SimulationComponent, Workload {
                 return Violation(.scrubbing, "\(place) is still damaged")
             }
         }
-        return nil
+        return node.process?.shards.compactMap { $0.findValueDamage() }.first
     }
 }

@@ -87,6 +87,9 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
     /// Corrupts a file other than the journal's end, which `DiskReplacementInjector` covers.
     private func corrupt(_ volume: SimulatedVolume, of node: SimulatedNode) {
         guard host.budget.mayDamage(node), node.isRunning else { return }
+        if options.usesValueFiles, faultRandom.happens(permille: 500) {
+            return corruptValueFile(of: node)
+        }
         if options.streams.isOn, faultRandom.happens(permille: 400) {
             return corruptSegment(on: volume, of: node)
         }
@@ -164,6 +167,25 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
         noteCorruption(of: path, on: volume, of: node, "\(damage)")
         volume.corruptedSegments.append(.init(path: path, file: file, originalContent: original))
         mark(.recordsRotted)
+    }
+
+    /// Damages a listed value file; a restart before its repair may find the snapshot lost.
+    private func corruptValueFile(of node: SimulatedNode) {
+        let candidates = (node.process?.shards ?? []).flatMap { shard in
+            // Clients read the newest files most often.
+            shard.listedValuePaths.suffix(faultRandom.pick([2, .max])).map { (shard.volume, $0) }
+        }
+        guard let (volume, path) = candidates.randomElement(using: &faultRandom),
+            !volume.corruptedPaths.contains(path), let file = volume.disk.file(at: path)
+        else { return }
+        let (original, damage) = (file.content, faultRandom.pick(Damage.allCases))
+        guard let offset = volume.disk.suffer(damage, at: path),
+            file.content != original || damage == .lostFile || damage == .unreadableSector
+        else { return }
+        noteCorruption(of: path, on: volume, of: node, "\(damage) at byte \(offset)")
+        volume.corruptedValueFiles.append(.init(path: path, file: file))
+        mark(.valueFileDamaged)
+        if faultRandom.happens(permille: 300) { host.kill(node) }
     }
 
     /// Returns the bit's offset, or nil if no checksum covers any part of the file.

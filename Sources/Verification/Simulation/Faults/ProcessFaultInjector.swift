@@ -66,8 +66,9 @@ final class ProcessFaultInjector: SimulationComponent {
     /// Arranges a crash for the next time that the node reaches a random fault point.
     private func armFaultPoint(_ node: SimulatedNode) {
         guard node.isRunning else { return }
+        let points = FaultPoint.allCases.filter { options.usesValueFiles || !$0.isOfValueFiles }
         let armed = ArmedFaultPoint(
-            point: faultRandom.pick(FaultPoint.allCases),
+            point: faultRandom.pick(points),
             isAfter: faultRandom.happens(permille: 500),
             losesPower: faultRandom.happens(permille: 500)
         )

@@ -11,6 +11,7 @@ final class CiphertextMonitor: SimulationComponent {
     private static let plaintexts: [(name: String, bytes: [UInt8])] = [
         ("a key", Array("\u{6}key/0".utf8)), ("a member's URL", Array("http://node-".utf8)),
         ("a snapshot", Array("MRTLSNAP".utf8)), ("a segment", Array("MRTLSEGM".utf8)),
+        ("a value file", Array("MRTLVALS".utf8)),
         ("a record batch's timestamps", [3, 0xe8, 0, 0, 0, 0, 0, 0, 3, 0xe8]),
     ]
     private static let beginsPlaintext = (0...UInt8.max).map { byte in
@@ -66,11 +67,13 @@ final class CiphertextMonitor: SimulationComponent {
             ), earlier != body {
                 throw Violation(.encryptionAtRest, "node \(node.id) reuses a nonce in \(path)")
             }
-            mark(
-                path.hasPrefix("journal/")
-                    ? .journalEncrypted
-                    : path.contains(".log") ? .segmentEncrypted : .snapshotEncrypted
-            )
+            mark(Self.probe(for: path))
         }
+    }
+
+    private static func probe(for path: String) -> CoverageProbe {
+        if path.hasPrefix("journal/") { return .journalEncrypted }
+        if path.hasSuffix(".values") { return .valuesEncrypted }
+        return path.contains(".log") ? .segmentEncrypted : .snapshotEncrypted
     }
 }

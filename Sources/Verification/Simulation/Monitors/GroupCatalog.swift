@@ -132,7 +132,7 @@ final class GroupCatalog: SimulationComponent {
         let keyspaces = createdKeyspaces.map { group in
             GroupSeed(
                 id: group,
-                source: .keyspace(Keyspace()),
+                source: .keyspace(KeyspaceReplica()),
                 configuration: GroupConfiguration(
                     voters: (keyspaceFounders[group] ?? founders).sorted().map {
                         ReplicaID($0.number)

@@ -7,6 +7,10 @@ struct ObservedShard {
     /// The applied index at which each state machine was last compared with its other replicas.
     var comparedIndexes: [GroupID: LogIndex] = [:]
     var sightings: [GroupID: ReadinessMonitor.Sighting] = [:]
+    /// The groups whose files this process has deleted, even under a reader.
+    var droppedGroups: Set<GroupID> = []
+    /// The number of complete erasure passes after which `ErasureCheck` searches the disk.
+    var awaitedErasurePasses: UInt64?
     /// Whether a storage job was submitted or completed since the last turn.
     var isStorageChanged = true
     /// Whether an append was running when the current turn began.

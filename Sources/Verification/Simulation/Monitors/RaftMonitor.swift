@@ -297,7 +297,8 @@ extension RaftMonitor {
     /// Notes the outcome of a snapshot job.
     func completed(_ completion: StorageCompletion, on node: NodeID) throws(Violation) {
         switch completion {
-        case .snapshotSaved(let group, let mark, _, _), .snapshotReceived(let group, let mark, _):
+        case .snapshotSaved(let group, let mark, _, _, _),
+            .snapshotReceived(let group, let mark, _):
             guard catalog.isFollowed(group) else { return }
             observer.coveredDurably(mark.index, mark.term, in: group, on: node)
             let configuration = ObservedConfiguration(mark.configuration)

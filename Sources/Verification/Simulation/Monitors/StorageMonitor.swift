@@ -65,13 +65,16 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
         for case .recordRepair(_, let records, let step) in effects.events where !host.node.mayStop
         {
             // A replica that is sent a snapshot inherits its sender's missing segments.
-            let volumes = host.nodeHost.cluster.nodes.flatMap(\.volumes)
             guard step == .found || step == .repaired,
-                volumes.contains(where: { !$0.corruptedPaths.isEmpty })
+                host.nodeHost.cluster.hadCorruption
             else { throw Violation(.scrubbing, "\(host) reports \(step) \(records)") }
         }
         for case .corruptionFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
+                continue
+            }
+            if case .failed(.failed(let path, _)) = error, host.volume.corruptedPaths.contains(path)
+            {
                 continue
             }
             if case .damaged(let path, _, _) = error, host.volume.mayHaveCorruptRecords,

@@ -30,6 +30,9 @@ final class Cluster: SimulationComponent {
     /// The members that must recover after the faults end.
     var healedMembers: [SimulatedNode] { nodes.filter { !$0.isLeftBroken && isMember($0) } }
 
+    /// Whether any file was ever corrupted.
+    var hadCorruption: Bool { nodes.flatMap(\.volumes).contains { !$0.corruptedPaths.isEmpty } }
+
     /// The metadata on the leader of the control group.
     var leaderMetadata: MetadataImage? { leader(of: .control)?.metadata }
 

@@ -16,7 +16,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     let node: SimulatedNode
     let id: ShardID
     let nodeHost: NodeHost
-    let recovery: ShardRecovery
+    private(set) var recovery: ShardRecovery
     let mailbox: ShardMailbox
     var observed = ObservedShard()
     /// Until this time the thread does not run, while the node's other shards do.
@@ -28,7 +28,10 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     private(set) var tickedAt: UInt64 = 0
     /// Whether the current turn began by reading the mailbox, which that of a tick does not.
     private(set) var hasReadMailbox = true
+    /// Whether the current event runs on the shard's thread.
+    private(set) var isOnThread = false
     private let workers: SimulatedWorkers
+    private let readers: SimulatedWorkers
     /// Nil only during initialization, because its environment refers to this object.
     private var runtime: ShardRuntime?
     private var submitted: [(ShardRuntime) -> Void] = []
@@ -42,9 +45,10 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
         id = recovery.id
         nodeHost = host
         mailbox = process.mailbox(of: id)
-        workers = SimulatedWorkers { [wakeUps = context.wakeUps, index = node.index, id] in
+        let wake = { @Sendable [wakeUps = context.wakeUps, index = node.index, id] in
             wakeUps.add(node: index, shard: id)
         }
+        (workers, readers) = (SimulatedWorkers(wake: wake), SimulatedWorkers(wake: wake))
         let devices = ShardDevices(self)
         let storage = StorageModel(self)
         let interceptor = TurnInterceptor(self, storage: storage)
@@ -56,6 +60,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
             wallClock: devices,
             random: devices,
             workers: workers,
+            values: ValueReads(self).environment(on: readers),
             observer: interceptor
         )
         runtime = ShardRuntime(recovery.shard, of: process, environment: environment)
@@ -68,7 +73,10 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 
     func owns(_ group: GroupID) -> Bool { shard.owner(of: group) == id }
 
-    func start() { run(after: 1_000) { self.tick() } }
+    func start() {
+        recovery.releaseReplicas()
+        run(after: 1_000) { self.tick() }
+    }
 
     func terminate(in tasks: TaskScheduler) {
         isAlive = false
@@ -86,8 +94,10 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     /// A pause or a stall delays it and a crash cancels it.
     func run(after delay: UInt64, _ action: @escaping SimulationContext.Action) {
         runInBackground(after: delay) { [self] in
-            guard isFaulty, now < stalledUntil else { return try action() }
-            run(after: stalledUntil - now, action)
+            if isFaulty, now < stalledUntil { return run(after: stalledUntil - now, action) }
+            isOnThread = true
+            defer { isOnThread = false }
+            try action()
         }
     }
 
@@ -136,6 +146,9 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
         for ticket in workers.takeNewTickets() {
             let delay = isFaulty ? context.delayRandom.heavyTailed(200_000) : 100_000
             runInBackground(after: delay) { self.workers.run(ticket) }
+        }
+        for ticket in readers.takeNewTickets() {
+            runInBackground(after: ValueReads(self).nextLatency()) { self.readers.run(ticket) }
         }
         guard !isDrainScheduled, !mailbox.isEmpty else { return }
         isDrainScheduled = true

@@ -20,8 +20,7 @@ struct ShardRecovery {
     /// The replicas of the groups that exist from the start.
     private(set) var fixed: [RecoveredReplica]
     /// The replicas that the shard opens once the metadata names them.
-    let dynamic: [RecoveredReplica]
-    let held: HeldReplicas
+    private(set) var dynamic: [RecoveredReplica]
     let hasTornSnapshot: Bool
 
     /// The damage that was found in snapshots and segments.
@@ -30,6 +29,9 @@ struct ShardRecovery {
 
     var hasDamagedGroups: Bool { fixed.contains(where: \.isDamaged) }
     var mayLackDynamicGroups: Bool { isJournalDamaged || dynamic.contains(where: \.isDamaged) }
+
+    /// Drops the recovered states, which would pin their value files.
+    mutating func releaseReplicas() { (fixed, dynamic) = ([], []) }
 
     /// Recovers every shard of the node.
     static func all(
@@ -72,7 +74,8 @@ struct ShardRecovery {
         snapshots = SnapshotThread(
             store,
             chunkBytes: options.snapshotChunkBytes,
-            segments: options.streams.segments
+            segments: options.streams.segments,
+            valueFiles: options.valueFiles
         )
         var found = try Recovery.snapshots(of: seeds, in: store, hasPeers: disk.hasPeers)
         let groups = try snapshots.replay(
@@ -92,7 +95,7 @@ struct ShardRecovery {
         }
         dynamic = try Recovery.replicas(of: kept, journal: groups, snapshots: found.loaded)
         damages = found.damages
-        held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
+        let held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
         hasTornSnapshot = !store.torn.isEmpty
         shard = Shard(
             node: node.id,

@@ -42,6 +42,8 @@ final class SimulatedNode {
     var mayStop = false
     /// Whether a disk has lost data that is not repaired yet.
     var isDamaged = false
+    /// Whether a fault has ever kept it from reading a value.
+    var hasFailedValueRead = false
 
     init(index: Int, options: SimulationOptions) {
         self.index = index

@@ -33,6 +33,8 @@ final class SimulatedVolume {
     var corruptedPaths: [String] = []
     var corruptedFiles: [CorruptedFile] = []
     var corruptedSegments: [CorruptedSegment] = []
+    /// Recovery reads only the indexes of value files, so these outlast restarts too.
+    var corruptedValueFiles: [CorruptedFile] = []
 
     /// Whether a file was corrupted that segments may refer to, so that any of them may be damaged.
     var mayHaveCorruptRecords = false
@@ -41,7 +43,9 @@ final class SimulatedVolume {
 
     /// The paths that were corrupted under a running process and have not been replaced since.
     var unrepairedPaths: [String] {
-        corruptedFiles.filter { disk.file(at: $0.path) === $0.file }.map(\.path)
+        (corruptedFiles + corruptedValueFiles).filter { disk.file(at: $0.path) === $0.file }.map(
+            \.path
+        )
             + corruptedSegments.filter { disk.file(at: $0.path) === $0.file && $0.isCorrupt }
             .map(\.path)
     }

@@ -19,6 +19,7 @@ final class StorageModel: SimulationComponent, ShardStorage {
     private unowned let host: ShardHost
     private let journal: JournalThread<SimulatedDisk>
     private let snapshots: SnapshotThread<GroupsDisk>
+    private let valueJobs: ValueJobs
     /// The first job is running while `isJournalBusy`.
     private var journalJobs = Deque<JournalJob>()
     private var isJournalBusy = false
@@ -37,6 +38,7 @@ final class StorageModel: SimulationComponent, ShardStorage {
         self.host = host
         journal = host.recovery.journal
         snapshots = host.recovery.snapshots
+        valueJobs = ValueJobs(host)
     }
 
     private var node: SimulatedNode { host.node }
@@ -159,10 +161,12 @@ final class StorageModel: SimulationComponent, ShardStorage {
         snapshotJobs.removeFirst(jobs.count)
         if jobs.count > 1, case .save = jobs[0] { mark(.snapshotsSavedTogether) }
         let holes = host.volume.disk.holes
+        jobs.forEach(valueJobs.willRun)
         let completions = snapshots.run(jobs)
         if host.volume.disk.holes > holes { mark(.referencedFileTrimmed) }
         for (job, completion) in zip(jobs, completions) {
             log("\(host) \(job.summary): \(completion.summary)")
+            valueJobs.didRun(job, completion)
         }
         guard !crashIfPowerFailed() else { return }
         for completion in completions {

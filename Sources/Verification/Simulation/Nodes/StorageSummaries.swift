@@ -18,6 +18,8 @@ extension SnapshotJob {
         case .receive(let group, let mark, let offset, let total, let bytes):
             "writes snapshot \(mark.index) of group \(group) at \(offset) \(bytes.count) of \(total)"
         case .sweep(let group, _): "sweeps old segments of group \(group)"
+        case .deleteValueFiles(let group, let numbers): "deletes files \(numbers) of group \(group)"
+        case .erase(let job): "erases \(job)"
         case .reclaim: "frees unreferenced space"
         case .drop(let group): "drops group \(group)"
         case .examine(let read): "examines the segments of group \(read.group)"
@@ -31,11 +33,14 @@ extension StorageCompletion {
         case .snapshotNotSaved(_, _, let reason), .snapshotUnreadable(_, _, _, let reason, _),
             .snapshotChunkRefused(_, _, let reason), .failed(let reason):
             reason
-        case .full, .groupsNotDropped: "no space"
+        case .full, .groupsNotDropped, .valueFilesNotDeleted: "no space"
         case .snapshotReceived: "whole"
+        case .snapshotSaved(_, _, _, _, let files) where !files.isEmpty:
+            "files \(files.files.map(\.number))"
+        case .erased(let report): "\(report)"
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
             .snapshotsDropped, .examined, .groupsDropped, .segmentsSwept,
-            .recordsFlushed, .reclaimed:
+            .recordsFlushed, .reclaimed, .valueFilesDeleted:
             "ok"
         case .corruptionFound(let finding): "\(finding.damage)"
         case .coldFiles(let files): "\(files.count) files"

@@ -15,6 +15,7 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
     /// The number of frames in the current turn, and how many of them were sent.
     private var frames = (count: 0, sent: 0)
     private var lastCounters = ShardCounters()
+    private var lastUsage = ValueUsage()
 
     init(_ host: ShardHost, storage: StorageModel) {
         context = host.context
@@ -62,11 +63,24 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
         if counters.appendsDeclined > lastCounters.appendsDeclined { mark(.followerLackedMemory) }
         if counters.entriesCarried > lastCounters.entriesCarried { mark(.entriesCarriedForward) }
         lastCounters = counters
+        if options.usesValueFiles { markValueUsage(of: shard) }
         context.verify {
             for observer in nodeHost.turnObservers { try observer.turnEnded(effects, on: host) }
             for fact in effects.events { try nodeHost.stopIfFatal(fact, on: host.node) }
         }
         if host.isAlive { _ = nodeHost.crashIfArmed(host.node, at: .answersGiven) }
+    }
+
+    private func markValueUsage(of shard: Shard) {
+        let usage = shard.keyspaces.valueUsage
+        if usage.offloadedCommands > lastUsage.offloadedCommands { mark(.commandOffloaded) }
+        if usage.throttledCommands > lastUsage.throttledCommands { mark(.commandAwaitedFlush) }
+        if usage.failedReads > lastUsage.failedReads,
+            host.keyspacesWithFiles.contains(where: { $0.machine.stalledValue != nil })
+        {
+            mark(.commandAwaitedValue)
+        }
+        lastUsage = usage
     }
 
     func report(_ event: RuntimeEvent) {

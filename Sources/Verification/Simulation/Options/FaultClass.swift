@@ -7,6 +7,7 @@ public enum FaultClass: String, CaseIterable, Sendable {
     case kill, powerLoss, powerLossWithinWrite, powerLossBeforeSync, everybodyDies, pause,
         quickRestart, crashLoops, faultPoints, shardStalls
     case diskFull, spaceErrors, readOnlyDisk, slowDisk, diskStalls, syncError, readError, bitRot
+    case slowValueReads, failedValueReads, corruptValueReads
     case tornParts, garbageSectors
     case diskWiped, diskRolledBack, journalRolledBack, journalEndHurt
     case clockDrift, clockLeaps, clockStops

@@ -22,7 +22,26 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case combined
     case placement
 
-    public func options(seed: UInt64) -> SimulationOptions {
+    /// By default, half of the seeds use value files and a quarter run erasure passes.
+    public func options(
+        seed: UInt64,
+        usesValueFiles: Bool? = nil,
+        erases: Bool? = nil
+    ) -> SimulationOptions {
+        var options = scenario(seed: seed)
+        var random = SeededGenerator(seed: seed, subsystem: "storage")
+        let drawn = (files: random.happens(permille: 500), erasure: random.happens(permille: 250))
+        if usesValueFiles ?? drawn.files {
+            options.addValueFiles()
+            if [.core, .membership, .starts, .trash, .registry].contains(self) {
+                options.addKeyClient()
+            }
+        }
+        if erases ?? drawn.erasure { options.addErasure() }
+        return options
+    }
+
+    private func scenario(seed: UInt64) -> SimulationOptions {
         switch self {
         case .keys: SimulationOptions(seed: seed)
         case .core: SimulationOptions(coreSeed: seed)

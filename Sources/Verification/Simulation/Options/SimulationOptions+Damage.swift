@@ -17,7 +17,7 @@ extension SimulationOptions {
         encrypts = random.happens(permille: 300)
         let kept: [FaultClass] = [
             .loss, .duplicates, .disorder, .partitions, .kill, .powerLoss, .quickRestart, .pause,
-            .transfers, .faultPoints, .compaction,
+            .transfers, .faultPoints, .compaction, .slowValueReads,
         ]
         faults.removeAll { !kept.contains($0) }
         faultSeconds = random.between(UInt64(5)...12)

@@ -82,6 +82,9 @@ public struct SimulationOptions: Sendable {
     var snapshotSlotBytesMax = JournalSettings().slotBytesMax
     var journalSparesMax = JournalSettings().sparesMax
     var watchPace = WatchPace()
+    /// Whether even small keyspaces use value files.
+    var usesValueFiles = false
+    var valueFiles = ValueFileSettings()
     var network: SimulatedNetwork.Conditions
     var diskLatency: UInt64
 
@@ -327,6 +330,8 @@ public struct SimulationOptions: Sendable {
         var settings = shard
         settings.level = level
         if level < .history { settings.historyRetention = nil }
+        if level < .valueFiles { settings.eraseAfterTicks = nil }
+        if !usesValueFiles { settings.values.filesFromBytes = .max }
         return settings
     }
 
@@ -364,6 +369,7 @@ extension SimulationOptions: CustomStringConvertible {
             quiesces after \(raft.quiesceTicks), heartbeats every \(raft.heartbeatTicks), \
             \(raft.readsWaitingMax) reads wait; disks lag by \(shard.appendLagTicks); \
             \(shard.snapshotBytesPerSecond) bytes/s of snapshots
+              storage: \(storageDescription)
             """
     }
 }

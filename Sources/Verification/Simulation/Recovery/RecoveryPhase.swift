@@ -106,7 +106,7 @@ final class RecoveryPhase: SimulationComponent {
         let corrupted = nodes.filter { node in
             node.volumes.contains {
                 !$0.corruptedFiles.isEmpty || !$0.corruptedSegments.isEmpty
-                    || $0.mayHaveCorruptRecords
+                    || !$0.corruptedValueFiles.isEmpty || $0.mayHaveCorruptRecords
             }
         }
         let seconds = corrupted.map { node in

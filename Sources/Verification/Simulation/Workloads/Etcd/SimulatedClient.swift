@@ -20,6 +20,8 @@ struct SimulatedClient {
     private var lockUser: LockUser
     private var valueCount = 0
     private let compacts: Bool
+    private let dependsOnValues: Bool
+    private let marksValues: Bool
 
     init(place: Int, options: SimulationOptions) {
         self.place = place
@@ -30,6 +32,8 @@ struct SimulatedClient {
         lockUser = LockUser(place: place, options: options)
         identity = ClientIdentity(place: place, options: options)
         compacts = options.has(.compaction)
+        dependsOnValues = options.usesValueFiles
+        marksValues = options.erases
     }
 
     static func key(_ number: Int) -> ByteSlice { ByteSlice("key/\(number / 10)\(number % 10)") }
@@ -39,7 +43,8 @@ struct SimulatedClient {
     private mutating func anyValue() -> ByteSlice {
         valueCount += 1
         let filler = random.happens(permille: 30) ? String(repeating: "x", count: 3_000) : ""
-        return ByteSlice("c\(place)-\(valueCount)\(filler)")
+        let marker = marksValues ? ErasureCheck.marker(random.next()) : ""
+        return ByteSlice("c\(place)-\(valueCount)\(marker)\(filler)")
     }
 }
 
@@ -49,6 +54,9 @@ extension SimulatedClient {
         if let lease = lessee.takeRenewed() { return .put(anyPut(anyKey(), lease: lease)) }
         if let request = lessee.neededGrant() { return .leaseGrant(request) }
         if let request = lockUser.next(lease: lessee.newest) { return .txn(request) }
+        if dependsOnValues, random.happens(permille: 150) {
+            return random.below(4) == 0 ? .range(anyValueSort()) : .txn(anyValueComparison())
+        }
         let choice = random.below(100)
         if lessee.usesLeases, choice >= 84 { return leaseOperation() }
         switch choice {
@@ -106,6 +114,37 @@ extension SimulatedClient {
         if random.happens(permille: 200) { request.sortOrder = .descend }
         request.serializable = random.happens(permille: 100)
         return request
+    }
+
+    private mutating func anyValueSort() -> RangeRequest {
+        var request = anyRange()
+        request.sortTarget = .value
+        request.sortOrder = random.pick([.ascend, .descend])
+        return request
+    }
+
+    /// A transaction whose outcome depends on stored values; a quarter of them write nothing.
+    private mutating func anyValueComparison() -> TxnRequest {
+        let key = anyKey()
+        var compare = Compare(
+            result: random.pick([.greater, .less, .notEqual]),
+            target: .value,
+            key: Self.key(key),
+            targetUnion: .value(ByteSlice("c\(place)-\(random.below(10))"))
+        )
+        var put = anyPut(key)
+        if random.happens(permille: 300) {
+            compare.rangeEnd = Self.key(key + random.between(1...4))
+        } else if random.happens(permille: 400) {
+            // The comparison fails for a missing key, which `ignore_value` would reject.
+            (put.value, put.ignoreValue) = (.empty, true)
+        }
+        let read = RequestOp(request: .requestRange(anyValueSort()))
+        return TxnRequest(
+            compare: [compare],
+            success: random.below(4) == 0 ? [read] : [RequestOp(request: .requestPut(put))],
+            failure: [RequestOp(request: .requestRange(RangeRequest(key: Self.key(key))))]
+        )
     }
 
     private mutating func anyDeletion() -> DeleteRangeRequest {

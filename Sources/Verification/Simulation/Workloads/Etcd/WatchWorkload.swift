@@ -111,6 +111,12 @@ final class WatchWorkload: SimulationComponent, Workload {
             watcher.library.note(error: response.cancelReason)
             return disconnect(watcher)
         }
+        if response.canceled, response.cancelReason.hasPrefix("martlet: "),
+            network.cluster.nodes.contains(where: \.hasFailedValueRead)
+        {
+            mark(.watchLostValue)
+            return disconnect(watcher)
+        }
         if response.events.isEmpty, !response.created, !response.canceled {
             mark(.watchToldOfProgress)
         }

@@ -191,7 +191,8 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
         else { return }
         let found: [ByteSlice]
         do throws(KeyspaceError) {
-            found = try keyspace.range(RangeRequest(key: "\0", rangeEnd: "\0")).kvs.map(\.key)
+            let request = RangeRequest(key: "\0", rangeEnd: "\0", keysOnly: true)
+            found = try keyspace.range(request).kvs.map(\.key)
         } catch {
             throw Violation(.keyspaceIsolation, "group \(group) cannot be read: \(error)")
         }
