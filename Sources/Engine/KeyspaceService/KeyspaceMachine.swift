@@ -315,9 +315,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     private func startWatchLoads(in replica: Replica) {
-        while let load = watches.takeLoad() {
+        while let load = watches.takeLoad(), let host = service.host {
             let (copy, slot) = (readable(admits: false), replica.slot)
-            service.offload {
+            host.offload(to: host.values.appliers) {
                 load.read(from: copy)
             } completion: { service, loaded in
                 service.deliver(to: slot) { machine, _ in machine.watches.finish(loaded) }
@@ -391,7 +391,7 @@ extension KeyspaceMachine {
         _ command: KeyspaceCommand,
         _ committed: CommittedCommand,
         hasWaiter: Bool,
-        to host: KeyspaceHost,
+        to host: OffloadHost,
         in replica: Replica
     ) {
         // In a long run of such commands, this is the only moment at which the keyspace may change.

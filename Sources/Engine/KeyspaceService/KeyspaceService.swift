@@ -52,7 +52,7 @@ public final class KeyspaceService {
     public var wallClock: (any WallClock)?
 
     /// Without one, no value leaves memory and every command is applied on the shard.
-    public var host: KeyspaceHost?
+    public var host: OffloadHost?
     let cache: ValueCache
     public private(set) lazy var repairs = ValueRepair(self)
 

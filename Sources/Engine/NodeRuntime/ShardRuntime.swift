@@ -65,7 +65,7 @@ public final class ShardRuntime {
         quotas = QuotaEnforcer(shard: shard, ledger: node.quotas, clock: environment.clock)
         shard.keyspaces.wallClock = environment.wallClock
         shard.keyspaces.host = environment.values.map { [mailbox] in
-            KeyspaceHost(values: $0, ledger: node.values, random: environment.random) { message in
+            OffloadHost(values: $0, ledger: node.values, random: environment.random) { message in
                 mailbox.post(.task { message($0.shard.keyspaces) })
             }
         }

@@ -52,9 +52,9 @@ final class ShardHost: Sendable {
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
     private let reportWorkers = WorkerPool(name: "report", isBackground: false)
-    private let applyWorkers = WorkerPool(name: "apply", isBackground: false)
 
-    /// They mostly wait for the disk, so there are more of them than of the others.
+    /// These two pools mostly wait for the disk, so they have more threads.
+    private let applyWorkers = WorkerPool(name: "apply", isBackground: false, threadCount: 4)
     private let readWorkers = WorkerPool(name: "read", isBackground: false, threadCount: 4)
 
     init(

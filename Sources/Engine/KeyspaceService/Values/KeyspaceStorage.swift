@@ -19,8 +19,10 @@ struct KeyspaceStorage {
     }
 
     private enum Erasure {
-        /// The snapshot in progress may still write deleted data, so the next one fixes the set of files.
+        /// The snapshot in progress may still write deleted data.
         case requested
+
+        /// The bound is `.max` until a snapshot succeeds, because one that failed leaves unlisted files.
         case cleaning(below: UInt64)
         case cleaned(below: UInt64)
         case failed
@@ -85,7 +87,7 @@ struct KeyspaceStorage {
     mutating func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
         var replica = KeyspaceReplica(keyspace, files: manifest)
         replica.flushesTail = exchange(&flushesTail, with: false)
-        if case .requested = erasure { erasure = .cleaning(below: manifest.nextNumber) }
+        if case .requested = erasure { erasure = .cleaning(below: .max) }
         if case .cleaning(let number) = erasure { replica.cleansFilesBelow = number }
         if savingBytes != nil { hasSaveFailed = true }
         (savingBytes, saveAt) = (unsavedBytes, nil)
@@ -98,11 +100,12 @@ struct KeyspaceStorage {
         unsavedBytes -= savingBytes.take() ?? 0
         hasSaveFailed = false
         if saved.hasMoreToClean { saveAt = now }
-        guard case .cleaning(let number) = erasure else { return }
+        guard case .cleaning(let bound) = erasure else { return }
+        let number = min(bound, saved.nextNumber)
         if !saved.hasDeadData(inFilesBelow: number) {
             erasure = .cleaned(below: number)
-        } else if !saved.hasMoreToClean {
-            erasure = .failed
+        } else {
+            erasure = saved.hasMoreToClean ? .cleaning(below: number) : .failed
         }
     }
 

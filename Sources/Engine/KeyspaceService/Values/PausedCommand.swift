@@ -52,7 +52,7 @@ struct OffloadedCommand: Sendable {
         var keyspace: Keyspace
         var result: Result<KeyspaceResponse, KeyspaceError>
 
-        /// Whether the response has the values that the request asks for.
+        /// False if the result lacks values that the request asks for, and so must not be sent.
         var isComplete: Bool
     }
 
@@ -65,10 +65,17 @@ struct OffloadedCommand: Sendable {
 
     /// Only a value that the new state depends on can fail it, so that no response stalls the log.
     func run() -> Result<Outcome, ValueError> {
-        if let responding, case .success(let outcome) = apply(to: responding, returnsValues: true) {
-            return .success(outcome)
+        guard let responding else { return apply(to: keyspace, returnsValues: false) }
+        let attempt = apply(to: responding, returnsValues: true)
+        guard case .failure(let error) = attempt else { return attempt }
+        return apply(to: keyspace, returnsValues: false).map { outcome in
+            // The error tells the client that nothing has changed.
+            guard outcome.keyspace.revision == keyspace.revision else { return outcome }
+            let result: Result<KeyspaceResponse, KeyspaceError> = outcome.result.flatMap { _ in
+                .failure(.value(error))
+            }
+            return Outcome(keyspace: outcome.keyspace, result: result, isComplete: true)
         }
-        return apply(to: keyspace, returnsValues: false)
     }
 
     private func apply(to state: Keyspace, returnsValues: Bool) -> Result<Outcome, ValueError> {

@@ -95,6 +95,8 @@ final class ReplicaValues {
         }
         // A transfer has a stall timeout of its own.
         if replica.snapshots.isStreaming { storage.retired.noteProgress(ofGeneration: 0, at: now) }
+        // An incoming snapshot may list a retired file again.
+        guard !replica.snapshots.isReceiving else { return }
         let numbers = storage.retired.beginDeleting(
             at: now,
             pinTicksMax: service.settings.values.pinTicksMax

@@ -8,10 +8,10 @@ internal import Synchronization
 public struct ValueEnvironment: Sendable {
     public typealias Opener = @Sendable (GroupID, ValueManifest) -> any ValueSource
 
-    /// Threads for reads, watches and repairs.
+    /// Threads for reads and repairs.
     public var readers: any Workers
 
-    /// Threads for committed commands, which must not queue behind long reads.
+    /// Threads for committed commands and the watches that these wait for, which must not queue behind long reads.
     public var appliers: any Workers
 
     /// Makes a source that retains the manifest; it is called on the shard, and so must do no I/O.
@@ -25,7 +25,7 @@ public struct ValueEnvironment: Sendable {
 }
 
 /// What a shard's driver provides so that keyspaces can work off the shard.
-public struct KeyspaceHost {
+public struct OffloadHost {
     public typealias Message = @Sendable (KeyspaceService) -> Void
 
     let values: ValueEnvironment

@@ -1,0 +1,124 @@
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletRaftCore
+import Synchronization
+import Testing
+
+@Suite struct ValueCacheTests {
+    private func overwriteAndCompact(_ cluster: ValueCluster, keys: Int = 20) {
+        for number in 0..<keys { cluster.put(PutRequest(key: ValueCluster.key(number))) }
+        let revision = cluster.leader.machine.keyspace.revision.number
+        cluster.propose(.compact, CompactionRequest(revision: revision).encoded)
+        cluster.pass(ticks: 5)
+    }
+
+    @Test func aGrowingKeyspaceMovesToFilesAndThenSleeps() throws {
+        let cluster = try ValueCluster(nodes: 3)
+        cluster.fill(keys: 2)
+        #expect(cluster.leader.machine.keyspace.valueLayout == nil)
+        cluster.fill()
+        cluster.pass(ticks: 40)
+        for node in cluster.nodes {
+            #expect(node.machine.keyspace.cachedByteCount == 2_000)
+            #expect(node.usage.cachedBytes == 2_000 && !node.replica.isAwake)
+            #expect(try node.value(of: "k3") == ValueCluster.value(3))
+        }
+    }
+
+    @Test func anOlderClusterKeepsItsValuesInMemory() throws {
+        let cluster = try ValueCluster { $0.level = .integrity }
+        cluster.fill()
+        #expect(cluster.leader.machine.keyspace.valueLayout == nil)
+    }
+
+    @Test func aValueThatWasReadStaysUntilNewerOnesDisplaceIt() throws {
+        let cluster = try ValueCluster()
+        cluster.fill()
+        let node = cluster.leader
+        for (key, reads): (ByteSlice, UInt64) in [
+            ("k0", 1), ("k0", 1), ("k1", 2), ("k2", 3), ("k0", 4),
+        ] {
+            _ = try node.value(of: key)
+            cluster.settle()
+            cluster.pass(ticks: 2)
+            #expect(node.usage.reads == reads && node.usage.cachedBytes == 2_000)
+        }
+    }
+
+    @Test func aReaderPinsFilesThatACompactionHasEmptied() throws {
+        let cluster = try ValueCluster()
+        cluster.fill()
+        let node = cluster.leader
+        let first = try #require(node.machine.files.files.first?.number)
+        var reader: Keyspace? = node.machine.readable()
+        overwriteAndCompact(cluster)
+        node.machine.beginErasure()
+        #expect(node.machine.erasureProgress == .needsSnapshot)
+        node.node.home.engine.snapshots.request(node.replica)
+        cluster.pass(ticks: 2)
+        #expect(node.machine.erasureProgress == .waiting && !node.deletedFiles.contains(first))
+        #expect(
+            try reader?.range(RangeRequest(key: "k0")).kvs.first?.value == ValueCluster.value(0)
+        )
+        reader = nil
+        cluster.pass(ticks: 2)
+        #expect(node.machine.erasureProgress == .done && node.deletedFiles.contains(first))
+    }
+
+    @Test func aStalledReaderLosesItsFiles() throws {
+        let cluster = try ValueCluster { $0.values.pinTicksMax = 10 }
+        cluster.fill()
+        let reader = cluster.leader.machine.readable()
+        overwriteAndCompact(cluster)
+        cluster.pass(ticks: 10)
+        #expect(throws: KeyspaceError.self) { try reader.range(RangeRequest(key: "k0")) }
+    }
+
+    @Test func writesWaitForASlowFlush() throws {
+        let cluster = try ValueCluster { $0.values.excessBytesMax = 2_000 }
+        cluster.fill()
+        let node = cluster.leader
+        node.holdsSnapshots = true
+        cluster.fill()
+        #expect(node.replica.raft.isApplyPaused && node.usage.cachedBytes <= 5_000)
+        node.holdsSnapshots = false
+        cluster.pass(ticks: 10)
+        #expect(node.machine.keyspace.revision == Revision(41))
+    }
+
+    @Test func failingFlushesRejectPutsButNotDeletions() throws {
+        let cluster = try ValueCluster { $0.values.excessBytesMax = 2_000 }
+        cluster.fill()
+        cluster.leader.failsSaves = true
+        cluster.fill()
+        #expect(cluster.refusal(of: cluster.put(PutRequest(key: "a"))) == .storageFull)
+        let deletion = cluster.propose(.deleteRange, DeleteRangeRequest(key: "k0").encoded)
+        #expect(cluster.response(to: deletion) != nil)
+        cluster.leader.failsSaves = false
+        cluster.pass(ticks: 25)
+        #expect(cluster.response(to: cluster.put(PutRequest(key: "a"))) != nil)
+    }
+
+    @Test(arguments: [false, true])
+    func aCleanStopSavesEverythingUnlessTheDiskHangs(hangs: Bool) throws {
+        let cluster = try ValueCluster {
+            ($0.values.cacheBytes, $0.values.checkpointBytesMin) = (1 << 20, 1)
+        }
+        cluster.fill()
+        let node = cluster.leader
+        let hasStopped = Mutex(false)
+        node.holdsSnapshots = hangs
+        node.node.runtime.beginShutdown(transfersLeadership: false) {
+            hasStopped.withLock { $0 = true }
+        }
+        cluster.pass(ticks: hangs ? 110 : 5)
+        #expect(hasStopped.withLock { $0 })
+        #expect(node.replica.hasUnsavedEntries == hangs)
+    }
+}
