@@ -1,3 +1,4 @@
+internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletReplication
@@ -28,11 +29,14 @@ struct KeyspaceStorage {
         case failed
     }
 
+    /// Ten seconds.
+    private static let cleaningRetryTicks = 200
+
     /// The files of the latest durable snapshot.
     private(set) var manifest: ValueManifest
     var retired = RetiredFiles()
 
-    /// The bytes of the commands since that snapshot, once the keyspace uses files.
+    /// About the bytes written since that snapshot, once the keyspace uses files.
     var unsavedBytes = 0
 
     /// Whether the next snapshot is needed to free memory.
@@ -50,7 +54,7 @@ struct KeyspaceStorage {
     init(_ stored: KeyspaceReplica) {
         manifest = stored.files
         retention = Retention(stored.keyspace)
-        resumeCleaning()
+        if needsCleaning { saveAt = .zero }
     }
 
     var isIdle: Bool { saveAt == nil && savingBytes == nil && retired.isEmpty }
@@ -100,6 +104,7 @@ struct KeyspaceStorage {
         unsavedBytes -= savingBytes.take() ?? 0
         hasSaveFailed = false
         if saved.hasMoreToClean { saveAt = now }
+        if saveAt == nil, needsCleaning { saveAt = now + Self.cleaningRetryTicks }
         guard case .cleaning(let bound) = erasure else { return }
         let number = min(bound, saved.nextNumber)
         if !saved.hasDeadData(inFilesBelow: number) {
@@ -115,11 +120,13 @@ struct KeyspaceStorage {
         retention = Retention(stored.keyspace)
         (unsavedBytes, savingBytes, hasSaveFailed) = (0, nil, false)
         if case .cleaning = erasure { erasure = .requested }
-        resumeCleaning()
+        saveAt = needsCleaning ? now : nil
     }
 
-    /// A stored snapshot may have been one of several that a large compaction needs.
-    private mutating func resumeCleaning() {
-        saveAt = manifest.entries.contains { $0.deadBytes > $0.liveBytes } ? .zero : nil
+    /// Whether the latest snapshot has left work, because of its limit, a failed read or a lack of space.
+    private var needsCleaning: Bool {
+        manifest.entries.contains {
+            CleaningPolicy.isWorthRewriting(liveBytes: $0.liveBytes, of: $0.file.versionBytes)
+        }
     }
 }

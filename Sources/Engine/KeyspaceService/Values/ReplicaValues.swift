@@ -11,6 +11,9 @@ final class ReplicaValues {
     var storage: KeyspaceStorage
     var cached = CachedValues()
 
+    /// The bytes of the commands since the last `update`.
+    var appliedBytes = 0
+
     private unowned let service: KeyspaceService
 
     /// Nil until the keyspace has a layout.
@@ -37,6 +40,7 @@ final class ReplicaValues {
         guard keyspace.valueLayout != nil else { return }
         if !usesFiles { service.cache.add(self, of: replica) }
         address = (replica.id, replica.slot)
+        publish(cachedBytes: keyspace.cachedByteCount)
         service.repairs.didChangeFiles(of: replica.id)
     }
 
@@ -79,6 +83,9 @@ final class ReplicaValues {
 
     /// Admits and evicts values for one turn, and accounts for what the keyspace has applied.
     func update(_ keyspace: inout Keyspace, in replica: Replica) {
+        // A put with `ignoreValue` adds more than its command's size.
+        let growth = keyspace.cachedByteCount - cached.footprint.cachedBytes
+        storage.unsavedBytes += max(growth, exchange(&appliedBytes, with: 0))
         if cached.hasWork {
             let evicted = cached.update(&keyspace, files: storage.manifest)
             service.cache.counters.evictedBytes += UInt64(evicted)
