@@ -45,7 +45,7 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case snapshotTaken, snapshotInstalled, snapshotFailed, snapshotUnreadable, snapshotTorn
     case snapshotChunkRefused, snapshotsCrossed, snapshotsSavedTogether, snapshotPutOff
     case storageFull, storageFullEnded, stoppedByStorage, damageFound, repaired, corruptionFound
-    case recordsRepaired, snapshotRestored
+    case recordsRepaired, valuesRepaired, snapshotRestored
     case diskRefused
     case malformedFrameRefused
     case appendBatched, leftBroken

@@ -25,6 +25,7 @@ extension ShardEvent {
         case .halted(let group): Self.mixed(12, group, 0)
         case .recordRepair(let group, let records, _):
             Self.mixed(30, group, UInt64(records.offsets.lowerBound.number))
+        case .valueRepair(let group, let values, _): Self.mixed(33, group, UInt64(values.count))
         case .snapshotLost(let group, let index): Self.mixed(31, group, index.number)
         case .snapshotRestored(let group, let index): Self.mixed(32, group, index.number)
         case .malformedFrame(let node, _): 13 << 32 | node.number
@@ -51,6 +52,7 @@ extension ShardEvent {
         case .snapshotInstalled: .snapshotInstalled
         case .repaired: .repaired
         case .recordRepair(_, _, .repaired): .recordsRepaired
+        case .valueRepair(_, _, .repaired): .valuesRepaired
         case .snapshotRestored: .snapshotRestored
         case .snapshotTaken: .snapshotTaken
         case .snapshotFailed: .snapshotFailed

@@ -69,6 +69,10 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
                 host.nodeHost.cluster.hadCorruption
             else { throw Violation(.scrubbing, "\(host) reports \(step) \(records)") }
         }
+        for case .valueRepair(let group, let values, .lost) in effects.events
+        where !host.node.mayStop && host.shard.members(group)?.voters.count ?? 0 > 2 {
+            throw Violation(.valueDurability, "\(host) gives up \(values) of group \(group)")
+        }
         for case .corruptionFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
                 continue
