@@ -1,4 +1,3 @@
-import MartletCLISupport
 import MartletEncryption
 import MartletEnvironment
 import MartletGroups

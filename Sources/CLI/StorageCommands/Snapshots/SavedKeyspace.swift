@@ -4,6 +4,7 @@ import MartletCryptography
 import MartletGroups
 import MartletKeyspace
 import MartletModel
+import MartletNodeSettings
 
 /// The verified content of a snapshot file; of a large one, only the index is in memory.
 struct SavedKeyspace {
