@@ -39,6 +39,9 @@ final class ErasureScheduler {
 
     /// The applied index before each replica's last erasure, by slot; an idle replica needs no other.
     private var erasedIndexes: [Int: LogIndex] = [:]
+
+    /// What each replica must have applied to know of all deletions before the pass, by slot.
+    private var commitIndexes: [Int: LogIndex] = [:]
     private var passStart = Tick.zero
 
     /// Nil unless the current or last pass is incomplete; then the groups known to be the cause.
@@ -125,7 +128,8 @@ final class ErasureScheduler {
             return
         }
         erasedIndexes = engine.replicas.reduce(into: [:]) { $0[$1.slot] = erasedIndexes[$1.slot] }
-        queued = engine.replicas.filter { $0.raft.appliedIndex != erasedIndexes[$0.slot] }.map(\.id)
+        queued = engine.replicas.filter { $0.raft.commitIndex != erasedIndexes[$0.slot] }.map(\.id)
+        commitIndexes = engine.replicas.reduce(into: [:]) { $0[$1.slot] = $1.raft.commitIndex }
         passStart = now
     }
 
@@ -145,11 +149,11 @@ final class ErasureScheduler {
         var admitted: [GroupID] = []
         while admitted.count < room, let group = queued.popLast() {
             guard let replica = engine.replicas[group] else { continue }
-            guard isErasable(replica) else {
+            let index = replica.raft.appliedIndex
+            guard isErasable(replica), index >= commitIndexes[replica.slot] ?? .zero else {
                 fail(because: [group])
                 continue
             }
-            let index = replica.raft.appliedIndex
             guard index > .zero else { continue }
             (replica.machine as? any ErasableStateMachine)?.beginErasure()
             active.append(GroupErasure(replica: replica, appliedIndex: index, deadline: deadline))
