@@ -176,12 +176,14 @@ extension FuzzTarget {
             ),
             CopyMessage(group: GroupID(1024), id: 1, .request(Offset(3)..<Offset(9))).encoded
                 .prefixed(UInt8(records.count + 5)),
+            ValueMessage(group: GroupID(1024), .answer(id: 1, [.intact("v"), .damaged])).encoded
+                .prefixed(UInt8(records.count + 6)),
         ]
     }
 
     private static func controlRecords(_ input: ByteSlice, _ run: FuzzRun) {
         var choices = Choices(input)
-        let choice = Int(choices.byte()) % (controlKinds.count + 6)
+        let choice = Int(choices.byte()) % (controlKinds.count + 7)
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
@@ -215,6 +217,10 @@ extension FuzzTarget {
         } else if choice == controlKinds.count + 5 {
             guard let message = run.decoding({ try? CopyMessage(decoding: bytes) }) else { return }
             run.expect(message.encoded == bytes, "\(message) came back changed")
+        } else if choice == controlKinds.count + 6 {
+            guard let message = run.decoding({ try? ValueMessage(decoding: bytes) }) else { return }
+            let again = try? ValueMessage(decoding: message.encoded)
+            run.expect(again == message, "\(message) came back changed")
         } else {
             let decoded = run.decoding { try? GroupConfiguration(decoding: bytes) }
             guard let configuration = decoded else { return }

@@ -229,7 +229,7 @@ struct PartitionStory {
                 bytes: bytes
             )
             switch thread.run(job) {
-            case .snapshotChunkReceived(_, _, let received):
+            case .snapshotChunkReceived(_, _, let received, _):
                 offset = received
                 try betweenPieces()
             case .snapshotReceived(_, _, .partition(let replica)):

@@ -70,8 +70,15 @@ struct StorageDispatcher {
             with(group) { engine.snapshotSender.didFailToRead(metadata, for: target, in: $0) }
             if let file { scrubber.repair(unsent: file, of: group) }
             engine.context.report(.snapshotFailed(group, reason))
-        case .snapshotChunkReceived(let group, let metadata, let received):
-            with(group) { engine.snapshotInstaller.didWrite(metadata, received: received, in: $0) }
+        case .snapshotChunkReceived(let group, let metadata, let received, let needed):
+            with(group) {
+                engine.snapshotInstaller.didWrite(
+                    metadata,
+                    received: received,
+                    needing: needed,
+                    in: $0
+                )
+            }
         case .snapshotReceived(let group, let metadata, let source):
             with(group) { engine.snapshotInstaller.install(source.value, at: metadata, in: $0) }
         case .snapshotChunkRefused(let group, let metadata, let reason):

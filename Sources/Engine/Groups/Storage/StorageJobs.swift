@@ -137,7 +137,9 @@ public enum StorageCompletion: Sendable {
         String,
         file: BundledFile? = nil
     )
-    case snapshotChunkReceived(GroupID, SnapshotMetadata, received: UInt64)
+
+    /// `neededBytes` is the size of the value files to be copied, once the snapshot's file is complete.
+    case snapshotChunkReceived(GroupID, SnapshotMetadata, received: UInt64, neededBytes: Int = 0)
     case snapshotReceived(GroupID, SnapshotMetadata, SnapshotSource)
     case snapshotChunkRefused(GroupID, SnapshotMetadata, String)
     case snapshotsDropped(GroupID)

@@ -122,7 +122,7 @@ public struct RecoveryWriter {
             )
             switch await own.run(write, on: takeover.shard) {
             case .snapshotReceived: return nil
-            case .snapshotChunkReceived(_, _, let received): offset = received
+            case .snapshotChunkReceived(_, _, let received, _): offset = received
             case let failure: return reason(of: failure)
             }
         }
