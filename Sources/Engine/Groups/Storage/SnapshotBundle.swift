@@ -113,16 +113,16 @@ final class BundleReceiver<Storage: Disk> {
         case values(ValueIntake<Storage>)
     }
 
-    /// The value files that this attempt and the interrupted ones before it have verified.
-    var verifiedFiles: [ValueFile] { valueIntake?.verified ?? inherited }
-    private var inherited: [ValueFile]
+    /// Includes that of the interrupted attempts before this one.
+    var progress: IntakeProgress { valueIntake?.progress ?? inherited }
+    private var inherited: IntakeProgress
 
     var valueIntake: ValueIntake<Storage>? {
         if case .values(let intake) = state { intake } else { nil }
     }
 
-    init(snapshotBytes: Int, verifiedFiles: [ValueFile]) {
-        inherited = verifiedFiles
+    init(snapshotBytes: Int, after progress: IntakeProgress) {
+        inherited = progress
         self.snapshotBytes = snapshotBytes
         state = .snapshot
     }
@@ -148,7 +148,9 @@ final class BundleReceiver<Storage: Disk> {
         state = .segments(segments, replica)
     }
 
-    func expect(_ values: ValueIntake<Storage>) { (state, inherited) = (.values(values), []) }
+    func expect(_ values: ValueIntake<Storage>) {
+        (state, inherited) = (.values(values), IntakeProgress())
+    }
 
     func append(_ bytes: ByteSlice) throws(StorageError) {
         switch state {

@@ -59,7 +59,7 @@ extension SnapshotThread {
         _ metadata: SnapshotMetadata,
         _ bytes: ByteSlice
     ) throws(StorageError) {
-        let verifiedFiles = receivers[group]?.bundle?.verifiedFiles ?? []
+        let progress = receivers[group]?.bundle?.progress ?? IntakeProgress()
         receivers.removeValue(forKey: group)?.abandon()
         receivers[group] = Receiving(
             metadata: metadata,
@@ -70,7 +70,7 @@ extension SnapshotThread {
             ),
             received: 0,
             bundle: BundleHead(of: bytes).map {
-                BundleReceiver(snapshotBytes: $0.snapshotBytes, verifiedFiles: verifiedFiles)
+                BundleReceiver(snapshotBytes: $0.snapshotBytes, after: progress)
             }
         )
     }
@@ -115,6 +115,7 @@ extension SnapshotThread {
         _ bundle: BundleReceiver<Storage>
     ) throws(StorageError) -> StorageCompletion {
         guard let receiving = receivers[group] else { preconditionFailure("nothing is received") }
+        var neededBytes = 0
         if bundle.takesSnapshot {
             let start = receiving.received == 0 ? BundleHead.byteCount : 0
             try receiving.receiver.append(bytes[start..<bytes.count])
@@ -126,6 +127,7 @@ extension SnapshotThread {
             let snapshot = try receiving.receiver.verified()
             if let listing = try SnapshotCodec.listing(in: snapshot, from: snapshots) {
                 try expectValueFiles(listing, of: group, bundle)
+                neededBytes = bundle.valueIntake?.neededByteCount ?? 0
             } else {
                 try expectSegments(of: group, in: snapshot, bundle)
             }
@@ -139,7 +141,12 @@ extension SnapshotThread {
         }
         guard let next = bundle.next else { return try finish(group, receiving, bundle) }
         receivers[group]?.received = next
-        return .snapshotChunkReceived(group, receiving.metadata, received: next)
+        return .snapshotChunkReceived(
+            group,
+            receiving.metadata,
+            received: next,
+            neededBytes: neededBytes
+        )
     }
 
     private func expectValueFiles(
@@ -154,7 +161,7 @@ extension SnapshotThread {
                 of: group,
                 in: values,
                 held: held,
-                verified: bundle.verifiedFiles
+                after: bundle.progress
             )
         )
     }

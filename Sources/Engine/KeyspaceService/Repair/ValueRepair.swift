@@ -97,6 +97,7 @@ public final class ValueRepair {
             search.skipPeer()
             advance(search, for: file)
         case .rewriting(_, let deadline) where deadline <= engine.context.tick:
+            guard !file.replica.snapshots.isSaving else { return }
             postpone(file)
             yieldLeadership(of: file)
         case .inspecting, .searching, .rewriting: return
@@ -238,7 +239,7 @@ extension ValueRepair {
     /// Another replica can probably serve the values that this one has fetched but cannot store.
     private func yieldLeadership(of file: SuspectFile) {
         let replica = file.replica
-        guard !file.restored.isEmpty, !replica.snapshots.isSaving,
+        guard !file.restored.isEmpty,
             let successor = replica.raft.likelySuccessor
         else { return }
         engine.transfers.transfer(replica, to: NodeID(successor.number))

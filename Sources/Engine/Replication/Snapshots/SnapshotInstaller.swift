@@ -38,9 +38,19 @@ public final class SnapshotInstaller {
 
     /// A chunk was written.
     ///
-    /// `received` may skip ahead over files that this disk already has.
-    public func didWrite(_ metadata: SnapshotMetadata, received: UInt64, in replica: Replica) {
+    /// `received` may skip ahead over files that this disk already has; the others take `byteCount` bytes.
+    public func didWrite(
+        _ metadata: SnapshotMetadata,
+        received: UInt64,
+        needing byteCount: Int,
+        in replica: Replica
+    ) {
         guard var incoming = takeIncoming(metadata, in: replica) else { return }
+        guard byteCount == 0 || hasSpace(byteCount, replica) else {
+            let reason = "not enough disk space for \(byteCount) bytes of value files"
+            context.report(.snapshotFailed(replica.id, reason))
+            return reply(.refused, to: incoming, in: replica)
+        }
         incoming.isWriting = false
         incoming.received = received
         replica.snapshots.incoming = incoming
@@ -65,6 +75,8 @@ public final class SnapshotInstaller {
         let isFileBacked = replica.machine is any FileBackedStateMachine
         let reached = isFileBacked ? replica.raft.appliedIndex : replica.raft.commitIndex
         guard metadata.index > reached else {
+            // The next snapshot deletes the files that came with this one.
+            if incoming.fileEnd != nil { scheduler.request(replica) }
             return reply(.done, to: incoming, in: replica)
         }
         guard restore(replica, from: snapshot) else {
@@ -115,17 +127,6 @@ public final class SnapshotInstaller {
         guard var incoming = replica.snapshots.incoming, incoming.metadata == chunk.metadata,
             incoming.leader == chunk.leader, incoming.received == chunk.offset
         else { return }
-        if let fileEnd = incoming.fileEnd, chunk.offset >= fileEnd, !incoming.isSpaceChecked,
-            chunk.bytes.count > 1
-        {
-            // This is the first file that the disk lacks: of the others, at most one byte is sent.
-            let byteCount = Int(clamping: chunk.totalBytes - min(chunk.offset, chunk.totalBytes))
-            guard hasSpace(byteCount, replica) else {
-                abandonForSpace(chunk, in: replica)
-                return reply(.refused, to: incoming, in: replica)
-            }
-            incoming.isSpaceChecked = true
-        }
         incoming.received += UInt64(chunk.bytes.count)
         incoming.lastProgress = context.tick
         incoming.isWriting = true
@@ -155,7 +156,10 @@ public final class SnapshotInstaller {
     private func begin(_ chunk: SnapshotChunk, in replica: Replica) -> Bool {
         if let machine = replica.bulkMachine {
             guard machine.hasSpace(forCopyOf: Int(clamping: chunk.totalBytes)) else {
-                abandonForSpace(chunk, in: replica)
+                let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
+                context.report(.snapshotFailed(replica.id, reason))
+                // An earlier, unfinished transfer must not block the snapshots that free space.
+                replica.snapshots.incoming = nil
                 return false
             }
             saveBeforeReceiving(replica)
@@ -184,13 +188,6 @@ public final class SnapshotInstaller {
         guard let bypass = replica.snapshots.bypass, bypass == (node, replica.raft.appliedIndex)
         else { return replica.raft.commitIndex }
         return bypass.applied
-    }
-
-    private func abandonForSpace(_ chunk: SnapshotChunk, in replica: Replica) {
-        let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
-        context.report(.snapshotFailed(replica.id, reason))
-        // An unfinished transfer must not block the snapshots that free space.
-        replica.snapshots.incoming = nil
     }
 
     /// A bulk transfer may take hours, during which unsaved data would hold memory and journal files.

@@ -62,10 +62,6 @@ public final class SnapshotSender {
             case .reading = replica.snapshots.outgoing[index].stage
         else { return }
         replica.snapshots.outgoing[index].stage = .sent
-        // Placed groups are many, and most of their chunks are short.
-        if replica.placement.replicas != nil {
-            throttle.refund(ReplicationLimits.snapshotChunkBytes - bytes.count)
-        }
         if let machine = replica.bulkMachine, range.offset == 0 {
             let storedBytes = min(UInt64(machine.storedByteCount), range.totalBytes)
             replica.snapshots.outgoing[index].fileEnd = range.totalBytes - storedBytes
@@ -75,7 +71,16 @@ public final class SnapshotSender {
             // Completions arrive in order, so the machine's files are those of the snapshot that was read.
             replica.snapshots.outgoing[index].pin = machine.pinFiles()
             replica.snapshots.outgoing[index].fileEnd = head.fileEnd
-            replica.snapshots.catchingUp.removeAll { $0.target == target }
+        }
+        // Placed groups and value files are many, and most of their chunks are short.
+        if replica.placement.replicas != nil || replica.snapshots.outgoing[index].pin != nil {
+            throttle.refund(ReplicationLimits.snapshotChunkBytes - bytes.count)
+        }
+        // The snapshot's file is not read again, so a silent follower must not delay a flush.
+        if replica.snapshots.outgoing[index].pin != nil,
+            range.offset + UInt64(bytes.count) >= replica.snapshots.outgoing[index].fileEnd
+        {
+            replica.snapshots.outgoing[index].fileEnd = 0
         }
         let chunk = SnapshotChunk(
             metadata: range.metadata,
@@ -149,7 +154,12 @@ public final class SnapshotSender {
             )
         )
         let index = replica.snapshots.outgoing.count - 1
-        guard replica.bulkMachine != nil else { return readChunk(at: 0, index, in: replica) }
+        guard replica.bulkMachine != nil else {
+            // Jobs run in order, so a snapshot in progress is the newest by the time of the read.
+            replica.snapshots.outgoing[index].metadata =
+                replica.snapshots.saving?.metadata ?? metadata
+            return readChunk(at: 0, index, in: replica)
+        }
         lastTicket += 1
         replica.snapshots.outgoing[index].stage = .queued
         replica.snapshots.outgoing[index].ticket = lastTicket

@@ -140,5 +140,4 @@ struct IncomingSnapshot {
 
     /// The offset of a `FileBackedStateMachine`'s files, if any follow the snapshot.
     var fileEnd: UInt64?
-    var isSpaceChecked = false
 }

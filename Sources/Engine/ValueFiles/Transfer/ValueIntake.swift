@@ -3,6 +3,15 @@ public import MartletEnvironment
 internal import MartletKeyspace
 public import MartletModel
 
+/// What an interrupted `ValueIntake` passes on to the next.
+public struct IntakeProgress {
+    /// The files that are known to be intact and durable, and those among them that a peer has sent.
+    fileprivate var verified: [ValueFile] = []
+    fileprivate var received: [ValueFile] = []
+
+    public init() {}
+}
+
 /// Receives those files of a peer's snapshot whose positions no file on this disk covers.
 ///
 /// It changes no existing file. What an interrupted transfer or a lost snapshot has left is used once it
@@ -16,8 +25,7 @@ public final class ValueIntake<Storage: Disk> {
         case finished
     }
 
-    /// The files that are known to be intact and durable, for the next attempt.
-    public private(set) var verified: [ValueFile]
+    public private(set) var progress: IntakeProgress
 
     private let wanted: ValueListing
     private let group: GroupID
@@ -41,15 +49,20 @@ public final class ValueIntake<Storage: Disk> {
         of group: GroupID,
         in store: ValueStore<Storage>,
         held: [ValueFile],
-        verified: [ValueFile]
+        after progress: IntakeProgress
     ) throws(StorageError) {
         self.wanted = wanted
         self.group = group
         self.store = store
-        self.verified = verified
+        self.progress = progress
         reader = ValueReader(on: store.disk, in: store.directory)
         usable = held
         remaining = wanted.entries[...]
+        // A replica without a state takes no snapshot that would delete what has become obsolete.
+        let obsolete = progress.received.filter { wantedEntries(within: $0).isEmpty }
+        try store.delete(obsolete.map(\.number), of: group)
+        self.progress.received.removeAll(where: obsolete.contains)
+        self.progress.verified.removeAll(where: obsolete.contains)
         let listed = Set(held.map(\.number))
         // A file that cannot be read is only copied again.
         unchecked = try store.numbers(of: group).filter { !listed.contains($0) }
@@ -63,6 +76,14 @@ public final class ValueIntake<Storage: Disk> {
         case .copying(let output): start + output.byteCount
         case .yielding: start - 1
         case .finished: nil
+        }
+    }
+
+    /// The size of the files that remain to be copied, if the unchecked ones prove usable.
+    public var neededByteCount: Int {
+        let files = usable + unchecked
+        return remaining.filter { !$0.isCovered { files.first(where: $0) } }.reduce(0) {
+            $0 + $1.byteCount
         }
     }
 
@@ -80,14 +101,15 @@ public final class ValueIntake<Storage: Disk> {
         let file = try store.open(output.number, of: group, checksum: entry.checksum)
         try reader.verify(file, group: group)
         usable.append(file)
-        verified.append(file)
+        progress.verified.append(file)
+        progress.received.append(file)
         start += remaining.removeFirst().byteCount
         try advance()
     }
 
     /// Lists the wanted versions in this disk's files, and stops pinning any.
     public func finish() throws(StorageError) -> ValueListing {
-        defer { (usable, unchecked, verified) = ([], [], []) }
+        defer { (usable, unchecked, progress) = ([], [], IntakeProgress()) }
         guard let listing = wanted.reassigned(to: usable) else {
             throw malformed("the incoming files do not match their snapshot")
         }
@@ -104,46 +126,40 @@ public final class ValueIntake<Storage: Disk> {
         var checkedBytes = 0
         while let entry = remaining.first {
             guard checkedBytes <= store.settings.fileBytes else { return stage = .yielding }
-            guard covers(entry, &checkedBytes) else {
+            guard entry.isCovered(by: { usableFile(where: $0, &checkedBytes) }) else {
                 return stage = .copying(try store.create(in: group))
             }
             start += remaining.removeFirst().byteCount
         }
     }
 
-    private func covers(_ entry: ValueListing.Entry, _ checkedBytes: inout Int) -> Bool {
-        var covered: Range<ChangePosition>?
-        for position in entry.retained where covered?.contains(position) != true {
-            func matches(_ file: ValueFile) -> Bool {
-                file.history == entry.history && file.positions.contains(position)
-            }
-            while !usable.contains(where: matches) {
-                guard let index = unchecked.lastIndex(where: matches) else { return false }
-                let file = unchecked.remove(at: index)
-                checkedBytes += file.byteCount
-                if (try? isUsable(file)) == true { usable.append(file) }
-            }
-            covered = usable.first(where: matches)?.positions
+    private func usableFile(
+        where matches: (ValueFile) -> Bool,
+        _ checkedBytes: inout Int
+    ) -> ValueFile? {
+        while !usable.contains(where: matches), let index = unchecked.lastIndex(where: matches) {
+            let file = unchecked.remove(at: index)
+            checkedBytes += file.byteCount
+            if (try? isUsable(file)) == true { usable.append(file) }
         }
-        return true
+        return usable.first(where: matches)
     }
 
     /// An unlisted file may be torn or unsynced, or may have been written after a later compaction.
     private func isUsable(_ file: ValueFile) throws(StorageError) -> Bool {
         let folder = store.folder(of: group)
         let path = folder.path(of: file.number)
-        if !verified.contains(file) {
+        if !progress.verified.contains(file) {
             try store.disk.attempt { (disk) throws(DiskError) in
                 let id = try disk.open(path, .readWrite)
                 defer { disk.close(id) }
                 try disk.sync([id], [folder.path])
             }
             try reader.verify(file, group: group)
-            verified.append(file)
+            progress.verified.append(file)
         }
         var needed = Set<ChangePosition>()
-        for entry in wanted.entries
-        where entry.history == file.history && entry.retained.bounds.overlaps(file.positions) {
+        for entry in wantedEntries(within: file) {
             needed.formUnion(entry.retained.filter(file.positions.contains))
         }
         let input = try ValueFileInput(path, on: store.disk)
@@ -156,7 +172,25 @@ public final class ValueIntake<Storage: Disk> {
         return needed.isEmpty
     }
 
+    private func wantedEntries(within file: ValueFile) -> [ValueListing.Entry] {
+        wanted.entries.filter {
+            $0.history == file.history && $0.retained.bounds.overlaps(file.positions)
+        }
+    }
+
     private func malformed(_ reason: String) -> StorageError {
         .damaged(path: store.folder(of: group).path, offset: 0, reason: reason)
+    }
+}
+
+extension ValueListing.Entry {
+    /// Whether `find` has a file for every retained position.
+    fileprivate func isCovered(by find: (_ matches: (ValueFile) -> Bool) -> ValueFile?) -> Bool {
+        var covered: Range<ChangePosition>?
+        for position in retained where covered?.contains(position) != true {
+            covered = find { $0.history == history && $0.positions.contains(position) }?.positions
+            if covered == nil { return false }
+        }
+        return true
     }
 }

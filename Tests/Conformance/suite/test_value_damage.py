@@ -1,0 +1,47 @@
+"""Damaged value files are repaired from other replicas, and a lost value costs only its key."""
+
+import grpc
+import pytest
+
+from harness import rpc, wait_until
+from harness.diagnosis import doctor
+from harness.values import TINY_CACHE, assert_stored, compact, key, value, value_files, wait_for_eviction, write
+
+NUMBERS = range(40)
+
+
+def corrupt(node, number):
+    wait_for_eviction(node)
+    for path in value_files(node):
+        with open(path, "r+b") as file:
+            if (offset := file.read().find(value(number)[100:200])) >= 0:
+                file.seek(offset)
+                file.write(b"garbage!")
+                return
+    pytest.fail(f"no file of {node} has value {number}")
+
+
+def test_a_damaged_value_is_repaired_from_a_peer(make_cluster):
+    cluster = make_cluster(3, flags=TINY_CACHE)
+    node = cluster.nodes[0]
+    client = cluster.etcd(node)
+    write(client, NUMBERS)
+    corrupt(node, 3)
+    assert_stored(client, NUMBERS)
+    wait_until(lambda: "damaged values are repaired" in node.log, "the repair")
+
+
+@pytest.mark.long
+def test_a_lost_value_is_named_until_it_is_replaced(make_cluster):
+    cluster = make_cluster(1, flags=TINY_CACHE)
+    client = cluster.etcd()
+    write(client, NUMBERS)
+    corrupt(cluster.nodes[0], 3)
+    with pytest.raises(grpc.RpcError):
+        client.kv.Range(rpc.RangeRequest(key=key(3)))
+    wait_until(lambda: key(3).decode() in doctor(cluster)["integrity"]["finding"], "the key's name")
+    assert_stored(client, NUMBERS[20:])
+    write(client, NUMBERS[:20], version=1)
+    compact(client)
+    wait_until(lambda: cluster.nodes[0].metric("martlet_groups_damaged") == 0, "the end of the damage")
+    assert_stored(client, NUMBERS[:20], version=1)
