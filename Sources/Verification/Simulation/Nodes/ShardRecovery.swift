@@ -21,6 +21,7 @@ struct ShardRecovery {
     private(set) var fixed: [RecoveredReplica]
     /// The replicas that the shard opens once the metadata names them.
     private(set) var dynamic: [RecoveredReplica]
+    private(set) var held: HeldReplicas
     let hasTornSnapshot: Bool
 
     /// The damage that was found in snapshots and segments.
@@ -31,7 +32,7 @@ struct ShardRecovery {
     var mayLackDynamicGroups: Bool { isJournalDamaged || dynamic.contains(where: \.isDamaged) }
 
     /// Drops the recovered states, which would pin their value files.
-    mutating func releaseReplicas() { (fixed, dynamic) = ([], []) }
+    mutating func releaseReplicas() { (fixed, dynamic, held) = ([], [], HeldReplicas()) }
 
     /// Recovers every shard of the node.
     static func all(
@@ -95,7 +96,7 @@ struct ShardRecovery {
         }
         dynamic = try Recovery.replicas(of: kept, journal: groups, snapshots: found.loaded)
         damages = found.damages
-        let held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
+        held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
         hasTornSnapshot = !store.torn.isEmpty
         shard = Shard(
             node: node.id,
