@@ -23,6 +23,7 @@ public enum Mutant: Sendable {
     case etcd(EtcdMutant)
     case kafka(KafkaMutant)
     case isolation(IsolationMutant)
+    case values(ValueMutant)
 
     /// Those of membership are planted in runs that change members, those of disks in runs that
     /// exchange them, those of users in runs that have some (`options(seed:)`).
@@ -40,6 +41,7 @@ public enum Mutant: Sendable {
     private static var laterMutants: [Mutant] {
         EtcdMutant.allCases.map(Mutant.etcd) + KafkaMutant.allCases.map(Mutant.kafka)
             + IsolationMutant.allCases.map(Mutant.isolation)
+            + ValueMutant.allCases.map(Mutant.values)
     }
 
     /// As people read it, the module first.
@@ -56,6 +58,7 @@ public enum Mutant: Sendable {
         case .etcd(let mutant): "EtcdFront: \(mutant)"
         case .kafka(let mutant): "KafkaFront: \(mutant)"
         case .isolation(let mutant): "Isolation: \(mutant)"
+        case .values(let mutant): "Values: \(mutant)"
         }
     }
 
@@ -66,6 +69,7 @@ public enum Mutant: Sendable {
     var watch: WatchMutant? { if case .watch(let mutant) = self { mutant } else { nil } }
     var etcd: EtcdMutant? { if case .etcd(let mutant) = self { mutant } else { nil } }
     var kafka: KafkaMutant? { if case .kafka(let mutant) = self { mutant } else { nil } }
+    var values: ValueMutant? { if case .values(let mutant) = self { mutant } else { nil } }
     var isolation: IsolationMutant? {
         if case .isolation(let mutant) = self { mutant } else { nil }
     }
@@ -88,6 +92,7 @@ extension Mutant {
 
     /// The same run without it: what breaks a change of members takes changes of members.
     public func control(seed: UInt64) -> SimulationOptions {
+        if let values { return Self.control(of: values, seed: seed) }
         if let isolation {
             if isolation < .segmentsAreNotEncrypted { return SimulationOptions(tenantsSeed: seed) }
             if isolation < .markerIsIgnored { return SimulationOptions(encryptionSeed: seed) }
@@ -119,6 +124,34 @@ extension Mutant {
         if compaction != nil { options.streams.addKeys(seed: seed) }
         provoke(&options)
         provoke(ofFronts: &options)
+        return options
+    }
+
+    /// A short run with value files, and only the faults that expose the mutant.
+    private static func control(of mutant: ValueMutant, seed: UInt64) -> SimulationOptions {
+        let faults: [FaultClass] =
+            switch mutant {
+            case .fileIsNotSynced, .folderIsNotSynced: [.powerLoss, .quickRestart]
+            case .cleanedFilesAreDeletedEarly: [.compaction, .powerLossWithinWrite, .quickRestart]
+            case .pinsAreIgnored: [.compaction, .slowValueReads]
+            case .readValuesStayCached: []
+            case .readsAreNotVerified: [.corruptValueReads]
+            case .failedReadDecidesComparison, .incompleteResponseIsSent,
+                .watchSkipsUnreadableEvents:
+                [.failedValueReads, .stalledWatchers]
+            case .receivedFilesAreNotVerified: [.partitions, .kill, .garbledChunks]
+            case .scrubberSkipsValues: [.bitRot]
+            case .retiredFilesStay, .compactionIsNotSaved, .erasureSkipsValueFiles,
+                .erasureKeepsJournalFile:
+                [.compaction]
+            }
+        var options = SimulationOptions(seed: seed)
+        options.concentrate(on: faults)
+        options.addValueFiles()
+        (options.level, options.shard.quotaBytes) = (.newest, nil)
+        if mutant == .erasureSkipsValueFiles || mutant == .erasureKeepsJournalFile {
+            options.addErasure()
+        }
         return options
     }
 
@@ -201,7 +234,7 @@ extension Mutant {
             options.faults = [.leases, .slowDisk, .sieges, .transfers]
             options.network = .calm
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             provoke(ofStreams: &options)
         }
     }
@@ -317,7 +350,7 @@ extension Mutant {
             options.streams.clientPause = 5_000_000
             options.streams.transactionalProducers = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             provoke(ofMoves: &options)
         }
     }
@@ -357,7 +390,7 @@ extension Mutant {
             options.shard.snapshotEntries = 10
             options.shard.raft.catchUpEntries = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             return
         }
     }
@@ -374,7 +407,7 @@ extension Mutant {
             .compaction(.endIsIgnored), .compaction(.lastRecordGoes):
             false
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             true
         }
     }
@@ -383,7 +416,7 @@ extension Mutant {
         switch self {
         case .partition, .coordinator, .compaction, .kafka: true
         case .groups(let mutant): GroupsMutant.ofStreams.contains(mutant)
-        case .raft, .journal, .keyspace, .watch, .etcd, .isolation: false
+        case .raft, .journal, .keyspace, .watch, .etcd, .isolation, .values: false
         }
     }
 
@@ -393,7 +426,7 @@ extension Mutant {
             .groups(.speaksBeforeItIsKnown):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             false
         }
     }
@@ -405,7 +438,7 @@ extension Mutant {
             .keyspace(.revocationTakesOthers), .etcd(.rangeIsNotAuthorized):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             false
         }
     }
@@ -420,7 +453,7 @@ extension Mutant {
             .groups(.formerNodesAreForgotten):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka, .isolation:
+            .etcd, .kafka, .isolation, .values:
             false
         }
     }
