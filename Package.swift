@@ -432,7 +432,7 @@ modules[.engine] = [
             "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Cryptography",
             "Environment", "EtcdWire", "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService",
             "KeyspaceWire", "Model", "PartitionService", "PeerWire", "RaftCore", "Replication",
-            "Segments", "Streams",
+            "Segments", "Streams", "ValueFiles",
         ],
         products: [.dequeModule],
         tests: Tests(uses: ["SystemEnvironment", "TestSupport"])
@@ -445,9 +445,11 @@ modules[.engine] = [
     Module(
         name: "KeyspaceService",
         uses: [
-            "Access", "Bytes", "ControlPlane", "Controller", "Environment", "EtcdWire", "Keyspace",
-            "KeyspaceModel", "KeyspaceWire", "Model", "RaftCore", "Replication",
-        ]
+            "Access", "Bytes", "ControlPlane", "Controller", "Environment", "EtcdWire", "Journal",
+            "Keyspace", "KeyspaceModel", "KeyspaceWire", "Model", "PeerWire", "RaftCore",
+            "Replication", "ValueFiles",
+        ],
+        products: [.dequeModule]
     ),
     Module(
         name: "NodeRuntime",
@@ -503,6 +505,11 @@ modules[.engine] = [
             "Sessions", "Streams", "Telemetry",
         ],
         products: [.crypto],
+        tests: Tests(uses: ["TestSupport"])
+    ),
+    Module(
+        name: "ValueFiles",
+        uses: ["Bytes", "Compression", "Environment", "Journal", "Keyspace", "Model", "Records"],
         tests: Tests(uses: ["TestSupport"])
     ),
 ]
@@ -613,11 +620,11 @@ modules[.features] = [
         name: "Backup",
         uses: [
             "Bytes", "ClientCore", "Compression", "Controller", "Cryptography", "Environment",
-            "EtcdWire", "Files", "JSON", "KafkaWire", "KeyspaceModel", "KeyspaceWire", "Model",
-            "ObjectStorage", "Resilience", "Resources", "Streams", "UserInput",
+            "EtcdWire", "Files", "JSON", "KafkaWire", "Keyspace", "KeyspaceModel", "KeyspaceWire",
+            "Model", "ObjectStorage", "Resilience", "Resources", "Streams", "UserInput",
         ],
         products: [.crypto],
-        tests: Tests()
+        tests: Tests(uses: ["TestSupport"])
     ),
     Module(
         name: "BackupService",
