@@ -5,7 +5,16 @@ import pytest
 
 from harness import rpc, wait_until
 from harness.diagnosis import doctor
-from harness.values import TINY_CACHE, assert_stored, compact, key, value, value_files, wait_for_eviction, write
+from harness.values import (
+    TINY_CACHE,
+    assert_stored,
+    compact,
+    key,
+    value,
+    value_files,
+    wait_for_eviction,
+    write,
+)
 
 NUMBERS = range(40)
 
