@@ -39,7 +39,7 @@ final class ValueReads: SimulationComponent {
 
     /// The time until a reader's job runs; now and then it outlasts an election or a cleaning.
     func nextLatency() -> UInt64 {
-        guard isFaulty, options.has(.slowValueReads) else { return 100_000 }
+        guard isFaulty, options.usesValueFiles, options.has(.slowValueReads) else { return 100_000 }
         guard faultRandom.happens(permille: 10) else {
             return context.delayRandom.heavyTailed(options.diskLatency)
         }
