@@ -30,12 +30,20 @@ def test_a_backup_after_a_compaction_uploads_only_new_versions(make_cluster, tmp
     assert values.hash_of(cluster.etcd(keyspace="copy")) == values.hash_of(client)
 
 
-def test_another_cluster_repeats_no_revision_of_a_keyspace_that_was_empty(make_cluster, tmp_path):
+def test_a_dropped_keyspace_that_was_empty_repeats_no_revision_in_any_cluster(make_cluster, tmp_path):
+    def put(cluster):
+        return cluster.etcd(keyspace="gone").put(b"k", b"v").header.revision
+
     old, new = (make_cluster(1, flags=[*OPEN, "--backup-store", tmp_path / "store"]) for _ in range(2))
+    old.cli("keyspace", "create", "gone")
     saved = backup(old, "create")["id"]
-    lost = old.etcd().put(b"k", b"v").header.revision
     backup(new, "restore", saved)
-    assert new.etcd().put(b"k", b"v").header.revision > lost
+    for cluster in (old, new):
+        assert put(cluster) == 2
+        cluster.cli("keyspace", "drop", "gone", "--yes")
+        backup(cluster, "restore", saved, "--skip-existing")
+        assert put(cluster) > 10**9
+        assert cluster.etcd().put(b"never", b"dropped").header.revision == 2
 
 
 def test_a_recovery_copies_values_from_another_survivor(make_cluster):

@@ -21,6 +21,7 @@ struct KeyspaceRestorer: Sendable {
     private let keyspace: BackupCatalog.Keyspace
     private let tenant: BackupCatalog.Tenant
     private let isReplacement: Bool
+    private let predatesRestore: Bool
 
     private var importID: UInt64 { restorer.record.importID }
     private var cluster: ClusterAccess { restorer.cluster }
@@ -36,12 +37,14 @@ struct KeyspaceRestorer: Sendable {
         _ restorer: Restorer,
         _ keyspace: BackupCatalog.Keyspace,
         of tenant: BackupCatalog.Tenant,
-        replacing replaced: Set<String>
+        replacing replaced: Set<String>,
+        in before: MetadataImage
     ) {
         self.restorer = restorer
         self.keyspace = keyspace
         self.tenant = tenant
         isReplacement = replaced.contains(tenant.item(keyspace))
+        predatesRestore = before.keyspace(named: tenant.qualify(keyspace.name)) != nil
     }
 
     func run() async throws {
@@ -66,6 +69,7 @@ struct KeyspaceRestorer: Sendable {
                 }
                 throw error
             }
+            if !restorer.isDryRun { try await restorer.mark(keyspace: item) }
             restorer.report.changeAccess(changes.map { "\(item): \($0)" })
             restorer.report.complete(item)
             if isReplacement { restorer.report.replace(item) }
@@ -114,11 +118,10 @@ struct KeyspaceRestorer: Sendable {
 
     /// Chooses how far the backup's revision is raised, and keeps later restores above the result.
     private func reserveBump(from revision: Int64, _ image: MetadataImage) async throws -> Int64 {
-        // A cluster's own default keyspace cannot be dropped, so an unused one has issued no revision.
-        let isUnused =
-            revision <= 1 && name == KeyspaceName.ofDefault
-            && image.identity == restorer.reader.manifest.summary.identity
-        let isRaised = isReplacement || !isUnused && restorer.rewinds(keyspace)
+        // An empty keyspace that was not dropped has issued no revision, and can still be imported into.
+        let isUnused = revision <= 1 && predatesRestore
+        let isRaised =
+            isReplacement || !isUnused && restorer.rewinds(keyspace, of: tenant, in: image)
         let bump =
             restorer.request.bumpRevision
             ?? (isRaised ? RevisionRanges(of: tenant.name, in: image).bump(from: revision) : 0)

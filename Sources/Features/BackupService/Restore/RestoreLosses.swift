@@ -84,12 +84,25 @@ struct RestoreLosses {
 
     /// A keyspace that is replaced is compacted anyway, and gets a bump by default.
     private func noteRevisions(besides replaced: Set<String>) {
-        let raised = plan.catalog.tenants.flatMap { tenant in
-            tenant.keyspaces.filter(restorer.rewinds).map { tenant.item($0) }
-        }.filter { !replaced.contains($0) }
-        guard request.bumpRevision == nil, !raised.isEmpty else { return }
+        guard request.bumpRevision == nil, !request.isRenaming else { return }
+        var (raised, reused) = ([String](), [String]())
+        for tenant in plan.catalog.tenants {
+            for keyspace in tenant.keyspaces where !replaced.contains(tenant.item(keyspace)) {
+                if restorer.rewinds(keyspace, of: tenant, in: image) {
+                    raised.append(tenant.item(keyspace))
+                } else if SystemKeyspaceName(rawValue: keyspace.name) == nil {
+                    reused.append(tenant.item(keyspace))
+                }
+            }
+        }
+        if !raised.isEmpty {
+            restorer.job.note(
+                "so that no revision is issued twice, any history is compacted and the revision raised in \(raised.abridged()), unless it exists and was never written to; --bump-revision 0 keeps both"
+            )
+        }
+        guard !reused.isEmpty else { return }
         restorer.job.note(
-            "so that no revision is issued twice, any history is compacted and the revision raised in \(raised.abridged()); --bump-revision 0 keeps both"
+            "without --bump-revision, the revisions and fencing tokens since the backup are issued again in \(reused.abridged())"
         )
     }
 }

@@ -53,7 +53,8 @@ struct Restorer: Sendable {
                 try await restore(
                     tenant,
                     of: plan,
-                    replacing: preflight.replaced
+                    replacing: preflight.replaced,
+                    in: preflight.image
                 )
             }
         }
@@ -69,11 +70,33 @@ struct Restorer: Sendable {
         }
     }
 
-    /// Whether a keyspace returns under its own name, where clients may have seen later revisions.
+    /// Whether a keyspace returns under its own name to a cluster whose clients saw its later revisions:
+    /// the one that took the backup, or one that has restored the keyspace before.
     ///
     /// The services of system keyspaces fence their own identifiers.
-    func rewinds(_ keyspace: BackupCatalog.Keyspace) -> Bool {
-        !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
+    func rewinds(
+        _ keyspace: BackupCatalog.Keyspace,
+        of tenant: BackupCatalog.Tenant,
+        in image: MetadataImage
+    ) -> Bool {
+        guard !request.isRenaming, SystemKeyspaceName(rawValue: keyspace.name) == nil else {
+            return false
+        }
+        return isOwnBackup(in: image)
+            || image.level ?? .first >= .integrity
+                && image.marking(restored: tenant.item(keyspace)).isEmpty
+    }
+
+    /// Records for `rewinds` that a keyspace of another cluster now issues revisions here.
+    func mark(keyspace item: String) async throws {
+        guard !request.isRenaming else { return }
+        try await cluster.commit("the restore of \(item)") {
+            isOwnBackup(in: $0) ? [] : $0.marking(restored: item)
+        }
+    }
+
+    private func isOwnBackup(in image: MetadataImage) -> Bool {
+        image.identity != nil && image.identity == reader.manifest.summary.identity
     }
 
     /// Marks topics, by their stored names, as this job's before they are opened to producers.
@@ -130,7 +153,8 @@ struct Restorer: Sendable {
     private func restore(
         _ tenant: BackupCatalog.Tenant,
         of plan: RestorePlan,
-        replacing replaced: Set<String>
+        replacing replaced: Set<String>,
+        in before: MetadataImage
     ) async throws {
         let withAccess = plan.includesAccess
         let mapsSubjects = plan.catalog.settings[ClusterConfigChange.principalRulesSetting] != nil
@@ -141,7 +165,8 @@ struct Restorer: Sendable {
             // Running clients write as soon as they can log in, such as to register a schema or an
             // instance, and a keyspace that has been written to could then only be replaced.
             _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
-                try await KeyspaceRestorer(self, $0, of: tenant, replacing: replaced).run()
+                try await KeyspaceRestorer(self, $0, of: tenant, replacing: replaced, in: before)
+                    .run()
             }
             // A service that was replaced has used the first reset while the copy loaded.
             if !isDryRun, !replaced.isEmpty {
@@ -173,6 +198,11 @@ struct Restorer: Sendable {
 }
 
 extension MetadataImage {
+    /// The mark is the first range of revisions under the item's name, which no tenant can have.
+    fileprivate func marking(restored item: String) -> [ClusterRecord] {
+        RevisionRanges(of: item, in: self).reserving(1, plus: 0)
+    }
+
     /// The tenant that a restore fills.
     func tenant(for contents: BackupCatalog.Tenant) throws(CLIError) -> TenantRecord {
         if let record = tenancy[name: contents.name] { return record }
