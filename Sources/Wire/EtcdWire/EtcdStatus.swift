@@ -22,9 +22,9 @@ public struct EtcdStatus: Sendable, Equatable {
         self.init(known?.value ?? FailureReason(code: code), code: code, message: message)
     }
 
-    /// What follows "database space exceeded" if the limit is not a quota.
-    public static let diskFullSuffix = ": a node's disk is full"
-    public static let memoryFullSuffix = ": a node's memory for keys is full"
+    /// The details that follow "database space exceeded" in `message` if the limit is not a quota.
+    public static let diskFullDetail = "a node's disk is full"
+    public static let memoryFullDetail = "a node's memory for keys is full"
 
     /// The first match counts.
     private static let prefixes: KeyValuePairs<String, FailureReason> = [

@@ -109,8 +109,8 @@ enum ErrorMapping {
         case .groupDamaged: damaged
         case .timedOut: GRPCStatus(.unavailable, "etcdserver: request timed out")
         case .tooManyRequests: tooManyRequests
-        case .storageFull: shortage(EtcdStatus.diskFullSuffix)
-        case .memoryFull: shortage(EtcdStatus.memoryFullSuffix)
+        case .storageFull: noSpace.with(detail: EtcdStatus.diskFullDetail)
+        case .memoryFull: noSpace.with(detail: EtcdStatus.memoryFullDetail)
         case .malformedCommand, .unknownProducer:
             GRPCStatus(.internalError, "etcdserver: cannot decode the command")
         case .commandTooLarge: invalid("request is too large", reason: .requestTooLarge)
@@ -237,11 +237,6 @@ enum ErrorMapping {
         "etcdserver: mvcc: database space exceeded",
         reason: .noSpace
     )
-
-    /// Only a quota has etcd's exact text, after which clients look for an alarm.
-    private static func shortage(_ suffix: String) -> GRPCStatus {
-        GRPCStatus(noSpace.code, noSpace.message + suffix, reason: .noSpace)
-    }
 
     private static let corrupt = GRPCStatus(.dataLoss, "etcdserver: corrupt cluster")
 

@@ -139,6 +139,8 @@ extension GRPCStatus {
     /// What gRPC itself says, of bytes that are no message, stays as it is.
     static func ofRecipe(_ status: GRPCStatus) -> GRPCStatus {
         status.message.hasPrefix("etcdserver: ")
-            ? GRPCStatus(.unknown, status.message, reason: status.reason) : status
+            ? GRPCStatus(.unknown, status.message, reason: status.reason).with(
+                detail: status.detail
+            ) : status
     }
 }
