@@ -75,6 +75,7 @@ final class ServerObserver: ShardObserver {
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )
+        if let warning = housekeeping?.memory.tick(shard) { log.tell(warning) }
         if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
         if let record = housekeeping?.startup.tick(shard) { log.tell(record) }
     }
@@ -135,7 +136,11 @@ final class ServerObserver: ShardObserver {
             switch pressure {
             case .normal: (.info, "disk space recovered, accepting records")
             case .low: (.warn, "disk space is low, rejecting producers")
-            case .exhausted: (.error, "disk reserve is exhausted, not replicating records")
+            case .exhausted:
+                (
+                    .error,
+                    "disk reserve is exhausted, not replicating records; large keyspaces may reject puts"
+                )
             }
         let fields: [LogRecord.Field] = [
             .text("path", dataDirectory), .number("free_bytes", availableBytes),

@@ -1,5 +1,6 @@
 """Keys stay within --memory on every replica's node, and deletion and compaction make room again."""
 
+import json
 import re
 from pathlib import Path
 
@@ -13,7 +14,8 @@ from harness.diagnosis import wait_for_check
 MIB = 1 << 20
 # Unlike a large value, a large key stays in memory.
 LARGE = b"k" * MIB
-NO_SPACE = "database space exceeded: a node's memory for keys is full"
+NO_SPACE = "etcdserver: mvcc: database space exceeded"
+DETAIL = "a node's memory for keys is full"
 OPEN_API = "--admin-api", "anonymous"
 
 
@@ -23,8 +25,9 @@ def fill(client):
         try:
             client.put(LARGE, b"v")
         except grpc.RpcError as error:
-            if NO_SPACE not in error.details():
+            if error.details() != NO_SPACE:
                 raise
+            assert ("martlet-detail", DETAIL) in error.trailing_metadata()
             return count
     raise AssertionError("no write was rejected")
 
@@ -76,6 +79,9 @@ def test_data_beyond_the_budget_opens_and_can_be_deleted(make_cluster):
             with pytest.raises(grpc.RpcError, match=NO_SPACE):
                 call(request)
         assert "add memory" in cluster.cli("kv", "put", "k", "v", check=False).stderr
+        body = '{"key": "aw=="}'
+        reply = AdminAPI(node.url).send("POST", "/v3/kv/put", body, {"Content-Type": "application/json"})
+        assert json.loads(reply[2])["details"][0]["detail"] == DETAIL
         free(client)
         assert fill(client) == 47
 

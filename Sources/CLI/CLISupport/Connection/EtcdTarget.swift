@@ -106,10 +106,10 @@ package struct EtcdTarget {
             "use another --user, or ask a cluster admin"
         } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
             "martlet keyspace list\(connection.settings.flags)"
-        } else if message.hasSuffix(EtcdStatus.memoryFullSuffix) {
+        } else if message.hasSuffix(EtcdStatus.memoryFullDetail) {
             "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)'; "
                 + "or add memory to the node that 'martlet doctor' names"
-        } else if message.hasSuffix(EtcdStatus.diskFullSuffix) {
+        } else if message.hasSuffix(EtcdStatus.diskFullDetail) {
             "free space on the node that 'martlet doctor' names; see docs/operations/disk-full.md"
         } else if status.reason == .noSpace {
             "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "

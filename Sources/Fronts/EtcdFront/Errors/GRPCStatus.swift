@@ -10,6 +10,9 @@ struct GRPCStatus: Error, Sendable, Equatable {
     let reason: FailureReason
     let message: String
 
+    /// The cause, where etcd's clients recognize the error by the exact text of `message`.
+    private(set) var detail: String?
+
     init(_ code: GRPCStatusCode, _ message: String = "", reason: FailureReason? = nil) {
         self.code = code
         self.reason = reason ?? FailureReason(code: Int(code.rawValue))
@@ -27,6 +30,12 @@ struct GRPCStatus: Error, Sendable, Equatable {
         self.init(error.status, error.message, reason: reason)
     }
 
+    func with(detail: String?) -> GRPCStatus {
+        var status = self
+        status.detail = detail
+        return status
+    }
+
     static func == (left: GRPCStatus, right: GRPCStatus) -> Bool {
         left.code == right.code && left.message == right.message
     }
@@ -34,7 +43,8 @@ struct GRPCStatus: Error, Sendable, Equatable {
 
 extension EtcdStatus {
     init(_ status: GRPCStatus) {
-        self.init(status.reason, code: Int(status.code.rawValue), message: status.message)
+        let message = status.detail.map { "\(status.message): \($0)" } ?? status.message
+        self.init(status.reason, code: Int(status.code.rawValue), message: message)
     }
 }
 

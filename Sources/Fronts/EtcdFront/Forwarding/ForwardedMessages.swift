@@ -183,7 +183,9 @@ extension ForwardedResponse {
         case .reply: content = .output(.reply(try reader.slice(reader.remaining)))
         case .end:
             let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
-            content = .output(.end(GRPCStatus(code, received: try reader.lengthPrefixed().text)))
+            let status = GRPCStatus(code, received: try reader.lengthPrefixed().text)
+            let detail = reader.isAtEnd ? nil : try reader.lengthPrefixed().text
+            content = .output(.end(status.with(detail: detail)))
         case .tokenAccepted: content = .tokenAccepted
         case .moving: content = .moving
         case .handoff: content = .handoff(try Resumption(from: &reader))
@@ -213,6 +215,8 @@ extension ForwardedResponse {
             writer.byte(Kind.end.rawValue)
             writer.byte(UInt8(clamping: status.code.rawValue))
             writer.lengthPrefixed(ByteSlice(status.message))
+            // Older versions ignore what follows the message.
+            if let detail = status.detail { writer.lengthPrefixed(ByteSlice(detail)) }
         case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
         case .moving: writer.byte(Kind.moving.rawValue)
         case .handoff(let resumption):

@@ -107,6 +107,12 @@ final class GatewayResponse {
     private static func json(_ status: GRPCStatus) -> [UInt8] {
         var text = Array("{\"code\":\(status.code.rawValue),\"message\":".utf8)
         ProtoJSON.append(status.message, to: &text)
-        return text + ",\"details\":[]}".utf8
+        text += #","details":["#.utf8
+        if let detail = status.detail {
+            text += #"{"@type":"type.googleapis.com/google.rpc.DebugInfo","detail":"#.utf8
+            ProtoJSON.append(detail, to: &text)
+            text += "}".utf8
+        }
+        return text + "]}".utf8
     }
 }

@@ -210,7 +210,7 @@ extension EtcdSession: CallTransport {
 
     func end(_ stream: StreamID, _ status: GRPCStatus) {
         if let gateway, gateway.serves(stream) { return gateway.end(stream, status) }
-        http.sendTrailers(stream, status.code, status.message)
+        http.sendTrailers(stream, status.code, status.message, detail: status.detail)
     }
 
     func isWritable(_ stream: StreamID) -> Bool { http.isWritable(stream) }

@@ -7,7 +7,12 @@ internal import MartletTelemetry
 
 /// Exports a node's memory budget as metrics, and returns freed keys' memory to the system.
 struct MemoryMonitor {
+    /// Ten seconds.
+    private static let ticksBetweenWarnings = 200
+
     private let budget: MemoryBudget
+    private var tickCount = 0
+    private var reportedRejections: UInt64 = 0
 
     /// Each shard's thread has its own heap, so what one frees of its keys is of no use to another.
     var trimmer: HeapTrimmer
@@ -15,6 +20,20 @@ struct MemoryMonitor {
     init(_ budget: MemoryBudget) {
         self.budget = budget
         trimmer = HeapTrimmer(allowedBytes: budget.limit.bytes / 4 * 3)
+    }
+
+    /// Returns a warning about rejected writes, since etcd's clients show only "database space exceeded".
+    mutating func tick(_ shard: Shard) -> LogRecord? {
+        tickCount += 1
+        guard tickCount % Self.ticksBetweenWarnings == 0,
+            let count = shard.keyspaces.memory?.usage.rejectionCount, count > reportedRejections
+        else { return nil }
+        defer { reportedRejections = count }
+        return LogRecord(
+            .warn,
+            "rejected writes because a node's memory for keys is full; run 'martlet doctor'",
+            [.number("count", count - reportedRejections)]
+        )
     }
 
     func writeMetrics(of shard: Shard, into page: inout Exposition) {

@@ -64,14 +64,17 @@ extension HTTP2Connection {
     }
 
     /// Ends the reply after what waits; as "trailers only" if nothing was sent before.
+    ///
+    /// `detail` explains a message whose exact text clients depend on, in a trailer of its own.
     @discardableResult
     public func sendTrailers(
         _ stream: StreamID,
         _ status: GRPCStatusCode,
-        _ message: String = ""
+        _ message: String = "",
+        detail: String? = nil
     ) -> Bool {
         guard let slot = streams.openSlot(stream) else { return false }
-        streams.sendTrailers(slot, status, message)
+        streams.sendTrailers(slot, status, message, detail)
         return true
     }
 

@@ -141,10 +141,15 @@ enum MessageHead {
         field.number < 0 ? .unknown : GRPCStatusCode(rawValue: field.number)
     }
 
+    /// The message, followed by the detail that a Martlet server may send beside it.
     private static func grpcMessage(
         _ field: HeaderEntry,
         _ decoder: HPACKDecoder
     ) -> String {
-        decoder.withValue(of: field) { PercentEncoding.decode($0) }
+        let message = decoder.withValue(of: field) { PercentEncoding.decode($0) }
+        guard !message.isEmpty, let detail = decoder.field(named: "martlet-detail") else {
+            return message
+        }
+        return message + ": " + decoder.withValue(of: detail) { PercentEncoding.decode($0) }
     }
 }

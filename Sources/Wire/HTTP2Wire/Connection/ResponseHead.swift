@@ -7,7 +7,7 @@ public struct ResponseHead: Sendable, Equatable {
     public var endStream = false
     public var grpcStatus: GRPCStatusCode?
 
-    /// Percent-decoded.
+    /// Percent-decoded, with `martlet-detail` appended.
     public var grpcMessage = ""
 
     public init() {}

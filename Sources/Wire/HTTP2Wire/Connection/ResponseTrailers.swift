@@ -3,7 +3,7 @@ public struct ResponseTrailers: Sendable, Equatable {
     /// Nil if the peer sent none.
     public var grpcStatus: GRPCStatusCode?
 
-    /// Percent-decoded.
+    /// Percent-decoded, with `martlet-detail` appended.
     public var grpcMessage = ""
 
     public init() {}

@@ -50,6 +50,7 @@ final class HeaderWriter {
     func writeTrailers(
         _ status: GRPCStatusCode,
         _ message: String,
+        detail: String?,
         stream: UInt32,
         isHeadSent: Bool
     ) {
@@ -65,6 +66,10 @@ final class HeaderWriter {
         if !message.isEmpty {
             let text = PercentEncoding.encode(message)
             encoder.encode(HeaderField("grpc-message", text), .none, into: &block)
+        }
+        if let detail {
+            let text = PercentEncoding.encode(detail)
+            encoder.encode(HeaderField("martlet-detail", text), .none, into: &block)
         }
         frames.writeBlock(block, stream: stream, endStream: true)
     }

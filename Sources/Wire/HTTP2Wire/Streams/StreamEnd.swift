@@ -2,7 +2,7 @@
 enum StreamEnd {
     case notYet
     case withBody
-    case withTrailers(GRPCStatusCode, String)
+    case withTrailers(GRPCStatusCode, String, detail: String? = nil)
 
     /// Whether the last DATA frame carries END_STREAM.
     var isWithBody: Bool { if case .withBody = self { true } else { false } }

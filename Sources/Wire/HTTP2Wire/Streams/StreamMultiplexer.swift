@@ -276,11 +276,11 @@ extension StreamMultiplexer {
     }
 
     /// Ends a response after its queued bytes.
-    func sendTrailers(_ slot: Int, _ status: GRPCStatusCode, _ message: String) {
+    func sendTrailers(_ slot: Int, _ status: GRPCStatusCode, _ message: String, _ detail: String?) {
         if let outbox = streams[slot].outbox {
-            outbox.end = .withTrailers(status, message)
+            outbox.end = .withTrailers(status, message, detail: detail)
         } else {
-            finish(slot, .withTrailers(status, message))
+            finish(slot, .withTrailers(status, message, detail: detail))
         }
     }
 
@@ -327,10 +327,16 @@ extension StreamMultiplexer {
         switch end {
         case .notYet: return
         case .withBody: break
-        case .withTrailers(let status, let message):
+        case .withTrailers(let status, let message, let detail):
             budgets.earnBySending()
             let isHeadSent = streams[slot].areHeadersSent
-            headers.writeTrailers(status, message, stream: streams[slot].id, isHeadSent: isHeadSent)
+            headers.writeTrailers(
+                status,
+                message,
+                detail: detail,
+                stream: streams[slot].id,
+                isHeadSent: isHeadSent
+            )
         }
         endLocal(slot)
     }
