@@ -87,6 +87,22 @@ import Testing
         #expect(try await backUp(versions(0..<50), at: 3).format == 2)
     }
 
+    /// These bytes are a stored format, and must stay readable.
+    @Test func theSecondFormatIsPinned() throws {
+        let entry: ByteSlice = """
+            {"chunks":[{"end":544,"object":"1/3"},{"end":3,"object":"1/1","run":{"digests":"1/2",\
+            "lastSub":0,"partialSince":1000,"retained":"Ag=="}}],"isSplit":true,"name":"k","regions":[]}
+            """
+        let header = ByteSlice([33, 2, 3] + [UInt8](repeating: 0, count: 31))
+        let run = ByteSlice([0, 2, 0, 1, 97, 1, 120, 2, 1, 0, 0, 3, 0, 1, 97, 1, 121, 2, 2, 0])
+        let saved = try #require(BackupJSON.decode(BackupCatalog.Keyspace.self, from: entry))
+        #expect(try BackupJSON.encode(saved) == entry)
+        var joiner = KeyspaceJoiner(saved)
+        let restored = try decode([joiner.join(header), joiner.join(run)])
+        let kept = ImportedVersion(revision: 3, key: "a", value: "y", createRevision: 2, version: 2)
+        #expect(restored == [kept])
+    }
+
     @Test func aDeletedValueLeavesNewBackupsAfterAWeek() async throws {
         func holdsSecret() -> Bool {
             store.keys.contains { store[$0]?.text.contains("###") == true }
