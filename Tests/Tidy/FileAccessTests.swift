@@ -97,6 +97,7 @@ struct FileAccessTests {
             "SessionHandler.swift": "only keeps NIO from closing a shared descriptor",
             "SystemDisk.swift": "falls back to reading the bytes, and to freeing blocks at once",
             "Terminal.swift": "asks on standard error instead",
+            "ValueFileOutput.swift": "the next snapshot deletes an abandoned file that remains",
             "VaultTokenRenewal.swift": "reading the token reports the error",
         ],
     ]

@@ -88,6 +88,22 @@ import Testing
         }
     }
 
+    @Test func theListingAndLayoutChunksKeepTheirBytes() throws {
+        let stored = try StoredKeyspace()
+        let history = HistoryID(seed: 7, generation: 2)
+        let layout = ValueLayout(history: history, inlineBytesMax: 128, lastGeneration: 3)
+        stored.apply(.useValueFiles(layout))
+        stored.save()
+        try stored.restart()
+        #expect(stored.replica.keyspace.valueLayout == layout)
+        let snapshot = try #require(try stored.thread.snapshots.latest(of: stored.group))
+        var chunks: [[UInt8]] = []
+        try stored.thread.snapshots.contents(of: snapshot) { chunks.append($0.array) }
+        let layoutChunk: [UInt8] = [0x24, 7, 0, 0, 0, 0, 0, 0, 0, 2, 3, 0x80, 1]
+        #expect(chunks.first == [0x23, 1])
+        #expect(chunks.contains(layoutChunk))
+    }
+
     @Test func aShortTailStaysInTheSnapshotUnlessItIsFlushed() throws {
         let stored = try flushed()
         stored.put([40], bytes: 20)
