@@ -71,7 +71,7 @@ final class ServerObserver: ShardObserver {
             trim: Heap.trim
         )
         housekeeping?.memory.trimmer.passTick(
-            recordBytes: shard.keyspaces.memory?.byteCount ?? 0,
+            recordBytes: shard.keyspaces.nodeMemoryBytes,
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )

@@ -10,7 +10,7 @@ extension Metric {
             memoryLimit, memoryBudget, budgetDelays, keyMemory, keyMemoryRejections, replicas,
             replicaCapacity,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
-        ] + ofValues
+        ]
     }
 
     public static let build = Metric(

@@ -1,6 +1,6 @@
 /// The value cache, and the files behind it.
 extension Metric {
-    static var ofValues: [Metric] {
+    static var values: [Metric] {
         [
             valueCache, valuesUnflushed, valueFiles, valuesDead, valueReads, valueReadFailures,
             valueOffloads, valueThrottles,

@@ -33,8 +33,7 @@ public struct Metric: Sendable, Hashable {
         let sections = [
             server, probes, disk, keyspace, leases, network, calls, streams, kafkaAPIs, topics,
             consumerGroups, queues, keyspaces, tenants, cluster, metering, tiering, ours, tracing,
-            backups,
-            cache, flags, discovery, xds, system,
+            values, backups, cache, flags, discovery, xds, system,
         ]
         return sections.flatMap { $0 }
     }
