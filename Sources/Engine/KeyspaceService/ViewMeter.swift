@@ -17,8 +17,9 @@ final class ViewMeter {
         mutating func follow(_ keyspace: Keyspace, _ cost: ViewCost) {
             var cursor: ChangePosition? = position
             while let start = cursor {
-                let page = keyspace.snapshotRecords(from: start, limit: 1_024)
-                for record in page.records where record.position > position {
+                // A system keyspace has no value files, so its index has every value.
+                let page = keyspace.indexRecords(from: start, limit: 1_024)
+                for record in page.records.lazy.map(\.record) where record.position > position {
                     let new = record.isTombstone ? nil : cost.of(record.key, record.value)
                     total += (new ?? 0) - (costs[record.key] ?? 0)
                     costs[record.key.compacted] = new

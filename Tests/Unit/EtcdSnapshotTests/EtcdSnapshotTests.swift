@@ -88,7 +88,7 @@ import Testing
     @Test func aScheduledCompactionIsFinishedAndALostLeaseNeverExpires() throws {
         let keyspace = try Self.keyspace(Self.sample())
         #expect(keyspace.revision == Revision(7) && keyspace.compactRevision == Revision(6))
-        let records = keyspace.snapshotRecords(from: SnapshotCursor(), limit: .max).records
+        let records = try keyspace.snapshotRecords(from: SnapshotCursor(), limit: .max).records
         #expect(records.map(\.position.revision.number) == [4, 7])
         #expect(records.map(\.value.count) == [600, 1])
         #expect(keyspace.leaseRecords.map(\.timeToLive) == [60, 9_000_000_000])
