@@ -14,7 +14,7 @@ extension LineRule {
     static let simulated: Set<String> = [
         "CoordinatorService", "EtcdFront", "KafkaFront",
         "ControlPlane", "Groups", "KeyspaceService", "PartitionService", "Replication", "Journal",
-        "Segments",
+        "Segments", "ValueFiles",
     ]
 
     /// The file through which async code reaches the system's clocks, tasks and randomness.
