@@ -1,5 +1,7 @@
 """Damaged value files are repaired from other replicas, and a lost value costs only its key."""
 
+import os
+
 import grpc
 import pytest
 
@@ -9,6 +11,7 @@ from harness.values import (
     TINY_CACHE,
     assert_stored,
     compact,
+    hash_of,
     key,
     value,
     value_files,
@@ -54,3 +57,18 @@ def test_a_lost_value_is_named_until_it_is_replaced(make_cluster):
     compact(client)
     wait_until(lambda: cluster.nodes[0].metric("martlet_groups_damaged") == 0, "the end of the damage")
     assert_stored(client, NUMBERS[:20], version=1)
+
+
+@pytest.mark.long
+def test_a_node_that_lost_a_file_keeps_its_others(make_cluster):
+    cluster = make_cluster(3, flags=TINY_CACHE)
+    node, numbers = cluster.nodes[2], range(400)
+    write(cluster.etcd(node), numbers)
+    wait_for_eviction(node)
+    node.stop()
+    first, *others = sorted(value_files(node))
+    os.remove(first)
+    node.start()
+    assert_stored(cluster.etcd(node), numbers)
+    assert len(value_files(node).intersection(others)) > len(others) / 2
+    assert hash_of(cluster.etcd(node)) == hash_of(cluster.etcd(cluster.nodes[0]))
