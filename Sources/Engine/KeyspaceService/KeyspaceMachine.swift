@@ -269,11 +269,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         account?.didStep(keyspace, in: replica)
         if replica.raft.snapshot.index != trimmedIndex {
             trimmedIndex = replica.raft.snapshot.index
-            service.logs?.trimLog(
-                of: replica,
-                keyspaceBytes: inspect { max(0, $0.byteCount - $0.evictedByteCount) },
-                keyspaceCount: service.count
-            )
+            service.logs?.trimLog(of: replica, keyspace, keyspaceCount: service.count)
         }
     }
 

@@ -7,6 +7,9 @@ internal import MartletReplication
 /// A log keeps values in memory that a compaction has discarded. Each may take a quarter of what a
 /// snapshot of its keyspace writes again; the rest comes from one budget.
 struct LogTrimmer {
+    /// The tail of a keyspace with files keeps evicted values in memory, and its transfers are incremental.
+    private static let tailBytesWithFilesMax = 16 << 20
+
     private let budgetBytes: Int
     private var uncheckedBytes = 0
 
@@ -15,9 +18,11 @@ struct LogTrimmer {
     mutating func noteApplied(byteCount: Int) { uncheckedBytes += byteCount }
 
     /// Drops the entries before a new snapshot, except a few for followers that are slightly behind.
-    func trimLog(of replica: Replica, keyspaceBytes: Int, keyspaceCount: Int) {
-        let share = budgetBytes / 4 / max(1, keyspaceCount)
-        replica.raft.compactLog(keeping: max(share, keyspaceBytes / 16))
+    func trimLog(of replica: Replica, _ keyspace: Keyspace, keyspaceCount: Int) {
+        var share = budgetBytes / 4 / max(1, keyspaceCount)
+        if keyspace.valueLayout != nil { share = min(share, Self.tailBytesWithFilesMax) }
+        let residentBytes = keyspace.byteCount - keyspace.evictedByteCount
+        replica.raft.compactLog(keeping: max(share, residentBytes / 16))
     }
 
     /// Requests snapshots of the keyspaces with the longest logs if the budget is exceeded.
