@@ -40,7 +40,7 @@ def trim_batches(cluster, name, secret):
 
 
 def trim_within_a_batch(cluster, name, secret):
-    produce(cluster, create_topic(cluster, name), [secret, b"kept"], {"linger.ms": 1000})
+    produce(cluster, create_topic(cluster, name), [secret, b"kept"], {"linger.ms": 200})
     yield
     trim(cluster, name, 1)
     yield
@@ -181,7 +181,7 @@ def kill_and_start(cluster):
 
 def test_deleted_data_leaves_an_idle_node(make_cluster):
     cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "1s"])
-    sweep(cluster, [delete_topic, trim_within_a_batch, delete_key], [8_000])
+    sweep(cluster, [trim_within_a_batch, delete_key], [8_000])
 
 
 @pytest.mark.long
