@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient
 
 from fixtures import references
 from harness import consume, create_topic, find_paths, produce, rpc, run, wait_until
+from harness.tenants import Tenants
 
 MIB = 1 << 20
 FLAGS = ["--shards", "1", "--record-memory-bytes", "8MiB", "--value-cache-bytes", "4096"]
@@ -202,6 +203,21 @@ def test_a_deleted_consumer_group(make_cluster):
     cluster.cli("group", "delete", group, "--yes")
     wait_for_a_whole_pass(cluster)
     assert search(cluster, {"group": group.encode()}) == {}
+
+
+@pytest.mark.long
+def test_a_deleted_tenant(make_cluster):
+    cluster = make_cluster(1, secured=True, start=False, flags=[*FLAGS, "--erase-after", "2s"])
+    tenants = Tenants(cluster)
+    acme = tenants.create_tenant("acme")
+    secrets = {name: os.urandom(16).hex().encode() for name in ("record", "key")}
+    produce(acme, create_topic(acme, "events"), [secrets["record"]])
+    acme.etcd().put(b"key", secrets["key"])
+    wait_for_a_whole_pass(cluster)
+    wait_until(lambda: search(cluster, secrets).keys() == secrets.keys(), "the search to find live data")
+    tenants.admin.cli("tenant", "delete", "acme", "--yes")
+    wait_for_a_whole_pass(cluster)
+    assert search(cluster, secrets) == {}
 
 
 @pytest.mark.long
