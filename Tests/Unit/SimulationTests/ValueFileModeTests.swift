@@ -8,15 +8,7 @@ import Testing
             .storedValuesCompared, .erasedValuesSearched,
         ]
         for seed: UInt64 in 1...12 where !missed.isEmpty {
-            var options = SimulationMode.keys.options(
-                seed: seed,
-                usesValueFiles: true,
-                erases: true
-            )
-            options.faults = [
-                .compaction, .kill, .quickRestart, .failedValueReads, .slowValueReads,
-            ]
-            options.faultSeconds = 4
+            let options = SimulationMode.values.options(seed: seed, erases: true)
             let report = ClusterSimulation.run(options)
             #expect(report.violation == nil, "\(options)")
             missed.removeAll { probe in report.marks.contains { $0.mark == probe && $0.count > 0 } }

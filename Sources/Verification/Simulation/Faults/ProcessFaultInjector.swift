@@ -66,7 +66,8 @@ final class ProcessFaultInjector: SimulationComponent {
     /// Arranges a crash for the next time that the node reaches a random fault point.
     private func armFaultPoint(_ node: SimulatedNode) {
         guard node.isRunning else { return }
-        let points = FaultPoint.allCases.filter { options.usesValueFiles || !$0.isOfValueFiles }
+        let isOfValueFiles = options.usesValueFiles && faultRandom.happens(permille: 400)
+        let points = FaultPoint.allCases.filter { $0.isOfValueFiles == isOfValueFiles }
         let armed = ArmedFaultPoint(
             point: faultRandom.pick(points),
             isAfter: faultRandom.happens(permille: 500),

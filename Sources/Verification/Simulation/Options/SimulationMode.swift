@@ -1,6 +1,7 @@
 /// A family of runs, which the Simulator selects by the flag of the same name.
 public enum SimulationMode: String, CaseIterable, Sendable {
     case keys
+    case values
     case core
     case membership
     case starts
@@ -31,7 +32,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         var options = scenario(seed: seed)
         var random = SeededGenerator(seed: seed, subsystem: "storage")
         let drawn = (files: random.happens(permille: 500), erasure: random.happens(permille: 250))
-        if usesValueFiles ?? drawn.files {
+        if usesValueFiles ?? (drawn.files || self == .values) {
             options.addValueFiles()
             if [.core, .membership, .starts, .trash, .registry].contains(self) {
                 options.addKeyClient()
@@ -44,6 +45,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     private func scenario(seed: UInt64) -> SimulationOptions {
         switch self {
         case .keys: SimulationOptions(seed: seed)
+        case .values: SimulationOptions(valuesSeed: seed)
         case .core: SimulationOptions(coreSeed: seed)
         case .membership: SimulationOptions(membershipSeed: seed)
         case .starts: SimulationOptions(startsSeed: seed)
@@ -70,6 +72,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     public var summary: String {
         switch self {
         case .keys: "With etcd's clients."
+        case .values: "With value files, and frequent faults of storage."
         case .core: "Simulate the core alone: no clients, no watchers, more nodes."
         case .membership: "The core alone, with membership changes."
         case .starts: "With starts and joins whose calls fail or are cut off."

@@ -2,8 +2,32 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletJournal
 internal import MartletKeyspace
+internal import MartletRaftCore
 
 extension SimulationOptions {
+    /// A short run whose cluster is mostly available, and whose faults are mostly those of storage.
+    init(valuesSeed seed: UInt64) {
+        self.init(shortCoreSeed: seed, nodes: [1, 3, 3, 3, 3, 3, 3], seconds: 4...7)
+        var random = SeededGenerator(seed: seed, subsystem: "values")
+        let frequent: [FaultClass] = [
+            .bitRot, .compaction, .quickRestart, .stalledWatchers, .slowValueReads,
+            .failedValueReads, .corruptValueReads,
+        ]
+        let occasional: [FaultClass] = [
+            .kill, .powerLoss, .powerLossWithinWrite, .faultPoints, .partitions, .transfers,
+            .diskFull, .spaceErrors, .syncError, .readError, .slowDisk, .garbledChunks, .leases,
+        ]
+        faults = frequent.filter { _ in random.happens(permille: 800) }
+        faults += occasional.filter { _ in random.happens(permille: 300) }
+        (network, clockDrift, sparesMajority, shardsMax) = (.calm, 0, true, 2)
+        (keyspaces, clients, watchers) = (random.pick([1, 1, 1, 2]), 3, 2)
+        (clientPause, clientTimeout) = (15_000_000, 100_000_000)
+        faultPause = random.pick([80_000_000, 250_000_000])
+        journalFileBytes = 65_536
+        (shard.raft.electionTicks, shard.raft.heartbeatTicks) = (5, 1)
+        shard.storageRetryTicks = random.between(1...4)
+    }
+
     /// Moves keyspaces to tiny value files, behind a cache of a few values.
     mutating func addValueFiles() {
         var random = SeededGenerator(seed: seed, subsystem: "value files")

@@ -145,10 +145,16 @@ extension Mutant {
                 .erasureKeepsJournalFile:
                 [.compaction]
             }
-        var options = SimulationOptions(seed: seed)
-        options.concentrate(on: faults)
+        var options = SimulationOptions(valuesSeed: seed)
+        options.faults = faults
         options.addValueFiles()
-        (options.level, options.shard.quotaBytes) = (.newest, nil)
+        if mutant == .compactionIsNotSaved {
+            // The last compaction comes after the last write.
+            options.shard.historyRetention = .period(nanoseconds: 300_000_000)
+        }
+        if mutant == .readValuesStayCached {
+            (options.shard.values.cacheBytes, options.valueFiles.flushBytesMin) = (30, 1)
+        }
         if mutant == .erasureSkipsValueFiles || mutant == .erasureKeepsJournalFile {
             options.addErasure()
         }
