@@ -7,6 +7,8 @@ extension MemoryBudget {
         var settings = ValueSettings()
         settings.cacheBytes = valueCacheBytes
         settings.excessBytesMax = min(settings.excessBytesMax, logBytes)
+        settings.backlogBytesMax = min(settings.backlogBytesMax, logBytes)
+        settings.responseBytesMax = min(settings.responseBytesMax, limit.bytes / 16)
         settings.filesFromBytes = min(settings.filesFromBytes, valueCacheBytes / 4)
         settings.unflushedBytesMin = min(settings.unflushedBytesMin, valueCacheBytes / 8)
         settings.inlineBytesMax = min(settings.inlineBytesMax, valueCacheBytes / 512)
