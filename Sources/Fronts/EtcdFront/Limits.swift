@@ -58,6 +58,9 @@ public enum Limits {
     /// And encoded in one if it has no more bytes: they wait for the client.
     static let pageBytesMax = 1 << 20
 
+    /// The evicted values that one write may compare or keep; its keyspace applies nothing while they are read.
+    static let operandBytesMax = 64 << 20
+
     /// Long reads of a larger keyspace bypass the cache of values, which they would otherwise flush.
     static let cachedScanBytesMax = 64 << 20
 

@@ -98,6 +98,34 @@ import Testing
         #expect(try client.call(.put, PutRequest(key: pairs[0].key)).status == .ok)
     }
 
+    @Test func operandsBehindAFalseComparisonAreCheckedToo() throws {
+        lose(pairs[0])
+        let isSet = Compare(
+            result: .greater,
+            target: .version,
+            key: "flag",
+            targetUnion: .version(0)
+        )
+        var guarded = swap(pairs[0])
+        guarded.compare.insert(isSet, at: 0)
+        let nested = TxnRequest(
+            compare: [isSet],
+            success: [RequestOp(request: .requestTxn(swap(pairs[0])))]
+        )
+        for request in [guarded, nested] {
+            #expect(try client.call(.txn, request).ending == ErrorMapping.unreadableValue)
+        }
+    }
+
+    @Test func aWriteMayCompareOnlySoMuch() throws {
+        var request = swap(pairs[0])
+        request.compare = Array(
+            repeating: Compare(target: .value, key: all.key, rangeEnd: all.rangeEnd),
+            count: 30
+        )
+        #expect(try client.call(.txn, request).ending == ErrorMapping.operandsTooLarge)
+    }
+
     @Test func otherWritesPassOneThatReadsItsOperand() throws {
         node.areWorkersPaused = true
         let stream = client.open(.txn)

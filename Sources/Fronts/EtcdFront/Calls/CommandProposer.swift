@@ -90,14 +90,14 @@ struct CommandProposer {
         context.requestTurn()
     }
 
-    /// Like `submit`, but fails the call if the outcome of `command` needs a value that cannot be read.
+    /// Like `submit`, but fails the call if the outcome of `request` may need a value that cannot be read.
     func submit(
         _ call: Call,
         _ payload: ByteSlice,
         _ kind: CommandKind,
-        checking command: KeyspaceCommand
+        checking request: TxnRequest
     ) {
-        guard let check = OperandCheck(command, by: call.login, in: calls.machine(call)) else {
+        guard let check = OperandCheck(request, by: call.login, in: calls.machine(call)) else {
             return submit(call, payload)
         }
         guard let lease = context.budgets.requests.lease(payload.count, for: call.holder) else {

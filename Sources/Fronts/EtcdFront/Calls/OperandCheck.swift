@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
@@ -6,59 +7,62 @@ internal import MartletModel
 /// Reads the evicted values that a write compares or keeps, before the write is proposed.
 ///
 /// A committed command waits for its values, so one that needs a lost value would stall the whole log.
-/// The check also brings the values into the cache for the apply.
+/// Writes in flight can change which comparisons and branches run, so the check covers them all. It also
+/// bounds what the apply reads, and brings the values into the cache for it.
 struct OperandCheck: Sendable {
-    private let command: KeyspaceCommand
-    private let login: Login
+    private let operands: [RangeRequest]
     private let keyspace: Keyspace
 
-    /// Nil if the command's outcome needs no evicted value.
-    init?(_ command: KeyspaceCommand, by login: Login, in machine: KeyspaceMachine?) {
-        guard let machine, command.dependsOnValues else { return nil }
-        let isResident = machine.inspect {
-            $0.evictedByteCount == 0
-                || $0.isQuick(command, returnsValues: false, keysMax: Limits.keysReadOnLoopMax)
-        }
-        guard !isResident else { return nil }
-        self.command = command
-        self.login = login
-        keyspace = machine.readable()
+    /// Nil if no outcome needs an evicted value, or if the apply will deny the request.
+    init?(_ request: TxnRequest, by login: Login, in machine: KeyspaceMachine?) {
+        let operands = request.operands
+        guard !operands.isEmpty, let machine,
+            !machine.inspect({ Self.areResident(operands, in: $0) }),
+            !machine.isGuarded || (try? machine.keyspace.authorize(request, by: login)) != nil
+        else { return nil }
+        self.operands = operands
+        keyspace = machine.readable(bytesMax: Limits.operandBytesMax)
     }
 
-    /// Applies the command to a copy and discards the outcome; it blocks.
+    /// Reads the values and discards them; it blocks.
     func run() -> Result<Void, GRPCStatus> {
-        do throws(ValueError) {
-            _ = try keyspace.applying(command, at: keyspace.time, by: login, returnsValues: false)
+        do throws(KeyspaceError) {
+            for operand in operands {
+                var cursor = try RangeCursor(operand, in: keyspace)
+                _ = try cursor.next { _ in true }
+            }
             return .success(())
         } catch {
-            return .failure(ErrorMapping.status(of: KeyspaceError.value(error)))
+            if case .value(.tooLarge) = error { return .failure(ErrorMapping.operandsTooLarge) }
+            return .failure(ErrorMapping.status(of: error))
         }
     }
-}
 
-extension KeyspaceCommand {
-    fileprivate var dependsOnValues: Bool {
-        switch self {
-        case .put(let request): request.ignoreValue
-        case .txn(let request), .mirrorTxn(let request): request.dependsOnValues
-        default: false
-        }
+    /// Also false if the ranges have too many keys to examine on the shard.
+    private static func areResident(_ operands: [RangeRequest], in keyspace: Keyspace) -> Bool {
+        let stepsMax = Limits.keysReadOnLoopMax / operands.count
+        return keyspace.evictedByteCount == 0
+            || operands.allSatisfy { (try? keyspace.range($0, stepsMax: stepsMax)) != nil }
     }
 }
 
 extension TxnRequest {
-    fileprivate var dependsOnValues: Bool {
-        compare.contains { $0.target == .value } || success.contains(where: \.dependsOnValues)
-            || failure.contains(where: \.dependsOnValues)
+    /// The keys whose values any branch compares or keeps.
+    fileprivate var operands: [RangeRequest] {
+        var ranges = success.flatMap(\.operands) + failure.flatMap(\.operands)
+        for compare in compare where compare.target == .value {
+            ranges.append(RangeRequest(key: compare.key, rangeEnd: compare.rangeEnd))
+        }
+        return ranges
     }
 }
 
 extension RequestOp {
-    fileprivate var dependsOnValues: Bool {
+    fileprivate var operands: [RangeRequest] {
         switch request {
-        case .requestPut(let put): put.ignoreValue
-        case .requestTxn(let nested): nested.dependsOnValues
-        case .requestRange, .requestDeleteRange, nil: false
+        case .requestPut(let put): put.ignoreValue ? [RangeRequest(key: put.key)] : []
+        case .requestTxn(let nested): nested.operands
+        case .requestRange, .requestDeleteRange, nil: []
         }
     }
 }

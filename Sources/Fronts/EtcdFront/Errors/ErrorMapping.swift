@@ -54,6 +54,12 @@ enum ErrorMapping {
         }
     }
 
+    static let operandsTooLarge = GRPCStatus(
+        .resourceExhausted,
+        "martlet: the transaction compares or keeps more than \(Limits.operandBytesMax >> 20) MiB "
+            + "of values on disk; compare revisions instead, or use fewer keys"
+    )
+
     /// The request had no effect.
     static let unreadableValue = GRPCStatus(
         .unavailable,

@@ -101,7 +101,8 @@ final class KVHandler: CallHandler {
         guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
         guard request.ignoreValue else { return proposer.submit(call, payload) }
         charge(call, keptBytes: valueBytes(of: request.key, call))
-        proposer.submit(call, payload, .put, checking: .put(request))
+        let equivalent = TxnRequest(success: [RequestOp(request: .requestPut(request))])
+        proposer.submit(call, payload, .put, checking: equivalent)
     }
 
     private func range(_ call: Call, _ message: ByteSlice) {
@@ -207,11 +208,11 @@ final class KVHandler: CallHandler {
         charge(call, keptBytes: request.keptBytes { valueBytes(of: $0, call) })
         if Keyspace.isMirrorWrite(request) {
             guard let payload = proposer.prepare(call, .mirrorTxn, message) else { return }
-            proposer.submit(call, payload, .mirrorTxn, checking: .mirrorTxn(request))
+            proposer.submit(call, payload, .mirrorTxn, checking: request)
         } else if limits == .standard || TxnLimits.standard.admits(request) {
-            proposer.submit(call, payload, .txn, checking: .txn(request))
+            proposer.submit(call, payload, .txn, checking: request)
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
-            proposer.submit(call, payload, .largeTxn, checking: .txn(request))
+            proposer.submit(call, payload, .largeTxn, checking: request)
         }
     }
 

@@ -221,7 +221,7 @@ final class RecipeRunner {
     /// Claiming a key keeps its value; the job that checks it is the recipe's, which may outlive the call.
     private func propose(_ request: TxnRequest, encoded: ByteSlice, _ id: SlotID, _ call: Call) {
         let growth = Keyspace.cost(of: request)
-        guard let check = OperandCheck(.txn(request), by: .server, in: calls.machine(call)) else {
+        guard let check = OperandCheck(request, by: .server, in: calls.machine(call)) else {
             return propose(.txn, encoded, growth: growth, id, call)
         }
         let job = context.offload(to: .readers, as: .fresh, check.run) { [unowned self] result in
