@@ -1,3 +1,4 @@
+internal import MartletAccess
 internal import MartletBytes
 internal import MartletGroups
 internal import MartletKeyspace
@@ -10,24 +11,26 @@ internal import MartletModel
 /// Writes in flight can change which comparisons and branches run, so the check covers them all. It also
 /// bounds what the apply reads, and brings the values into the cache for it.
 struct OperandCheck: Sendable {
-    private let operands: [RangeRequest]
+    private let request: TxnRequest
+    private let login: Login
     private let keyspace: Keyspace
 
-    /// Nil if no outcome needs an evicted value, or if the apply will deny the request.
+    /// Nil if no outcome needs an evicted value.
     init?(_ request: TxnRequest, by login: Login, in machine: KeyspaceMachine?) {
         let operands = request.operands
         guard !operands.isEmpty, let machine,
-            !machine.inspect({ Self.areResident(operands, in: $0) }),
-            !machine.isGuarded || (try? machine.keyspace.authorize(request, by: login)) != nil
+            !machine.inspect({ Self.areResident(operands, in: $0) })
         else { return nil }
-        self.operands = operands
+        self.request = request
+        self.login = login
         keyspace = machine.readable(bytesMax: Limits.operandBytesMax)
     }
 
     /// Reads the values and discards them; it blocks.
     func run() -> Result<Void, GRPCStatus> {
         do throws(KeyspaceError) {
-            for operand in operands {
+            if keyspace.access.isEnabled { try keyspace.authorize(request, by: login) }
+            for operand in request.operands {
                 var cursor = try RangeCursor(operand, in: keyspace)
                 _ = try cursor.next { _ in true }
             }
