@@ -58,6 +58,7 @@ public final class KeyspaceService {
 
     /// Whether all nodes supported value files at the last tick.
     private(set) var allowsFiles = false
+    private(set) var isShortOfSpace = false
 
     /// The node's budget for keys; without one, neither keys nor logs are limited.
     public let memory: KeyMemory?
@@ -165,6 +166,16 @@ public final class KeyspaceService {
         findBlockedCopies(in: image, memory, examinesMoves: isDue || !image.leavingMembers.isEmpty)
         followedVersion = plane.cluster.version
         if isChanged { memory.follow(image) }
+    }
+
+    /// Under pressure, keyspaces also clean files that are not mostly dead.
+    public func follow(_ pressure: DiskPressure) {
+        guard isShortOfSpace != (pressure != .normal) else { return }
+        isShortOfSpace.toggle()
+        for (values, replica) in cache.members {
+            values.storage.isShortOfSpace = isShortOfSpace
+            engine.replicas.touch(replica)
+        }
     }
 
     private func tickValues() {

@@ -71,6 +71,19 @@ import Testing
         #expect(node.machine.erasureProgress == .done && node.deletedFiles.contains(first))
     }
 
+    @Test func aFullDiskCleansFilesThatAreHalfDead() throws {
+        let cluster = try ValueCluster {
+            ($0.values.filesFromBytes, $0.diskReserveBytes) = (24_000, 1 << 20)
+        }
+        cluster.fill()
+        overwriteAndCompact(cluster, keys: 10)
+        cluster.pass(ticks: 40)
+        #expect(cluster.leader.machine.files.deadBytes >= 10_000)
+        cluster.leader.node.storage[0].availableBytes = 1_000
+        cluster.pass(ticks: 100)
+        #expect(cluster.leader.machine.files.deadBytes == 0)
+    }
+
     @Test func aStalledReaderLosesItsFiles() throws {
         let cluster = try ValueCluster { $0.values.pinTicksMax = 10 }
         cluster.fill()

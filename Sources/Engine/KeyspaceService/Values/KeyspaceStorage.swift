@@ -29,8 +29,14 @@ struct KeyspaceStorage {
         case failed
     }
 
-    /// Ten seconds.
+    /// The wait after a cleaning without progress, and after one whose replaced files may make room.
     private static let cleaningRetryTicks = 200
+    private static let cleaningPauseTicks = 10
+
+    /// On a disk that is short of space, all dead data is cleaned once it is this part of the live data.
+    private static let deadShareUnderPressure = 8
+
+    var isShortOfSpace = false { didSet { if reclaimsAll { saveAt = .zero } } }
 
     /// The files of the latest durable snapshot.
     private(set) var manifest: ValueManifest
@@ -93,6 +99,7 @@ struct KeyspaceStorage {
         replica.flushesTail = exchange(&flushesTail, with: false)
         if case .requested = erasure { erasure = .cleaning(below: .max) }
         if case .cleaning(let number) = erasure { replica.cleansFilesBelow = number }
+        if reclaimsAll { replica.cleansFilesBelow = .max }
         if savingBytes != nil { hasSaveFailed = true }
         (savingBytes, saveAt) = (unsavedBytes, nil)
         return replica
@@ -100,11 +107,14 @@ struct KeyspaceStorage {
 
     mutating func didSave(_ saved: ValueManifest, at now: Tick) {
         retired.retire(manifest, for: saved, at: now)
+        let delay =
+            saved.deadBytes == manifest.deadBytes
+            ? Self.cleaningRetryTicks : Self.cleaningPauseTicks
         manifest = saved
         unsavedBytes -= savingBytes.take() ?? 0
         hasSaveFailed = false
         if saved.hasMoreToClean { saveAt = now }
-        if saveAt == nil, needsCleaning { saveAt = now + Self.cleaningRetryTicks }
+        if saveAt == nil, needsCleaning { saveAt = now + delay }
         guard case .cleaning(let bound) = erasure else { return }
         let number = min(bound, saved.nextNumber)
         if !saved.hasDeadData(inFilesBelow: number) {
@@ -123,10 +133,15 @@ struct KeyspaceStorage {
         saveAt = needsCleaning ? now : nil
     }
 
+    private var reclaimsAll: Bool {
+        isShortOfSpace && manifest.deadBytes > manifest.liveBytes / Self.deadShareUnderPressure
+    }
+
     /// Whether the latest snapshot has left work, because of its limit, a failed read or a lack of space.
     private var needsCleaning: Bool {
-        manifest.entries.contains {
-            CleaningPolicy.isWorthRewriting(liveBytes: $0.liveBytes, of: $0.file.versionBytes)
-        }
+        reclaimsAll
+            || manifest.entries.contains {
+                CleaningPolicy.isWorthRewriting(liveBytes: $0.liveBytes, of: $0.file.versionBytes)
+            }
     }
 }

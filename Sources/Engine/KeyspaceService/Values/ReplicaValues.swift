@@ -40,6 +40,7 @@ final class ReplicaValues {
         guard keyspace.valueLayout != nil else { return }
         if !usesFiles { service.cache.add(self, of: replica) }
         address = (replica.id, replica.slot)
+        storage.isShortOfSpace = service.isShortOfSpace
         publish(cachedBytes: keyspace.cachedByteCount)
         service.repairs.didChangeFiles(of: replica.id)
     }

@@ -18,7 +18,7 @@ final class ValueCache {
     private var node = ValueFootprint()
 
     /// The keyspaces that use files.
-    private var members: [(values: ReplicaValues, replica: Replica)] = []
+    private(set) var members: [(values: ReplicaValues, replica: Replica)] = []
 
     init(settings: ValueSettings, shardCount: Int) {
         self.settings = settings
