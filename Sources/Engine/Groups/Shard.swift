@@ -152,6 +152,7 @@ public final class Shard {
         storage.eraser?.tick()
         manager.tick()
         partitions.tick()
+        keyspaces.follow(diskPressure)
         keyspaces.tickMemory()
         if controlPlane.cluster.knowsAllNodes { keyspaces.tickHistory() }
         let rate = partitions.resources.snapshotRate(
