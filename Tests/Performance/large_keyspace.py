@@ -4,6 +4,7 @@
 
 $MARTLET names a release build, and $ETCD an etcd other than 3.5.1. Values are 4 KiB of random bytes, written
 in transactions of 100. Bytes are those of read and write calls; etcd reads through mmap, which they omit.
+etcd trims its Raft log by entry count, so large transactions take more of its memory than single puts do.
 """
 
 import argparse
