@@ -97,6 +97,14 @@ struct ShardConditions {
         if lost.isEmpty {
             finding = "keyspace \(name) has damaged values that await repair: \(values.count)"
             fix = "start the nodes that are down, and check the disk space"
+        } else if let needed = context.shard.keyspace(group)?.stalledValue,
+            lost.contains(where: { $0.handle == needed })
+        {
+            finding =
+                "keyspace \(name) is halted on this node: a committed write needs the value of revision "
+                + "\(needed.position.revision), of which no replica has an intact copy"
+            fix =
+                "unless another replica still serves it, keep the data directory and restore a backup"
         } else {
             // Whoever may see the cluster's health need not be allowed to list a guarded keyspace.
             let showsKeys = context.shard.keyspace(group)?.isGuarded == false
