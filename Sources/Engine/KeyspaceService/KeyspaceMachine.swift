@@ -54,6 +54,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     init(_ stored: KeyspaceReplica, service: KeyspaceService) {
         keyspace = stored.keyspace
         values = ReplicaValues(stored, service: service)
+        watches.pace.loadedBytesMax = service.settings.values.responseBytesMax
         self.service = service
     }
 
