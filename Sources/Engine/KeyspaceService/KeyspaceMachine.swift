@@ -137,7 +137,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         let (wasImporting, revision, leaseCount) = before
         service.logs?.noteApplied(byteCount: committed.body.count)
         hasChanges = true
-        if values.usesFiles { values.appliedBytes += committed.body.count }
+        if values.usesFiles { values.didApply(command, byteCount: committed.body.count) }
         if header.kind == .useValueFiles { values.join(keyspace, in: replica) }
         // Watchers catch up with imported history at their own pace, as after a snapshot.
         let isReplaced =

@@ -2,12 +2,14 @@ internal import MartletGroups
 internal import MartletModel
 internal import MartletRaftCore
 
-/// Empties the journal of a shard with large keyspaces at a clean stop, so that a start reads only indexes.
+/// Saves the keyspaces with files at a clean stop, so that a start needs none of their values.
 ///
-/// It only saves time: whatever it does not finish is recovered from the journal.
+/// If they are large, it also empties the journal. Whatever it does not finish is recovered from there.
 struct ShutdownCheckpoint {
     /// Saving more groups would take longer than reading their entries.
     private static let groupsMax = 128
+
+    private let emptiesJournal: Bool
 
     /// Five seconds.
     private var ticksLeft = 100
@@ -15,15 +17,22 @@ struct ShutdownCheckpoint {
     /// The index that each replica's snapshot must reach; nil before the first tick.
     private var targets: [(replica: Replica, index: LogIndex)]?
 
-    /// Starts a new journal file, so that the snapshots release all others; nil if that would not pay.
+    /// Nil if there is nothing to do.
     init?(_ shard: Shard, storage: any ShardStorage) {
-        guard shard.keyspaces.needsCheckpoint, !shard.engine.journal.isFull else { return nil }
-        storage.submit([JournalJob.erase(isFirst: true)])
+        emptiesJournal = shard.keyspaces.needsCheckpoint
+        guard !shard.engine.journal.isFull,
+            emptiesJournal
+                || shard.engine.replicas.contains(where: {
+                    $0.hasValueFiles && $0.hasUnsavedEntries
+                })
+        else { return nil }
+        // With a new file, the snapshots can release all others.
+        if emptiesJournal { storage.submit([JournalJob.erase(isFirst: true)]) }
     }
 
     /// Returns false once the checkpoint has ended.
     mutating func tick(_ shard: Shard) -> Bool {
-        let waiting = (targets ?? Self.requestSnapshots(shard)).filter {
+        let waiting = (targets ?? requestSnapshots(shard)).filter {
             !$0.replica.isClosed && $0.replica.snapshots.savedIndex < $0.index
         }
         targets = waiting
@@ -31,16 +40,20 @@ struct ShutdownCheckpoint {
         return ticksLeft > 0 && (!waiting.isEmpty || shard.engine.journal.hasPendingMarkers)
     }
 
-    private static func requestSnapshots(_ shard: Shard) -> [(replica: Replica, index: LogIndex)] {
+    private func requestSnapshots(_ shard: Shard) -> [(replica: Replica, index: LogIndex)] {
         var unsaved = shard.engine.replicas.filter {
             $0.hasUnsavedEntries && !$0.raft.isDamaged && !$0.snapshots.isReceiving
         }
-        if unsaved.count > groupsMax {
-            unsaved.removeAll { shard.keyspace($0.id)?.files.isEmpty ?? true }
+        if !emptiesJournal || unsaved.count > Self.groupsMax {
+            unsaved.removeAll { !$0.hasValueFiles }
         }
-        return unsaved.prefix(groupsMax).map { replica in
+        return unsaved.prefix(Self.groupsMax).map { replica in
             shard.engine.snapshots.request(replica)
             return (replica, replica.raft.appliedIndex)
         }
     }
+}
+
+extension Replica {
+    fileprivate var hasValueFiles: Bool { (machine as? KeyspaceMachine)?.files.isEmpty == false }
 }

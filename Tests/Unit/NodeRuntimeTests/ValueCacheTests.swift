@@ -119,9 +119,18 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func aCleanStopSavesEverythingUnlessTheDiskHangs(hangs: Bool) throws {
+    func aCommandThatDependsOnAValueIsSavedSoon(keepsValue: Bool) throws {
+        let cluster = try ValueCluster { $0.values.cacheBytes = 1 << 20 }
+        cluster.fill()
+        cluster.put(PutRequest(key: "k0", ignoreValue: keepsValue))
+        cluster.pass(ticks: 105)
+        #expect(cluster.leader.replica.hasUnsavedEntries != keepsValue)
+    }
+
+    @Test(arguments: [false, true], [1, 1 << 20])
+    func aCleanStopSavesTheKeyspaceUnlessTheDiskHangs(hangs: Bool, bytesMin: Int) throws {
         let cluster = try ValueCluster {
-            ($0.values.cacheBytes, $0.values.checkpointBytesMin) = (1 << 20, 1)
+            ($0.values.cacheBytes, $0.values.checkpointBytesMin) = (1 << 20, bytesMin)
         }
         cluster.fill()
         let node = cluster.leader

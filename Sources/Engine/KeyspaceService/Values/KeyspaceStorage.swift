@@ -52,7 +52,7 @@ struct KeyspaceStorage {
     /// The part of `unsavedBytes` that the snapshot in progress covers.
     private var savingBytes: Int?
 
-    /// When a snapshot is due that migrates or cleans.
+    /// When a snapshot is due, however little has been written.
     private var saveAt: Tick?
     private var retention: Retention
     private var erasure = Erasure.cleaned(below: 0)
@@ -75,6 +75,8 @@ struct KeyspaceStorage {
 
     mutating func beginErasure() { erasure = .requested }
 
+    mutating func scheduleSave(by tick: Tick) { saveAt = min(tick, saveAt ?? tick) }
+
     /// Schedules a snapshot if the keyspace has begun to use files, or some of their data has died.
     mutating func follow(_ keyspace: Keyspace, at now: Tick, delayTicks: Int) {
         let current = Retention(keyspace)
@@ -82,7 +84,7 @@ struct KeyspaceStorage {
         if retention.layout == nil {
             saveAt = now
         } else if !manifest.isEmpty || savingBytes != nil {
-            saveAt = saveAt ?? now + delayTicks
+            scheduleSave(by: now + delayTicks)
         }
         retention = current
     }
@@ -114,7 +116,7 @@ struct KeyspaceStorage {
         unsavedBytes -= savingBytes.take() ?? 0
         hasSaveFailed = false
         if saved.hasMoreToClean { saveAt = now }
-        if saveAt == nil, needsCleaning { saveAt = now + delay }
+        if needsCleaning { scheduleSave(by: now + delay) }
         guard case .cleaning(let bound) = erasure else { return }
         let number = min(bound, saved.nextNumber)
         if !saved.hasDeadData(inFilesBelow: number) {

@@ -8,11 +8,14 @@ final class ReplicaValues {
     /// The share of the cache that one reader may fill, so that a scan does not displace all hot values.
     private static let cacheShareOfReader = 16
 
+    /// Five seconds; until a snapshot covers a command, a start needs the values that it compared or kept.
+    private static let replayedOperandTicks = 100
+
     var storage: KeyspaceStorage
     var cached = CachedValues()
 
     /// The bytes of the commands since the last `update`.
-    var appliedBytes = 0
+    private var appliedBytes = 0
 
     private unowned let service: KeyspaceService
 
@@ -59,6 +62,11 @@ final class ReplicaValues {
         ) { [post = host.post, generation = storage.retired.generation] report in
             post { $0.deliver(to: slot) { $0.values.receive(report, generation, in: $1) } }
         }
+    }
+
+    func didApply(_ command: KeyspaceCommand, byteCount: Int) {
+        appliedBytes += byteCount
+        if command.hasOperands { storage.scheduleSave(by: now + Self.replayedOperandTicks) }
     }
 
     func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
