@@ -48,24 +48,3 @@ struct OperandCheck: Sendable {
             || operands.allSatisfy { (try? keyspace.range($0, stepsMax: stepsMax)) != nil }
     }
 }
-
-extension TxnRequest {
-    /// The keys whose values any branch compares or keeps.
-    fileprivate var operands: [RangeRequest] {
-        var ranges = success.flatMap(\.operands) + failure.flatMap(\.operands)
-        for compare in compare where compare.target == .value {
-            ranges.append(RangeRequest(key: compare.key, rangeEnd: compare.rangeEnd))
-        }
-        return ranges
-    }
-}
-
-extension RequestOp {
-    fileprivate var operands: [RangeRequest] {
-        switch request {
-        case .requestPut(let put): put.ignoreValue ? [RangeRequest(key: put.key)] : []
-        case .requestTxn(let nested): nested.operands
-        case .requestRange, .requestDeleteRange, nil: []
-        }
-    }
-}
