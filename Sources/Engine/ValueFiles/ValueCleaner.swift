@@ -129,14 +129,19 @@ struct ValueCleaner<Storage: Disk> {
     ) throws(StorageError) -> ByteSlice? {
         let repair = repair(of: entry)
         if let value = repair?.values[position], ValueDigest(of: value) == digest { return value }
+        var mayAbandon = false
         do throws(StorageError) {
             if repair != nil, let fetch = replica.fetch {
                 let history = entry.file.history
                 return try fetch(ValueHandle(history: history, position: position, digest: digest))
             }
+            if repair?.abandoned.contains(position) == true {
+                // A file that is absent or short may have been moved, or be on its way back.
+                mayAbandon = try reader.hasFullLength(entry.file, of: group)
+            }
             return try reader.value(at: position, digest, in: entry.file, of: group)
         } catch {
-            if case .damaged = error, repair?.abandoned.contains(position) == true { return nil }
+            if case .damaged = error, mayAbandon { return nil }
             unreadable.append((entry.file.number, error))
             throw error
         }

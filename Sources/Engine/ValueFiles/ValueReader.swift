@@ -68,6 +68,10 @@ public final class ValueReader<Storage: Disk> {
         for index in 0..<file.blockCount { try input.read(file.block(at: index)) { _ in } }
     }
 
+    func hasFullLength(_ file: ValueFile, of group: GroupID) throws(StorageError) -> Bool {
+        try open(file, of: group).size() >= file.byteCount
+    }
+
     /// Nil if the file is intact there, but has no such value.
     func value(
         at position: ChangePosition,

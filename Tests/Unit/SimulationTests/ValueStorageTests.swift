@@ -259,6 +259,19 @@ import Testing
         try stored.verify()
     }
 
+    @Test(arguments: [false, true])
+    func aFileThatIsMovedAwayAndBackLosesNoValue(isCopyBegun: Bool) throws {
+        let stored = try flushed()
+        let (disk, path) = (stored.disk, stored.path(of: 1))
+        try disk.rename(path, to: path + ".moved")
+        if isCopyBegun { disk.close(try disk.open(path, .create)) }
+        let all = Set(stored.replica.files.entries[0].retained)
+        stored.replica.repairs = [ValueFileRepair(number: 1, abandoned: all)]
+        #expect(stored.save())
+        try disk.rename(path + ".moved", to: path)
+        try stored.verify()
+    }
+
     @Test func aFailedReadGivesUpNoValue() throws {
         let stored = try flushed()
         stored.disk.faults.readFaultPermille = 1_000

@@ -25,9 +25,13 @@ struct ValueFileInput<Storage: Disk>: ~Copyable {
         }
     }
 
+    func size() throws(StorageError) -> Int {
+        try disk.attempt { [id] (disk) throws(DiskError) in try disk.size(of: id) }
+    }
+
     /// Reads the footer and the directory, which must have `checksum` if that is given.
     func describe(number: UInt64, checksum: UInt32?) throws(StorageError) -> ValueFile {
-        let size = try disk.attempt { [id] (disk) throws(DiskError) in try disk.size(of: id) }
+        let size = try size()
         let end = max(0, size - FileFooter.byteCount)
         let footer = try read(at: end, count: FileFooter.byteCount, FileFooter.init(decoding:))
         let supported = FileFooter.currentFormat
