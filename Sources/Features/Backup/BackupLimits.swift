@@ -3,6 +3,9 @@ public enum BackupLimits {
     /// A chunk ends with the first batch that reaches this size.
     public static let chunkBytes = 8 << 20
 
+    /// The same for the versions of a large keyspace, of which a job holds about seven copies at a time.
+    static let runBytes = 2 << 20
+
     /// The objects of one backup, whose list is kept in memory; full chunks make that 8 TB.
     static let objectsMax = 1_000_000
 

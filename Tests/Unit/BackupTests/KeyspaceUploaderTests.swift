@@ -121,6 +121,17 @@ import Testing
         #expect((40_000..<50_000).contains(try await backUp(versions(0..<80), at: 2).uploadedBytes))
     }
 
+    @Test func aChunkThatFailedVerificationIsUploadedAgain() async throws {
+        let id = try await backUp(versions(0..<80), at: 1).id
+        let path = BackupRepository.data + id + "/1"
+        store[path] = store[path].map { ByteSlice([UInt8](repeating: 0, count: $0.count)) }
+        let reader = try await BackupReader(id, in: repository, wrapper: nil)
+        await #expect(throws: (any Error).self) { try await reader.verify() }
+        #expect((20_000..<30_000).contains(try await backUp(versions(0..<80), at: 2).uploadedBytes))
+        try await backUp(versions(0..<80), at: 3)
+        #expect(!store.keys.contains { $0.hasPrefix(BackupRepository.corrupt) })
+    }
+
     @Test func smallIncrementsAreMerged() async throws {
         for count in 40..<70 { try await backUp(versions(0..<count), at: Int64(count)) }
         #expect(store.keys.count < 25)

@@ -31,7 +31,11 @@ public struct KeyspaceUploader: Sendable {
         self.chunkBytes = chunkBytes
         layout = maySplit ? .undecided(received: []) : .whole
         builder = ChunkBuilder(writer, comparesContent: true, chunkBytes: chunkBytes)
-        versions = VersionRunBuilder(writer, parent: parent?.chunks ?? [], chunkBytes: chunkBytes)
+        versions = VersionRunBuilder(
+            writer,
+            parent: parent?.chunks ?? [],
+            chunkBytes: min(chunkBytes, BackupLimits.runBytes)
+        )
     }
 
     /// Takes the next bytes of the file.

@@ -143,6 +143,8 @@ public struct BackupReader: Sendable {
             )
         }
         guard bytes.sha256Text == object.sha256 else {
+            // A reader may lack write access, which must not hide the damage from its caller.
+            try? await repository.store.put(BackupRepository.corrupt + name, ByteSlice(id))
             throw CLIError.damagedBackup(id, "\(path) has the wrong checksum")
         }
         return bytes

@@ -7,6 +7,7 @@ public import MartletUserInput
 ///     backups/manifests/ID     written after the data
 ///     backups/index            see `BackupIndex`
 ///     backups/data/ID/NUMBER   chunks and catalogs, which later backups may share
+///     backups/corrupt/ID/…     marks the data objects that were read with a wrong checksum
 ///     backups/leases/NAME      jobs in progress
 ///     backups/stores/ID        the random identity that a cluster gave the store
 ///     backups/jobs/            see `JobStore`
@@ -16,6 +17,7 @@ public struct BackupRepository: Sendable {
     static let manifests = "backups/manifests/"
     static let indexKey = "backups/index"
     static let data = "backups/data/"
+    static let corrupt = "backups/corrupt/"
     static let leases = "backups/leases/"
 
     let store: any ObjectStore
@@ -107,6 +109,18 @@ public struct BackupRepository: Sendable {
             }
         }
         return absent
+    }
+
+    /// The names among `objects` that a new backup cannot share; it drops the marks of deleted objects.
+    func unusable(among objects: [String: BackupManifest.Object]) async throws -> Set<String> {
+        var marked: [String] = []
+        try await store.forEachObject(prefix: Self.corrupt) {
+            marked.append(String($0.key.dropFirst(Self.corrupt.count)))
+        }
+        for name in marked where try await store.head(Self.data + name) == nil {
+            try? await store.delete(Self.corrupt + name)
+        }
+        return try await absent(among: objects).union(marked.filter { objects[$0] != nil })
     }
 
     func missing(_ id: String) -> CLIError {

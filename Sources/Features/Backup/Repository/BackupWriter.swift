@@ -18,7 +18,7 @@ public actor BackupWriter {
     nonisolated let created: Int64
     private nonisolated let parentReader: BackupReader?
 
-    /// The parent's objects that are still in the store.
+    /// The parent's objects that are still in the store, and not known to be corrupt.
     private nonisolated let inherited: [String: BackupManifest.Object]
 
     /// The parent's objects by the digests of their plaintext.
@@ -63,7 +63,7 @@ public actor BackupWriter {
         }
         let catalog = try? await reader?.catalog()
         let objects = catalog == nil ? [:] : reader?.manifest.objects ?? [:]
-        let absent = objects.isEmpty ? [] : try await repository.absent(among: objects)
+        let absent = objects.isEmpty ? [] : try await repository.unusable(among: objects)
         let key = wrapper.map { reader?.key ?? BackupKey(secret: $0.makeSecret()) }
         if let key { summary.key = try await wrapper?.wrap(key.secret) }
         let known = (catalog?.chunks ?? []).filter { !absent.contains($0.object) }
