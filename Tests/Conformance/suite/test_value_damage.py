@@ -23,7 +23,8 @@ NUMBERS = range(40)
 
 
 def corrupt(node, number):
-    wait_for_eviction(node)
+    if node.is_running:
+        wait_for_eviction(node)
     for path in value_files(node):
         with open(path, "r+b") as file:
             if (offset := file.read().find(value(number)[100:200])) >= 0:
@@ -72,3 +73,18 @@ def test_a_node_that_lost_a_file_keeps_its_others(make_cluster):
     assert_stored(cluster.etcd(node), numbers)
     assert len(value_files(node).intersection(others)) > len(others) / 2
     assert hash_of(cluster.etcd(node)) == hash_of(cluster.etcd(cluster.nodes[0]))
+
+
+@pytest.mark.long
+def test_a_replay_that_needs_a_lost_value_is_reported_as_halted(make_cluster):
+    cluster = make_cluster(1, flags=TINY_CACHE)
+    node, client = cluster.nodes[0], cluster.etcd()
+    write(client, NUMBERS)
+    wait_for_eviction(node)
+    compare = rpc.Compare(key=key(3), target="VALUE", result="GREATER", value=b"\0")
+    put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"flag"))
+    assert client.kv.Txn(rpc.TxnRequest(compare=[compare], success=[put])).succeeded
+    node.kill()
+    corrupt(node, 3)
+    node.start(wait=False)
+    wait_until(lambda: "keyspace default is halted on this node" in node.log, "the health finding")
