@@ -75,7 +75,8 @@ extension OperationOutcome {
         ("required revision has been compacted", .compacted),
         ("required revision is a future revision", .futureRevision),
         ("requested lease not found", .leaseNotFound), ("lease already exists", .leaseExists),
-        ("database space exceeded", .noSpace), ("corrupt cluster", .corrupt),
+        ("database space exceeded", .noSpace), (EtcdStatus.diskFullDetail, .noSpace),
+        ("corrupt cluster", .corrupt),
         ("permission denied", .permissionDenied), ("user name is empty", .notLoggedIn),
         ("invalid auth token", .loginEnded),
     ]

@@ -186,7 +186,7 @@ final class KeyValueWorkload: SimulationComponent, Workload {
         case .failure(let failure):
             log("client \(client.number) receives \(failure)")
             let outcome = OperationOutcome(failure, at: now)
-            // A full disk and an exceeded quota have the same message.
+            // A full disk and an exceeded quota are the same error.
             let mayBeFull = options.has(.diskFull) || options.has(.spaceErrors)
             if case .rejected(.noSpace, _) = outcome, mayBeFull, !mayBeAlarmed {
                 return .notApplied(at: now)
