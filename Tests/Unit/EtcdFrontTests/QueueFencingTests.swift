@@ -26,7 +26,7 @@ import Testing
                     at: keyspace.time
                 )
             }
-            _ = try keyspace.transact(.enter("a/1", value: .empty, lease: 1))
+            _ = try keyspace.transact(.enter("a/1", value: .empty, lease: 1), returnsValues: true)
             for var recipe in recipes {
                 let effects = recipe.start()
                 calls.append((recipe, effects))
@@ -38,7 +38,7 @@ import Testing
         }
 
         mutating func unlock() throws {
-            _ = try keyspace.transact(.leave("a/1", createRevision: 2))
+            _ = try keyspace.transact(.leave("a/1", createRevision: 2), returnsValues: true)
         }
 
         mutating func step(_ call: Int, _ input: RecipeInput) {
@@ -49,7 +49,8 @@ import Testing
         mutating func advance(_ call: Int, times: Int = 1) throws {
             for _ in 0..<times where !calls[call].effects.isEmpty {
                 switch calls[call].effects.removeFirst() {
-                case .propose(let request): step(call, .applied(try keyspace.transact(request)))
+                case .propose(let request):
+                    step(call, .applied(try keyspace.transact(request, returnsValues: true)))
                 case .lookForPredecessor(let look): step(call, keyspace.view(of: look))
                 case .watch: step(call, .watchEnded)
                 case .confirm: step(call, .readable)
