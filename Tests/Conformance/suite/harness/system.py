@@ -36,7 +36,8 @@ def find_paths(folder, pattern):
 def environment(extra=None):
     """The caller's environment without proxies and contexts: everything under test is on loopback."""
     inherited = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
-    inherited.pop("MARTLET_ENDPOINTS", None)
+    for name in ("ENDPOINTS", "OPERATOR", "PROGRAMS", "PROVIDER", "TEST_BUNDLE"):
+        inherited.pop(f"MARTLET_{name}", None)
     return inherited | {"MARTLET_CONTEXTS": os.devnull, "MARTLET_CONTEXT": ""} | (extra or {})
 
 
