@@ -19,6 +19,9 @@ public struct RequestLimits: Sendable {
     /// The size of any gRPC message from a client, and of a watch fragment, as in etcd.
     var messageBytes: Int { requestBytes + Limits.messageOverheadBytes }
 
+    /// The least limit on the evicted values of one response: the largest can be compared, kept and returned.
+    public var loadedBytesMin: Int { 3 * messageBytes }
+
     /// The size of a message from a restore, which holds the largest role, or the largest value that any
     /// `--max-request-bytes` admits.
     static let restoredMessageBytes = 40 << 20

@@ -11,6 +11,7 @@ import pytest
 from harness import MARTLET, run, wait_until
 from harness.etcd import rpc
 from harness.gateway import b64, fetch
+from harness.values import TINY_CACHE, wait_for_eviction
 
 REQUEST_BYTES, OPERATIONS = 32 << 20, 20_000
 RAISED = ["--max-request-bytes", REQUEST_BYTES, "--max-txn-ops", OPERATIONS]
@@ -136,6 +137,31 @@ def test_a_backup_restores_and_replicates_under_the_default_limits(cluster, make
     joined = restored.join()
     assert_holds_everything(restored.etcd(joined))
     assert "installed a snapshot from the leader" in joined.log
+
+
+@pytest.mark.long
+def test_a_small_node_reads_the_largest_value_from_disk(make_cluster):
+    cluster = make_cluster(1, flags=[*RAISED, *TINY_CACHE, "--memory", "512MiB"])
+    client = cluster.etcd()
+
+    def cold():
+        wait_for_eviction(cluster.nodes[0])
+        return client
+
+    client.put(b"large", VALUE)
+    assert cold().get(b"large") == VALUE
+    differs = rpc.Compare(key=b"large", target=rpc.Compare.VALUE, result=rpc.Compare.NOT_EQUAL, value=b"x")
+    get = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"large"))
+    read = cold().kv.Txn(rpc.TxnRequest(compare=[differs], success=[get]))
+    assert read.responses[0].response_range.kvs[0].value == VALUE
+    kept = cold().kv.Put(rpc.PutRequest(key=b"large", ignore_value=True, prev_kv=True))
+    assert kept.prev_kv.value == VALUE
+    create = rpc.WatchCreateRequest(key=b"large", start_revision=kept.header.revision, prev_kv=True)
+    stream = cold().watch.Watch(iter([rpc.WatchRequest(create_request=create)]))
+    assert next(stream).created
+    (event,) = next(stream).events
+    stream.cancel()
+    assert event.kv.value == event.prev_kv.value == VALUE
 
 
 def test_elections_and_leases_follow_the_election_timeout(cluster):

@@ -75,7 +75,9 @@ import Testing
     }
 
     @Test func aResponseThatIsBuiltWholeIsLimited() throws {
-        let large = TxnRequest(success: [RequestOp(request: .requestRange(all))])
+        let large = TxnRequest(
+            success: Array(repeating: RequestOp(request: .requestRange(all)), count: 3)
+        )
         #expect(try client.call(.txn, large).status == .resourceExhausted)
         let small = TxnRequest(compare: swap(pairs[36]).compare)
         let response: TxnResponse = try client.call(.txn, small)

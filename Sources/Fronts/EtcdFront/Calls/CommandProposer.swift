@@ -100,7 +100,9 @@ struct CommandProposer {
         guard let check = OperandCheck(request, by: call.login, in: calls.machine(call)) else {
             return submit(call, payload)
         }
-        guard let lease = context.budgets.requests.lease(payload.count, for: call.holder) else {
+        // The largest request must fit, although its connection may still be charged for it.
+        let charged = min(payload.count, context.budgets.requests.limit / 4)
+        guard let lease = context.budgets.requests.lease(charged, for: call.holder) else {
             return calls.fail(call, ErrorMapping.tooManyRequests)
         }
         calls.offload(call, to: .readers, check.run) { [unowned calls] in

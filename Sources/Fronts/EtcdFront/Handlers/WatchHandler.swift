@@ -236,8 +236,10 @@ final class WatchHandler: CallHandler {
         } else {
             var lease: BudgetLease?
             if response.events.isEmpty || loadedBytes > 0 {
+                // The largest value must fit the budget of a small node.
+                let charged = min(loadedBytes, context.budgets.heldResponses.limit / 4)
                 lease = context.budgets.heldResponses.lease(
-                    Limits.heldNoticeBytes + loadedBytes,
+                    Limits.heldNoticeBytes + charged,
                     for: call.holder
                 )
                 guard lease != nil else { return calls.end(call, ErrorMapping.clientTooSlow) }

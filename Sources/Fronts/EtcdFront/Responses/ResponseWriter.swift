@@ -122,7 +122,8 @@ final class ResponseWriter {
         in machine: KeyspaceMachine,
         isShort: Bool
     ) {
-        let keyspace = readable(machine, isWhole: call.isDirect, isShort: isShort)
+        let isWholeRange = call.isDirect && !request.rangeEnd.isEmpty
+        let keyspace = readable(machine, isWhole: isWholeRange, isShort: isShort)
         let header = calls.header(call, revision: keyspace.revision.number)
         calls.offload(call, to: JobPool(reading: keyspace)) {
             Self.read(request, in: keyspace, header, isWhole: call.isDirect, isShort: isShort)
@@ -165,8 +166,13 @@ final class ResponseWriter {
 
     /// Returns a copy for another thread; a response that is built whole may load only so much.
     func readable(_ machine: KeyspaceMachine, isWhole: Bool, isShort: Bool) -> Keyspace {
-        machine.readable(
-            bytesMax: isWhole ? calls.context.budgets.heldResponses.limit / 2 : nil,
+        let context = calls.context
+        let bytesMax = max(
+            context.budgets.heldResponses.limit / 2,
+            context.settings.limits.loadedBytesMin
+        )
+        return machine.readable(
+            bytesMax: isWhole ? bytesMax : nil,
             admits: isShort || machine.inspect { $0.byteCount } <= Limits.cachedScanBytesMax
         )
     }
@@ -276,7 +282,8 @@ final class ResponseWriter {
             guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
             guard calls.sendBody(call, result.piece.bytes) else { return }
             guard result.piece.isLast else { return pump(call, result.rest) }
-            if calls.sendBody(call, result.rest.closing()) { calls.end(call, .ok) }
+            // One large value can fill the stream's queue, so the last fields wait for the client too.
+            pump(call, LargeResponse(result.rest.closing()))
         }
     }
 
