@@ -2,6 +2,7 @@ internal import MartletNodeSettings
 internal import MartletController
 internal import MartletEncryption
 internal import MartletEnvironment
+internal import MartletEtcdFront
 internal import MartletGroups
 internal import MartletJournal
 internal import MartletKeyspace
@@ -41,6 +42,10 @@ struct RecoveredStorage: Sendable {
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.snapshotBytes = configuration.memory.logBytes
         settings.values = configuration.memory.valueSettings
+        settings.values.responseBytesMax = max(
+            settings.values.responseBytesMax,
+            configuration.frontSettings.limits.loadedBytesMin
+        )
         settings.referencedBytesMin = ExtentPolicy().payloadBytesMin
         settings.diskReserveBytes = layout.reserveBytes
         settings.batchDelayNanoseconds = 2_000_000
