@@ -393,12 +393,13 @@ extension KeyspaceMachine {
     ) {
         // In a long run of such commands, this is the only moment at which the keyspace may change.
         freeMemory(replica)
+        let bytesMax = command.asksForValues ? service.settings.values.responseBytesMax : nil
         let job = OffloadedCommand(
             command: command,
             header: committed.header,
             keyspace: readable(),
             responding: hasWaiter
-                ? readable(bytesMax: service.settings.values.responseBytesMax) : nil
+                ? readable(bytesMax: bytesMax) : nil
         )
         let (slot, index) = (replica.slot, committed.index)
         service.cache.counters.offloadedCommands += 1

@@ -60,6 +60,12 @@ import Testing
         #expect(error == .value(.tooLarge(bytesMax: 10)))
     }
 
+    @Test func theLimitOfResponsesSparesAWriteThatAsksForNoValue() throws {
+        let cluster = try ValueCluster { $0.values.responseBytesMax = 10 }
+        cluster.fill()
+        #expect(cluster.response(to: cluster.put(touch)) != nil)
+    }
+
     @Test func aFailedReadDecidesNothingAndIsRepeated() throws {
         let cluster = try ValueCluster { $0.values.backlogBytesMax = 500 }
         cluster.fill()
