@@ -61,6 +61,9 @@ public enum Limits {
     /// The evicted values that one write may compare or keep; its keyspace applies nothing while they are read.
     static let operandBytesMax = 64 << 20
 
+    /// The values in a page that a direct call reads from files; the smallest node may load as much.
+    static let directPageBytesMax = 4 << 20
+
     /// Long reads of a larger keyspace bypass the cache of values, which they would otherwise flush.
     static let cachedScanBytesMax = 64 << 20
 

@@ -9,6 +9,7 @@ import grpc
 import pytest
 
 from harness import MARTLET, run, wait_until
+from harness.admin import AdminAPI
 from harness.etcd import rpc
 from harness.gateway import b64, fetch
 from harness.values import TINY_CACHE, wait_for_eviction
@@ -162,6 +163,17 @@ def test_a_small_node_reads_the_largest_value_from_disk(make_cluster):
     (event,) = next(stream).events
     stream.cancel()
     assert event.kv.value == event.prev_kv.value == VALUE
+
+
+def test_a_small_node_lists_and_queries_large_values_on_disk(make_cluster):
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous", *TINY_CACHE, "--memory", "128MiB"])
+    (node,) = cluster.nodes
+    for number in range(12):
+        cluster.etcd().put(b"big/%02d" % number, b"x" * 1_200_000)
+    wait_for_eviction(node)
+    api = AdminAPI(f"http://{node.http}")
+    assert len(api.get("keyspaces/default/keys", prefix="big/")["items"]) == 12
+    assert api.post("query", {"sql": "select sum(length(raw_value)) from keys"})["rows"] == [[12 * 1_200_000]]
 
 
 def test_elections_and_leases_follow_the_election_timeout(cluster):

@@ -112,16 +112,26 @@ struct KeyBrowser: Sendable {
             guard found.more else { break }
             found = try await client.call(request)
         }
-        for run in runs {
-            guard let first = run.first, let last = run.last else { continue }
-            let values = RangeRequest(
-                key: first,
-                rangeEnd: ByteSlice(last.array + [0]),
-                revision: list.revision
-            )
-            list.items += try await client.call(values).kvs.map { KeyView($0) }
-        }
+        for run in runs { list.items += try await views(of: run, at: list.revision) }
         return list
+    }
+
+    /// Reads adjacent keys; a node shortens a page whose values are large and on disk.
+    private func views(of run: [ByteSlice], at revision: Int64) async throws -> [KeyView] {
+        guard let first = run.first, let last = run.last else { return [] }
+        var request = RangeRequest(
+            key: first,
+            rangeEnd: ByteSlice(last.array + [0]),
+            limit: Int64(run.count),
+            revision: revision
+        )
+        var views: [KeyView] = []
+        while true {
+            let page = try await client.call(request)
+            views += page.kvs.map { KeyView($0) }
+            guard page.more, let reached = page.kvs.last else { return views }
+            request.key = ByteSlice(reached.key.array + [0])
+        }
     }
 
     private static func folder(

@@ -234,6 +234,22 @@ final class ResponseWriter {
         pause(call, .large(response))
     }
 
+    /// Lowers the limit of a direct caller's page, which counts keys, until its values can be loaded at once.
+    private static func shortened(
+        _ request: RangeRequest,
+        in keyspace: Keyspace
+    ) throws(KeyspaceError) -> RangeRequest {
+        guard keyspace.evictedByteCount > 0, request.sortTarget == .key else { return request }
+        var page = request
+        while page.limit > 1 {
+            let summary = try RangeCursor(page, in: keyspace).summary { _, valueBytes in valueBytes
+            }
+            guard summary.measure > Limits.directPageBytesMax else { break }
+            page.limit = max(1, min(page.limit, summary.count) / 2)
+        }
+        return page
+    }
+
     private static func read(
         _ request: RangeRequest,
         in keyspace: Keyspace,
@@ -243,7 +259,7 @@ final class ResponseWriter {
     ) -> Result<RangeResult, GRPCStatus> {
         do throws(KeyspaceError) {
             if isWhole {
-                var response = try keyspace.range(request)
+                var response = try keyspace.range(shortened(request, in: keyspace))
                 response.header = header
                 return .success(.whole(response))
             }
