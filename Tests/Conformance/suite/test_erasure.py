@@ -237,6 +237,27 @@ def test_an_encrypted_node_keeps_no_shared_records(make_cluster):
     assert values(cluster, "events") == records
 
 
+@pytest.mark.long
+def test_files_that_are_moved_away_and_back_lose_nothing_and_are_erased(make_cluster, tmp_path):
+    cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "2s"])
+    (node,) = cluster.nodes
+    records = {create_topic(cluster, topic): [] for topic in ("kept", "deleted")}
+    for topic in list(records) * 12:
+        records[topic].append(os.urandom(300_000))
+        produce(cluster, topic, records[topic][-1:])
+    wait_for_a_whole_pass(cluster)
+    kept = search(cluster, dict(enumerate(records["kept"])))
+    files = {path for paths in kept.values() for path in paths if path.name.startswith("records-")}
+    for path in files:
+        path.rename(tmp_path / path.name)
+    cluster.cli("topic", "delete", "deleted", "--yes")
+    wait_until(lambda: "records are lost" in node.log, "the loss to be reported", 120)
+    for path in files:
+        (tmp_path / path.name).rename(path)
+    assert values(cluster, "kept") == records["kept"]
+    wait_until(lambda: not search(cluster, dict(enumerate(records["deleted"]))), "the erasure")
+
+
 @pytest.fixture
 def btrfs(tmp_path):
     image, folder = tmp_path / "image", tmp_path / "btrfs"

@@ -78,7 +78,7 @@ public final class ExtentFiles<Storage: Disk> {
                 return false
             } catch .notFound {
                 // Reads and the scrubber report the loss if anything needs the file.
-                ledger.didClean(garbage, isComplete: true)
+                ledger.didClean(garbage, isComplete: false)
             }
             guard garbage.referenced.isEmpty else { continue }
             ledger.didDelete(garbage.file)
@@ -141,6 +141,7 @@ public final class ExtentFiles<Storage: Disk> {
                 continue
             }
         }
+        sizes[number] = nil
         return nil
     }
 

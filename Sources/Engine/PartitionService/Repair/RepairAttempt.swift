@@ -196,7 +196,7 @@ final class RepairAttempt {
         let isNeeded =
             !copies.isEmpty || !search.hasGaps
             || damaged.blocksTransfer && allowsMissing && !segment.isMissing
-        guard isNeeded else { return stage = .finished(isSaved: false) }
+        guard isNeeded, !awaitsFile else { return stage = .finished(isSaved: false) }
         if !expired.isEmpty {
             copies.append(RecordCopy(offsets: expired, batches: [], compaction: nil))
         }
@@ -211,6 +211,12 @@ final class RepairAttempt {
         machine.repair = repair
         stage = .saving(until: context.requestDeadline)
         repairs.engine.snapshots.request(replica)
+    }
+
+    /// Whether a partial repair would give up the only copy of records whose file may still come back.
+    private var awaitsFile: Bool {
+        damaged.inspection?.damage.lacksFile == true && search.hasGaps && abandoned.isEmpty
+            && replica.raft.configuration.replicas.count == 1
     }
 
     private func markersForAcceptedLoss() -> [RecordCopy] {

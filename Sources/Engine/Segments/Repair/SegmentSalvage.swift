@@ -10,6 +10,9 @@ public struct SegmentDamage: Sendable, Equatable {
 
     /// Whether the files are as they were written; a bad header costs no offset.
     public internal(set) var isIntact = true
+
+    /// Whether a file is absent, short or not the segment's own, which putting it back would cure.
+    public internal(set) var lacksFile = false
 }
 
 /// Reads a segment that may be damaged, and separates its intact batches from the rest (ADR 82).
@@ -197,6 +200,7 @@ extension SegmentReader {
         } catch .damaged {
             damage.isIntact = false
         }
+        damage.lacksFile = !damage.isIntact && !state.isMissing && (try? check(state)) == nil
         return damage
     }
 
