@@ -469,6 +469,7 @@ extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
     /// - Parameters:
     ///   - bytesMax: The most that it reads in all, beyond which it throws `ValueError.tooLarge`.
     ///   - admits: Whether the values that it reads return to the cache.
+    /// - Returns: A copy that pins the current files.
     public func readable(bytesMax: Int? = nil, admits: Bool = true) -> Keyspace {
         keyspace.reading(from: values.makeSource(bytesMax: bytesMax ?? .max, admits: admits))
     }
