@@ -56,13 +56,8 @@ struct ShardRecovery {
         _ options: SimulationOptions
     ) throws {
         self.id = id
-        let map = stored.map
-        let (journal, index, store) = try Self.open(
-            node.volumes[id.number],
-            of: node,
-            stored,
-            options
-        )
+        let (map, volume) = (stored.map, node.volumes[id.number])
+        let (journal, index, store) = try Self.open(volume, of: node, stored, options)
         isJournalDamaged = !journal.damages.isEmpty
         try stored.checkJournal(
             of: id,
