@@ -58,10 +58,10 @@ public struct ValueMessage: Sendable, Equatable {
             writer.byte(0)
             writer.integer(id)
             for handle in handles { handle.encode(into: &writer) }
-        case .answer(let id, let copies):
+        case .answer(let id, let answers):
             writer.byte(1)
             writer.integer(id)
-            for copy in copies { copy.encode(into: &writer) }
+            for copy in answers { copy.encode(into: &writer) }
         case .bypass(let indexes):
             writer.byte(2)
             writer.integer(indexes.lowerBound.number)
