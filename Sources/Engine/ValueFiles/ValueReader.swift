@@ -104,13 +104,13 @@ public final class ValueReader<Storage: Disk> {
             checksum: block.checksum
         )
         if let values = blocks.use(id) { return values }
-        let values = try open(file, of: group).read(block) { (stored) throws(DecodeError) in
+        let decoded = try open(file, of: group).read(block) { (stored) throws(DecodeError) in
             try Block(stored: stored).values()
         }
         // A block above the limit is kept alone, as the small values in it would each read it again.
-        let byteCount = values.reduce(0) { $0 + $1.bytes.count }
-        blocks.insert(values, for: id, cost: min(byteCount, Limits.readerBytesMax))
-        return values
+        let byteCount = decoded.reduce(0) { $0 + $1.bytes.count }
+        blocks.insert(decoded, for: id, cost: min(byteCount, Limits.readerBytesMax))
+        return decoded
     }
 
     private func open(
