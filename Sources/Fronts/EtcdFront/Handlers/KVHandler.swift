@@ -35,7 +35,7 @@ final class KVHandler: CallHandler {
     /// Handles a request that still lies in the connection's input, so a write is copied only once.
     func receive(_ call: Call, inPlace message: UnsafeRawBufferPointer) {
         switch call.method {
-        case .put: put(call, message)
+        case .put: if let payload = proposer.prepare(call, .put, message) { put(call, payload) }
         case .deleteRange:
             proposer.propose(call, .deleteRange, message) {
                 (request: DeleteRangeRequest) throws(KeyspaceError) in
@@ -88,9 +88,8 @@ final class KVHandler: CallHandler {
 
     func release(_ call: Call) { pendingReads.remove(call.id) }
 
-    private func put(_ call: Call, _ message: UnsafeRawBufferPointer) {
-        guard let payload = proposer.prepare(call, .put, message),
-            let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload))
+    private func put(_ call: Call, _ payload: ByteSlice) {
+        guard let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload))
         else { return }
         do throws(KeyspaceError) {
             try Keyspace.check(request)
