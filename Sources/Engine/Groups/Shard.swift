@@ -62,8 +62,7 @@ public final class Shard {
         map: ShardMap = .single,
         resources: NodeResources? = nil
     ) {
-        self.node = node
-        self.settings = settings
+        (self.node, self.settings) = (node, settings)
         engine = ReplicationEngine(
             node: node,
             boots: boots,
@@ -117,9 +116,8 @@ public final class Shard {
             eraser: .init(engine, partitions: partitions, output: output, settings: settings)
         )
         for replica in recovered { manager.open(replica) }
-        controlPlane.didRecover(
-            controlLog: recovered.first { $0.id == .control }?.restored.entries ?? []
-        )
+        let control = recovered.first { $0.id == .control }
+        controlPlane.didRecover(controlLog: control?.restored.entries ?? [])
     }
 
     /// Whether a turn would do anything.
