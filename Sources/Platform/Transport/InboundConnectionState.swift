@@ -168,6 +168,8 @@ final class InboundConnectionState: Sendable {
     /// A connection has said whose it is; a peer's oldest is closed if it has too many.
     func assign(_ channel: any Channel, to node: NodeID) {
         open.withLock { $0.assign(channel, to: node) }?.close(promise: nil)
+        // A removal since the verdict has not found this connection.
+        if verdict(on: node) != .welcome { channel.close(promise: nil) }
     }
 
     /// Closes all connections, and admits no more.
