@@ -194,7 +194,12 @@ import Testing
 
     @Test func aCommandWhoseValueThePeersHaveCompactedIsBypassed() throws {
         try corrupt("a", at: victim)
-        cluster[victim].losesItem = { if case .note = $0 { true } else { false } }
+        cluster[victim].losesItem = {
+            switch $0 {
+            case .note, .snapshotChunk: true
+            default: false
+            }
+        }
         var touch = PutRequest(key: "a")
         touch.ignoreValue = true
         cluster[leader].shard.propose(.put, body: touch.encoded, to: group, for: .none)
