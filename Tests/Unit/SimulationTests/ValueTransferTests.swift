@@ -136,7 +136,8 @@ import Testing
         ahead.compact()
         _ = try pair.receiver.thread.values.flush(ahead.replica, of: ahead.group)
         try pair.receiver.restart()
-        #expect(try pair.complete() == 2)
+        // The leftover with keys 0 to 7 lacks key 5, and the first file of the sender replaces it.
+        #expect(try pair.complete() == 1)
     }
 
     @Test func aLostSnapshotCostsOnlyItsDamagedFile() throws {
