@@ -194,9 +194,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
         // The rest of the disk reserve is for small keyspaces, deletions and cleaning.
-        if values.usesFiles,
-            service.plane.monitor.isMajorityOutOfSpace(in: replica)
-                || values.rejectsWrites,
+        if values.usesFiles, service.plane.monitor.isMajorityOutOfSpace(in: replica),
             KeyspaceCommand.mayGrow(payload)
         {
             return .storageFull
@@ -205,7 +203,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
-        isBacklogged ? .tooManyRequests : nil
+        let isThrottled = isBacklogged || values.rejectsWrites && KeyspaceCommand.mayGrow(payload)
+        return isThrottled ? .tooManyRequests : nil
     }
 
     /// A replica that waits for a repair keeps appending, since its group may need it for a majority.

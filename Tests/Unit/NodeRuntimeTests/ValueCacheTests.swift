@@ -110,7 +110,7 @@ import Testing
         cluster.fill()
         cluster.leader.failsSaves = true
         cluster.fill()
-        #expect(cluster.refusal(of: cluster.put(PutRequest(key: "a"))) == .storageFull)
+        #expect(cluster.refusal(of: cluster.put(PutRequest(key: "a"))) == .tooManyRequests)
         let deletion = cluster.propose(.deleteRange, DeleteRangeRequest(key: "k0").encoded)
         #expect(cluster.response(to: deletion) != nil)
         cluster.leader.failsSaves = false
