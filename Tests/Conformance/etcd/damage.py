@@ -7,6 +7,7 @@ refused. What rots in a running node's cold files is found and written anew.
 """
 
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -60,7 +61,7 @@ def _journal_and_snapshot(checks):
         if checks.check("damage: a snapshot was taken", bool(snapshot)):
             node.end()
             snapshot = sorted(node.folder.rglob("groups/2/**/*.snap"))[-1]
-            flip(chance, snapshot, used=snapshot.stat().st_size)
+            flip_snapshots(snapshot)
             repaired(checks, cluster, node, "snapshot")
 
 
@@ -251,14 +252,17 @@ def _at_rest(checks):
         checks.check("damage: and counts it", node.metric("martlet_scrub_damages_total") > 0)
         checks.check("damage: the log says so", "scrubber found corrupt data" in node.log, node.log)
 
-        snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         found = node.metric("martlet_scrub_damages_total")
-        flip(chance, snapshot, used=snapshot.stat().st_size)
-        rotten = snapshot.read_bytes()
-        wait_until(lambda: not snapshot.exists() or snapshot.read_bytes() != rotten, 60)
-        checks.check("damage: a running node writes a rotten snapshot anew",
-                     not snapshot.exists() or snapshot.read_bytes() != rotten, node.log)
-        checks.check("damage: and counts that", node.metric("martlet_scrub_damages_total") > found)
+        # A routine snapshot may replace the file before the scrubber reaches it.
+        for _ in range(3):
+            snapshot = max(node.folder.rglob("groups/2/**/*.snap"))
+            rotten = flip_snapshots(snapshot)
+            is_replaced = wait_until(lambda: not starts_with(snapshot, rotten), 60)
+            is_counted = wait_until(lambda: node.metric("martlet_scrub_damages_total") > found, 5)
+            if is_counted or not is_replaced:
+                break
+        checks.check("damage: a running node writes a rotten snapshot anew", is_replaced, node.log)
+        checks.check("damage: and counts that", is_counted)
         checks.check("damage: what is read again is counted",
                      node.metric("martlet_scrub_bytes_total") > 0)
 
@@ -326,6 +330,25 @@ def flip(chance, path, used):
             byte = file.read(1)[0]
             file.seek(place)
             file.write(bytes([byte ^ 1 << chance.randrange(8)]))
+
+
+def flip_snapshots(path):
+    """Flips a bit of each snapshot in a file, not of the padding between them; returns the file's bytes."""
+    with open(path, "r+b") as file:
+        content = bytearray(file.read())
+        for start in [match.start() for match in re.finditer(b"MRTLSNAP", content)]:
+            # The smallest snapshot is longer than this.
+            content[start + 100] ^= 1
+        file.seek(0)
+        file.write(content)
+    return content
+
+
+def starts_with(path, content):
+    try:
+        return path.read_bytes().startswith(content)
+    except FileNotFoundError:
+        return False
 
 
 def journals(node):
