@@ -117,6 +117,19 @@ private final class ManualRegistry: SchemaIDVerifier {
         #expect(try [result(of: client)?.baseOffset, result(of: client)?.baseOffset] == [0, 2])
     }
 
+    @Test func batchesThatArriveDuringALookupShareTheNext() throws {
+        let (_, client) = try start()
+        for id: UInt8 in [1, 2, 1, 2, 3] { try send([framed(id)], by: client) }
+        try registry.answer(registered: [])
+        #expect(try result(of: client)?.errorCode == .invalidRecord)
+        #expect(registry.pending.map { $0.map(\.id) } == [[2, 1, 3]])
+        try registry.answer(registered: [1, 3])
+        for offset: Int64 in [-1, 0, -1, 1] {
+            #expect(try result(of: client)?.baseOffset == offset)
+        }
+        #expect(registry.pending.isEmpty)
+    }
+
     @Test func aKnownIDSurvivesAnOutageButNotItsDeletion() throws {
         let (broker, client) = try start()
         try send([framed(1)], by: client)

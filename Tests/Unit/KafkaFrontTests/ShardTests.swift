@@ -118,6 +118,20 @@ import Testing
         #expect(broker.fronts.allSatisfy { $0.fetches.waitingCount == 0 })
     }
 
+    @Test func minBytesCountsWhatIsAvailableUpToEachPartitionsLimit() throws {
+        let broker = try makeBroker()
+        let (consumer, producer) = (Client(broker), Client(broker))
+        let batch = try batch()
+        var request = fetch([0, 1], wait: 10_000, minBytes: 3_000)
+        for index in 0..<2 { request.topics[0].partitions[index].partitionMaxBytes = 1_500 }
+        try consumer.send(request, version: 11)
+        for partition: Int32 in [0, 0, 0, 1, 1] {
+            #expect(try consumer.answer(version: 11) as FetchResponse? == nil)
+            let _: ProduceResponse = try producer.ask(produce(batch, to: [partition]), version: 9)
+        }
+        #expect(sizes(try consumer.answer(version: 11)) == [batch.count, batch.count])
+    }
+
     @Test func maxBytesCountsAllShards() throws {
         let client = Client(try makeBroker())
         let batch = try batch()

@@ -16,6 +16,9 @@ struct FetchAssembler {
     /// The size of the records, including an upper bound of those in ``diskReads``.
     private(set) var byteCount = 0
 
+    /// What truncated partitions leave of their limits, because only whole batches are returned.
+    private var truncatedBytes = 0
+
     /// The file regions for which the response's records contain placeholders, in order.
     private(set) var files: [FileBytes] = []
 
@@ -35,8 +38,11 @@ struct FetchAssembler {
     var isFull: Bool { byteCount > 0 && byteCount >= options.bytesMax }
 
     /// Whether the fetch need not wait; `minBytes` counts only up to half of the size limit.
+    ///
+    /// As in Kafka, it is compared with the bytes that are available, up to each partition's limit.
     func satisfies(minBytes: Int32) -> Bool {
-        isFinal || byteCount >= min(Int(minBytes), max(1, options.bytesMax / 2))
+        let available = byteCount > 0 ? byteCount + truncatedBytes : 0
+        return isFinal || available >= min(Int(minBytes), max(1, options.bytesMax / 2))
     }
 
     /// Accounts for the next partition, and returns its response.
@@ -79,6 +85,7 @@ struct FetchAssembler {
             byteCount += read.bytes.count
             if read.file != nil { files.append(read) }
         }
+        if result.isTruncated { truncatedBytes += max(0, room - (partition.records?.count ?? 0)) }
         return partition
     }
 

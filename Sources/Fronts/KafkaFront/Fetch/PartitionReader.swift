@@ -75,6 +75,9 @@ struct PartitionFetchResult: Sendable {
     var content = Content.nothing
     var leader: LeaderHint?
 
+    /// Whether the partition has more records in memory than the size limits allow.
+    var isTruncated = false
+
     /// A result without records or offsets.
     init(_ fetch: PartitionFetch, error: KafkaErrorCode = .none) {
         response = .init(index: fetch.wanted.index)
@@ -220,7 +223,10 @@ final class PartitionReader: RequestHandler {
         } catch {
             throw PartitionError(.offsetOutOfRange)
         }
-        guard !read.batches.isEmpty, usedBytes == 0 || read.byteCount <= room else { return }
+        guard let last = read.batches.last else { return }
+        result.isTruncated =
+            read.byteCount > room || last.lastOffset.next < partition.end(for: options.isolation)
+        guard usedBytes == 0 || read.byteCount <= room else { return }
         result.content = .batches(read.batches)
         usedBytes += read.byteCount
         guard options.isolation == .readCommitted else { return }

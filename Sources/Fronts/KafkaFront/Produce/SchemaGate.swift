@@ -9,21 +9,28 @@ internal import MartletStreams
 /// Holds validated batches until the schema registry confirms their schema IDs.
 ///
 /// A batch whose IDs are cached passes at once, for one hash lookup per distinct ID. A held batch holds the
-/// later ones of its partition, which keeps their order, and no others.
+/// later ones of its partition, which keeps their order, and no others. Batches that arrive during a lookup
+/// share the next one: the current one may miss a schema that was registered just before they were sent.
 final class SchemaGate: RequestHandler {
     /// Continues a batch that was held and is accepted.
     typealias Release = (ValidatedBatch, PendingAppend) -> Void
+
+    /// Whether each ID is accepted; it is absent if that is not known.
+    private typealias Answers = [SchemaIDCache.Key: Bool]
 
     private struct Held {
         let validated: ValidatedBatch
         let append: PendingAppend
         let release: Release
+
+        /// The IDs that the batch's lookup must confirm.
+        var unknown: [SchemaIDUse] = []
     }
 
     unowned let context: HandlerContext
     private var cache = SchemaIDCache()
 
-    /// No queue is empty, and a lookup is under way for the first batch of each.
+    /// For each partition with a lookup under way, the batches that wait for the next one.
     private var held: [GroupID: Deque<Held>] = [:]
     private var account: BudgetAccount
 
@@ -52,45 +59,55 @@ final class SchemaGate: RequestHandler {
         if isFirst { advance(append.group) }
     }
 
-    /// Releases a partition's batches up to the first that needs a lookup, and starts that.
+    /// Releases a partition's batches up to the first that needs a lookup, and starts one for the rest.
     private func advance(_ group: GroupID) {
-        while let first = held[group]?.first {
-            let unknown = unknownIDs(of: first.validated, first.append)
-            guard unknown.isEmpty else {
-                return verify(unknown, of: first.append.topic) { [self] answers in
-                    let rejection = Self.rejection(of: first.validated, unknown, answers)
-                    if rejection == nil, answers.contains(nil) { return failAll(of: group) }
-                    settleFirst(of: group, rejection)
-                    advance(group)
-                }
-            }
-            settleFirst(of: group, nil)
+        var batches: [Held] = []
+        var keys: [SchemaIDCache.Key] = []
+        // Subjects are named after the topic, which a restore can rename.
+        while keys.count < Limits.schemaIDsPerLookup, var next = held[group]?.first,
+            next.append.topic.name == (batches.first ?? next).append.topic.name
+        {
+            held[group]?.removeFirst()
+            next.unknown = unknownIDs(of: next.validated, next.append)
+            keys += next.unknown.map { Self.key($0, next.append.topic) }
+            if keys.isEmpty { settle(next, nil) } else { batches.append(next) }
+        }
+        guard let topic = batches.first?.append.topic else { return held[group] = nil }
+        verify(keys.once, of: topic) { [self, batches] answers in
+            settle(batches, of: group, by: answers)
+            advance(group)
         }
     }
 
-    private func settleFirst(of group: GroupID, _ rejection: ProduceError?) {
-        guard let first = held[group]?.popFirst() else { return }
-        if held[group]?.isEmpty == true { held[group] = nil }
-        account.add(-first.validated.batch.bytes.count, for: first.append.holder)
-        if let rejection { return first.append.fail(rejection) }
-        first.release(first.validated, first.append)
+    private func settle(_ batches: [Held], of group: GroupID, by answers: Answers) {
+        for (index, batch) in batches.enumerated() {
+            let verdicts = batch.unknown.map { answers[Self.key($0, batch.append.topic)] }
+            let rejection = Self.rejection(of: batch, verdicts)
+            if rejection == nil, verdicts.contains(nil) {
+                return failAll(from: batches[index...], of: group)
+            }
+            settle(batch, rejection)
+        }
     }
 
-    /// Later batches fail too: they would overtake the retry, or each wait for a lookup to time out.
-    private func failAll(of group: GroupID) {
+    private func settle(_ batch: Held, _ rejection: ProduceError?) {
+        account.add(-batch.validated.batch.bytes.count, for: batch.append.holder)
+        if let rejection { return batch.append.fail(rejection) }
+        batch.release(batch.validated, batch.append)
+    }
+
+    /// Later batches fail too: they would overtake the retry, or wait for another lookup to time out.
+    private func failAll(from batches: ArraySlice<Held>, of group: GroupID) {
         // Every client retries this code, without looking for another leader.
         let error = ProduceError.explained(.notEnoughReplicas, "the schema registry is unavailable")
-        for _ in 0..<(held[group]?.count ?? 0) { settleFirst(of: group, error) }
+        let later = held.updateValue([], forKey: group) ?? []
+        for batch in batches + Array(later) { settle(batch, error) }
     }
 
-    private static func rejection(
-        of validated: ValidatedBatch,
-        _ uses: [SchemaIDUse],
-        _ answers: [Bool?]
-    ) -> ProduceError? {
-        let invalid = zip(uses, answers).filter { $0.1 == false }.map { use, _ in
+    private static func rejection(of batch: Held, _ verdicts: [Bool?]) -> ProduceError? {
+        let invalid = zip(batch.unknown, verdicts).filter { $0.1 == false }.map { use, _ in
             InvalidRecord(
-                index: validated.schemaIDs.firstRecord(with: use) ?? 0,
+                index: batch.validated.schemaIDs.firstRecord(with: use) ?? 0,
                 .schemaIDNotRegistered(use)
             )
         }
@@ -100,11 +117,12 @@ final class SchemaGate: RequestHandler {
     /// Returns the IDs that are not cached, and refreshes those that are due.
     private func unknownIDs(of validated: ValidatedBatch, _ append: PendingAppend) -> [SchemaIDUse]
     {
-        var (unknown, due): ([SchemaIDUse], [SchemaIDUse]) = ([], [])
+        var (unknown, due): ([SchemaIDUse], [SchemaIDCache.Key]) = ([], [])
         for use in validated.schemaIDs.all {
-            switch cache.lookUp(Self.key(use, append.topic), at: now) {
+            let key = Self.key(use, append.topic)
+            switch cache.lookUp(key, at: now) {
             case .fresh: break
-            case .refreshDue: due.append(use)
+            case .refreshDue: due.append(key)
             case .unknown: unknown.append(use)
             }
         }
@@ -112,17 +130,19 @@ final class SchemaGate: RequestHandler {
         return unknown
     }
 
-    /// Asks the registry, and later reports for each ID whether it is accepted, or nil if that is not known.
+    /// Asks the registry, and calls `completion` in a later turn.
     private func verify(
-        _ uses: [SchemaIDUse],
+        _ keys: [SchemaIDCache.Key],
         of topic: TopicIndex.Entry,
-        completion: @escaping ([Bool?]) -> Void
+        completion: @escaping (Answers) -> Void
     ) {
-        let keys = uses.map { Self.key($0, topic) }
         let resume = context.router.resumption { [self] (registered: Set<SchemaIDQuery>?) in
-            completion(
-                keys.map { cache.update($0, isRegistered: registered?.contains($0.query), at: now) }
-            )
+            var answers = Answers()
+            for key in keys {
+                let isRegistered = registered?.contains(key.query)
+                answers[key] = cache.update(key, isRegistered: isRegistered, at: now)
+            }
+            completion(answers)
         }
         guard let verifier = context.shared.schemas else { return resume([]) }
         verifier.verify(

@@ -6,6 +6,9 @@ extension Limits {
     /// Schema IDs that one shard remembers, over all topics; a full cache is emptied.
     static let cachedSchemaIDsMax = 65_536
 
+    /// Unknown IDs, counted per batch, after which a lookup takes no more batches.
+    static let schemaIDsPerLookup = 16_384
+
     /// The age at which a remembered ID is checked again in the background, to notice its deletion.
     static let schemaIDRefreshNanoseconds: UInt64 = 2_000_000_000
 
