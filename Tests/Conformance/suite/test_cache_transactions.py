@@ -220,6 +220,15 @@ def test_a_transaction_changes_the_scripts_of_all_nodes(caches, count):
     assert [cache.script_exists(former, flushed, kept) for cache in caches] == [[False, False, True]] * 3
 
 
+def test_a_queued_script_is_compiled_and_loaded_at_exec(caches):
+    for number, cache in enumerate(caches):
+        source = f"return {number} -- queued"
+        pipeline = cache.pipeline().eval("return (", 1, "queued").eval(source, 1, "queued")
+        error, result = pipeline.execute(raise_on_error=False)
+        assert "Error compiling script" in str(error)
+        assert result == cache.evalsha(cache.register_script(source).sha, 0) == number
+
+
 @pytest.mark.parametrize("count", [2, 3])
 def test_an_oversized_commit_has_one_error_at_any_size(caches, count):
     pipeline = caches[0].pipeline()

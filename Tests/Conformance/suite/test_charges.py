@@ -184,10 +184,10 @@ def test_queued_script_and_client_commands_take_effect_only_at_exec(site):
     load, flush, rename = ("SCRIPT", "LOAD", "return 7"), ("SCRIPT", "FLUSH"), ("CLIENT", "SETNAME", "new")
     with RawConnection.of(site.tenants.create_tenant("deferred")) as cache:
         _, sha = cache.call(*load)
-        exists, run = ("SCRIPT", "EXISTS", sha), ("EVALSHA", sha, 0)
+        exists, run, evaluate = ("SCRIPT", "EXISTS", sha), ("EVALSHA", sha, 0), ("EVAL", "return 7", 0)
         state = [exists, ("CLIENT", "GETNAME")]
         spoil = [("WATCH", "k"), ("SET", "k", 1)]
-        for change in flush, load:
+        for change in flush, load, evaluate:
             before = cache.pipeline(state)
             for start, end in ([], [["DISCARD"]]), ([], [["GET"], ["EXEC"]]), (spoil, [["EXEC"]]):
                 cache.pipeline([*start, ["MULTI"], change, rename, *end])
@@ -199,7 +199,6 @@ def test_queued_script_and_client_commands_take_effect_only_at_exec(site):
         cache.pipeline([flush, ("CLIENT", "SETNAME", "old")])
         assert replies == cache.pipeline(commands)
         assert after == cache.pipeline(state)
-        evaluate = ("EVAL", "return 7", 0)
         for commands in [flush, evaluate], [evaluate, flush]:
             queued = cache.pipeline([["MULTI"], *commands, ["EXEC"], run])[-1]
             assert queued == cache.pipeline([*commands, run])[-1], commands

@@ -62,8 +62,8 @@ final class Round {
     var stepsNeedingKeys: Set<Int> = []
     private(set) var hasScripts = false
 
-    /// What this node loads again after a committed transaction's `SCRIPT FLUSH`.
-    var scriptsToReload: [Script] = []
+    /// What this node loads after a transaction has committed.
+    var scriptsToLoad: [Script] = []
 
     /// Whether the round is a transaction that its watched keys have not stopped.
     private(set) var isCommitted = false

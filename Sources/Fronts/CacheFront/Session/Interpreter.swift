@@ -168,7 +168,7 @@ final class Interpreter {
             access.mayList($0, in: $1, under: routing?.rules)
         }
         if round.isCommitted { client.database = round.database }
-        if isOver, round.isCommitted { scripts.reload(round.scriptsToReload, &loadBudget) }
+        if isOver, round.isCommitted { scripts.load(round.scriptsToLoad, &loadBudget) }
         if isOver { self.round = nil }
         // The session sends large replies before more are fetched.
         guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
@@ -278,12 +278,15 @@ final class Interpreter {
         var script: Script?
         do throws(CommandError) {
             if signature.target == .script {
-                script = try scripts.script(of: command, request)
+                script = try scripts.script(of: command, request, isQueued: transaction.isOpen)
             }
         } catch {
             return try collect { $0.add(reply: RESPWriter.encode { $0.error(error) }) }
         }
-        if let script, transaction.queue != nil { transaction.scripts.add(script) }
+        // A call with invalid keys does not run, and its source is not counted in the queue's size.
+        if let script, transaction.queue != nil, (try? command.keys(in: request)) != nil {
+            transaction.scripts.add(script)
+        }
         if mayRunNow, let script, runHere(script, command, request) { return }
         try collect(isLast: command == .watch) { $0.add(command, request, script: script) }
     }

@@ -4,24 +4,23 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletRESPWire
 
-/// What a transaction's queued `SCRIPT` commands will change, so that its later commands see that.
+/// What a transaction's queued `SCRIPT` and `EVAL` commands will change, so that its later commands see that.
 struct QueuedScripts {
     fileprivate var isFlushed = false
     fileprivate var loaded: [ByteSlice: Script] = [:]
 
-    /// `EVAL` loads its script when it is queued, so an earlier flush removes it at the commit.
-    private(set) var evaluatedAfterFlush: [Script] = []
+    /// The scripts that run after the last flush; this node loads them when the transaction has committed.
+    private(set) var evaluated: [Script] = []
 
     mutating func add(_ request: Request) {
-        if request.isScriptFlush { (isFlushed, loaded, evaluatedAfterFlush) = (true, [:], []) }
+        if request.isScriptFlush { (isFlushed, loaded, evaluated) = (true, [:], []) }
         if request.keyword(1) == "load", request.count == 3, let script = try? Script(request[2]) {
             loaded[script.sha] = script
         }
     }
 
     mutating func add(_ script: Script) {
-        let isNew = loaded.updateValue(script, forKey: script.sha) == nil
-        if isNew, isFlushed { evaluatedAfterFlush.append(script) }
+        if loaded.updateValue(script, forKey: script.sha) == nil { evaluated.append(script) }
     }
 }
 
@@ -38,11 +37,14 @@ struct ScriptCommands {
     let tenant: TenantID
     var queued = QueuedScripts()
 
-    /// The script that a request of the `EVAL` family contains or names.
-    func script(of command: Command, _ request: Request) throws(CommandError) -> Script {
+    /// The script that a request of the `EVAL` family contains or names; a queued one is not loaded yet.
+    func script(of command: Command, _ request: Request, isQueued: Bool) throws(CommandError) -> Script {
         guard command == .evalsha || command == .evalshaRO else {
-            var budget = ScriptBudget()
-            return try load(request[1], &budget)
+            do throws(ScriptError) {
+                return try isQueued ? Script(request[1]) : engine.load(request[1], for: tenant)
+            } catch {
+                throw CommandError(error.text)
+            }
         }
         guard let script = script(sha: request[1]) else {
             throw CommandError(ScriptError.noScript.text)
@@ -87,7 +89,7 @@ struct ScriptCommands {
     }
 
     /// A script that fails to load is missing afterwards, like one that was evicted.
-    func reload(_ scripts: [Script], _ budget: inout ScriptBudget) {
+    func load(_ scripts: [Script], _ budget: inout ScriptBudget) {
         for script in scripts { _ = try? load(script.source, &budget) }
     }
 

@@ -45,7 +45,7 @@ struct Transaction {
             throw CommandError("EXECABORT Transaction discarded because of previous errors.")
         }
         round.addChecks(of: watched)
-        round.scriptsToReload = scripts.evaluatedAfterFlush
+        round.scriptsToLoad = scripts.evaluated
         return round
     }
 }
