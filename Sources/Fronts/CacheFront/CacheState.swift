@@ -136,6 +136,7 @@ final class CacheState {
     func remove(_ tenant: TenantID) {
         setRules(nil, of: tenant)
         lastKnownRules[tenant] = nil
+        locks.removeDoubts(of: tenant)
         scripts.flush(tenant)
         store.remove(tenant)
         timeShares?.remove(tenant)
@@ -199,6 +200,13 @@ final class CacheState {
         case .done, .rulesDiffer, .waits: locks.end(ticket)
         }
         return (waiter, execution ?? .done(.done))
+    }
+
+    func expireLocks(at now: Instant, alive: [NodeID]) {
+        let count = locks.expire(at: now, alive: alive, in: store) { key, tenant in
+            lastKnownRules[tenant]?.backing(for: key)?.rule.mode == .writeThrough
+        }
+        counters.invalidated += UInt64(count)
     }
 
     /// Another node may have committed the write-through keys, and their watch may not have seen it yet.

@@ -83,7 +83,7 @@ private final class Cluster: CoordinatorContext {
         if hasFaults, network.isEmpty || random.random(below: 50) == 0 {
             now = now + UInt64(random.random(below: 3_000_000_000))
             let node = random.random(below: 3)
-            _ = tables[node].expire(at: now, alive: isFaulty() ? [] : [NodeID(1)], in: stores[node])
+            expireLocks(on: node, alive: isFaulty() ? [] : [NodeID(1)])
         } else if !network.isEmpty {
             var message = network.remove(at: random.random(below: network.count))
             if isFaulty() {
@@ -111,9 +111,21 @@ private final class Cluster: CoordinatorContext {
         for _ in 0..<2 {
             now = now + LockTable.graceNanoseconds
             for node in 0..<3 where node != executor {
-                _ = tables[node].expire(at: now, alive: alive, in: stores[node])
+                expireLocks(on: node, alive: alive)
             }
         }
+    }
+
+    /// The owners that may not cache one of the keys, even under a new fence.
+    func ownersInDoubt(about names: [String]) -> Int {
+        let keys = names.map { CacheKey(ByteSlice($0), database: 1) }
+        return tables.count { table in
+            keys.contains { table.endOfDoubt(about: $0, of: .default) > now }
+        }
+    }
+
+    private func expireLocks(on node: Int, alive: [NodeID]) {
+        _ = tables[node].expire(at: now, alive: alive, in: stores[node]) { _, _ in prefix != nil }
     }
 
     private func isFaulty() -> Bool { hasFaults && random.random(below: 40) == 0 }
@@ -204,6 +216,7 @@ private final class Cluster: CoordinatorContext {
         cluster.prefix = 0
         cluster.start(transaction(0, value: "new"))
         try cluster.delayJointCommit(alive: locksExpire ? [] : [NodeID(1)])
+        #expect(cluster.ownersInDoubt(about: keys) == (locksExpire ? 2 : 0))
         for _ in 0..<20 { try cluster.step() }
         let outcome = try #require(cluster.finished.first).outcome
         if case .replies = outcome {

@@ -189,7 +189,7 @@ public final class Coordinator {
             let isCostly = workspace.isCostly || exchange.replyBytes > Batch.softReplyBytes
             guard !isLate, isCostly || !context.isThrottled else { return finish(.rejected) }
             try compute(in: workspace, milliseconds: milliseconds)
-        case .announcing: executeBacked(mayJoin: true)
+        case .announcing: isLate ? finish(.rejected) : executeBacked(mayJoin: true)
         case .executingBacked(let guardCount, let isJoint):
             try concludeBacked(afterGuards: guardCount, wasJoint: isJoint, at: now)
         case .confirmingLocks: executeVolatile()

@@ -42,6 +42,11 @@ public struct LockTable: Sendable {
     /// How long an abandoned lock stays, so that a commit that is under way ends first.
     static let graceNanoseconds: UInt64 = 1_000_000_000
 
+    /// How long after a lock has expired another node may still begin the transaction's joint commit.
+    ///
+    /// The coordinator sends it within 7 s, the executor's lock lasts 10 s and its job 5 s; the rest is margin.
+    static let doubtNanoseconds = 3 * holdNanoseconds
+
     /// How long a claim waits before its sender is told to try again.
     static let waitNanoseconds: UInt64 = 2_000_000_000
     static let claimsOfTenantMax = 1_024
@@ -78,6 +83,9 @@ public struct LockTable: Sendable {
 
     /// The latest epoch by which any coordinator has asked for a lock.
     private var latestEpoch: UInt64 = 0
+
+    /// See ``endOfDoubt(about:of:)``; it is kept by partition, which bounds its size.
+    private var doubts: [TenantID: [Int: Instant]] = [:]
 
     public init() {}
 
@@ -223,7 +231,12 @@ public struct LockTable: Sendable {
     ///
     /// An expired lock's transaction may have been applied on other nodes. The keys that it was going
     /// to write are therefore removed from the store, and their number is returned.
-    public mutating func expire(at now: Instant, alive: [NodeID], in store: Store) -> Int {
+    public mutating func expire(
+        at now: Instant,
+        alive: [NodeID],
+        in store: Store,
+        isWriteThrough: (CacheKey, TenantID) -> Bool
+    ) -> Int {
         var count = 0
         for tenant in tenants.keys.sorted() {
             for number in tenants[tenant]?.all.keys.sorted() ?? [] {
@@ -232,11 +245,24 @@ public struct LockTable: Sendable {
                     abandon(lock, of: tenant, at: now)
                 }
                 guard let deadline = self[ticket]?.deadline, now >= deadline else { continue }
-                count += end(ticket).count { store.put(nil, at: $0, of: tenant, now: 0) }
+                let written = end(ticket)
+                count += written.count { store.put(nil, at: $0, of: tenant, now: 0) }
+                for key in written where isWriteThrough(key, tenant) {
+                    doubts[tenant, default: [:]][key.partition] = now + Self.doubtNanoseconds
+                }
             }
         }
         return count
     }
+
+    /// When no transaction whose lock has expired can still begin to commit a write-through key.
+    ///
+    /// The key's value may be cached only under a fence that was raised at or after this time.
+    public func endOfDoubt(about key: CacheKey, of tenant: TenantID) -> Instant {
+        doubts[tenant]?[key.partition] ?? .zero
+    }
+
+    public mutating func removeDoubts(of tenant: TenantID) { doubts[tenant] = nil }
 
     private subscript(ticket: Ticket) -> Claim? {
         get { tenants[ticket.tenant]?.all[ticket.number] }

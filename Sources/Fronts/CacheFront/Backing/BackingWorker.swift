@@ -35,6 +35,7 @@ actor BackingWorker {
 
     /// The tenure of each partition when this node last raised the fence.
     private var fencedTenures: [UInt64?] = []
+    private var fencedAt = Instant.zero
     private var coherence = Coherence()
     private(set) var buffer = WriteBuffer() {
         didSet { backing.unflushedCount = buffer.writes.count }
@@ -158,16 +159,19 @@ actor BackingWorker {
         guard round.ownKeys.values.allSatisfy({ tenures[$0.partition] != nil }) else {
             return rejected
         }
-        if fence == nil || !isFenced(round, by: tenures) {
+        if fence == nil || !isFenced(round, by: tenures) || hasDoubtEnded(round) {
+            let start = node.now().instant
             fence = try await calls.raiseFence()
-            fencedTenures = tenures
+            (fencedTenures, fencedAt) = (tenures, start)
         }
         var readings: [ByteSlice: KeyspaceCalls.Reading] = [:]
         if isRetry || !round.keysToRead.isEmpty {
             readings = try await read(round.keysToRead, calls)
         }
         // The fence was read first, so a later owner's raise comes after it.
-        guard isFenced(round, by: currentTenures()), hasSameOwners(round) else { return rejected }
+        guard isFenced(round, by: currentTenures()), mayCommitJointly(round) else {
+            return rejected
+        }
         guard let fence else { return nil }
         let before = readings.compactMapValues(\.value)
             .merging(buffered: buffer, among: readings.keys)
@@ -231,11 +235,26 @@ actor BackingWorker {
             }
     }
 
+    /// Whether a new fence would let one of the round's keys be cached again after its lock has expired.
+    private func hasDoubtEnded(_ round: BackingRound) -> Bool {
+        let (now, tenant, fencedAt) = (node.now().instant, backing.tenant, fencedAt)
+        let keys = round.orderedKeys
+        return node.state.read { state in
+            keys.contains {
+                let end = state.locks.endOfDoubt(about: $0, of: tenant)
+                return fencedAt < end && end <= now
+            }
+        }
+    }
+
     /// A joint commit relies on the locks of other owners, which their successors do not have.
-    private func hasSameOwners(_ round: BackingRound) -> Bool {
+    ///
+    /// An owner whose lock has expired expects no commit to begin after the job's deadline.
+    private func mayCommitJointly(_ round: BackingRound) -> Bool {
         round.jobs.allSatisfy { job in
-            job.foreignKeys.isEmpty
-                || job.batch.epoch == node.state.read { $0.leases.ownership.epoch }
+            guard !job.foreignKeys.isEmpty else { return true }
+            return node.now().instant < job.deadline
+                && job.batch.epoch == node.state.read { $0.leases.ownership.epoch }
         }
     }
 
@@ -308,7 +327,7 @@ actor BackingWorker {
     /// Caches each value that was current at its revision, if it is safe to; a later one replaces an earlier.
     private func cache(_ values: [(ByteSlice, Store.Value?, Int64)], of round: BackingRound) {
         let (now, tenant, tenures) = (node.now(), backing.tenant, fencedTenures)
-        let readCount = UInt64(round.readCount)
+        let (readCount, fencedAt) = (UInt64(round.readCount), fencedAt)
         let entries = values.compactMap { bytes, value, revision in
             round.ownKeys[bytes].map {
                 ($0, coherence.mayCache(bytes, asOf: revision) ? value : nil)
@@ -318,7 +337,8 @@ actor BackingWorker {
             state.store.noteMisses(readCount, of: tenant)
             for (key, value) in entries {
                 let isOwner = state.tenure(of: key.partition, at: now) == tenures[key.partition]
-                state.store.put(isOwner ? value : nil, at: key, of: tenant, now: now.milliseconds)
+                let isSafe = isOwner && state.locks.endOfDoubt(about: key, of: tenant) <= fencedAt
+                state.store.put(isSafe ? value : nil, at: key, of: tenant, now: now.milliseconds)
             }
         }
     }

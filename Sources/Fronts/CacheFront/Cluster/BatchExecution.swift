@@ -34,11 +34,7 @@ extension CacheNode {
     func expireLocks(alive: () -> [NodeID]) {
         guard state.read({ !$0.locks.isEmpty }) else { return }
         let (now, alive) = (now().instant, alive())
-        state.withLock { state in
-            let store = state.store
-            let count = state.locks.expire(at: now, alive: alive, in: store)
-            state.counters.invalidated += UInt64(count)
-        }
+        state.withLock { $0.expireLocks(at: now, alive: alive) }
         runWaitingBatches()
     }
 

@@ -38,7 +38,11 @@ struct ScriptCommands {
     var queued = QueuedScripts()
 
     /// The script that a request of the `EVAL` family contains or names; a queued one is not loaded yet.
-    func script(of command: Command, _ request: Request, isQueued: Bool) throws(CommandError) -> Script {
+    func script(
+        of command: Command,
+        _ request: Request,
+        isQueued: Bool
+    ) throws(CommandError) -> Script {
         guard command == .evalsha || command == .evalshaRO else {
             do throws(ScriptError) {
                 return try isQueued ? Script(request[1]) : engine.load(request[1], for: tenant)
