@@ -39,6 +39,9 @@ public final class CacheFront: ProtocolFront {
     /// The sessions that continue at the next tick.
     private var sleepers: [UInt64] = []
 
+    /// When to close the sessions that are not read until their clients read, which they may never do.
+    private var stallDeadlines: [UInt64: Instant] = [:]
+
     /// The completions of batches that another thread executes or forwards.
     private var completions: [UInt64: (BatchResult) -> Void] = [:]
 
@@ -83,6 +86,9 @@ public final class CacheFront: ProtocolFront {
             for session in sessions.valuesByKey { session.reviewAccess() }
         }
         for number in exchange(&sleepers, with: []) { sessions[number]?.wake() }
+        for number in stallDeadlines.filter({ $0.value <= now }).keys.sorted() {
+            sessions[number]?.close()
+        }
     }
 
     public func deliver(_ effects: ShardEffects) {
@@ -138,7 +144,17 @@ public final class CacheFront: ProtocolFront {
         return number
     }
 
-    func unregister(_ number: UInt64) { sessions[number] = nil }
+    func unregister(_ number: UInt64) {
+        sessions[number] = nil
+        endStall(of: number)
+    }
+
+    func beginStall(of number: UInt64) {
+        guard stallDeadlines[number] == nil else { return }
+        stallDeadlines[number] = node.now().instant + Limits.stallNanoseconds
+    }
+
+    func endStall(of number: UInt64) { stallDeadlines[number] = nil }
 
     func wakeAtNextTick(_ number: UInt64) { sleepers.append(number) }
 

@@ -12,6 +12,9 @@ enum Limits {
     /// The same while the client is not reading, as some send a whole pipeline before they do.
     static let blockedBacklogBytes = 64 << 20
 
+    /// How long a client that is no longer read may leave its replies unread, before it is disconnected.
+    static let stallNanoseconds: UInt64 = 30_000_000_000
+
     /// Replies that are gathered before they are handed to the socket.
     static let outputBytes = 64 << 10
 

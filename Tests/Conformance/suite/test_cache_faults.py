@@ -5,6 +5,7 @@ import json
 import os
 import random
 import signal
+import ssl
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -307,6 +308,11 @@ def test_large_and_malformed_input(tenants):
             connection.socket.sendall(sent)
             assert connection.file.read().partition(b":")[0] == reply
     cache.flushdb()
+
+
+def test_a_pipeline_beyond_the_backlog_ends_instead_of_hanging(tenants):
+    with RawConnection.of(tenants.root) as connection, pytest.raises((ConnectionError, ssl.SSLError)):
+        connection.send([["ECHO", bytes(1 << 20)]] * 160)
 
 
 def test_members_come_and_go_in_an_open_cluster(make_cluster):

@@ -87,6 +87,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
 
     public func channelBecameWritable() {
         unsentBytes = 0
+        front.endStall(of: number)
         resume()
     }
 
@@ -154,6 +155,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
             writeOutput(of: interpreter)
         }
         accountForBuffers(of: interpreter)
+        if unsentBytes > 0, !acceptsInput { front.beginStall(of: number) }
     }
 
     /// Executes commands until something must be waited for; `proceeded` means that the burst was long.
