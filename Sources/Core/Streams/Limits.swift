@@ -35,6 +35,9 @@ public enum Limits {
     /// each.
     static let transactionsAbortedMax = 1_000_000
 
+    /// How often an idle partition records its time within `delete.retention.ms`.
+    static let timeRecordsPerTombstoneRetention: Int64 = 8
+
     /// The maximum compactions whose tombstone retention is tracked separately.
     static let compactionMarksMax = 1_000
 

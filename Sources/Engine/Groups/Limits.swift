@@ -22,6 +22,9 @@ public enum Limits {
     /// The longest wait for a start's first erasure pass, which lets replicas catch up first.
     static let firstErasureNanoseconds: UInt64 = 900_000_000_000
 
+    /// Each start without a complete pass halves that wait, down to about a minute.
+    static let firstErasureHalvingsMax = 4
+
     /// The replicas that take snapshots for an erasure pass at the same time.
     static let groupsErasedTogether = 32
 

@@ -41,6 +41,9 @@ public struct ShardSettings: Sendable {
     /// The time within which deleted data leaves all files; nil runs no erasure passes.
     public var eraseAfterTicks: Int?
 
+    /// The consecutive starts before this one in which the shard completed no erasure pass.
+    public var startsWithoutErasure = 0
+
     /// How often the leader of a keyspace that has leases writes down the time.
     public var advanceTimeTicks = 100
 

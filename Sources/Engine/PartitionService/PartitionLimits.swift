@@ -30,6 +30,8 @@ enum PartitionLimits {
     static let copyBytesMax = 1 << 20
 
     /// The copies that one attempt at a repair holds in memory; a larger repair takes several.
+    ///
+    /// A segment that lacks a file is repaired in one attempt.
     static let repairBytesMax = 16 << 20
 
     /// The election timeouts after which a repair that did not succeed is tried again.

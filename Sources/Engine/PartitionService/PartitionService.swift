@@ -229,13 +229,11 @@ extension PartitionService {
 
     /// The offset up to which a compacted topic's partition is worth compacting, if it is.
     public func compactionEnd(of group: GroupID, _ rules: CompactionRules, now: Int64) -> Offset? {
-        guard let machine = table[group]?.machine, !machine.needsCompaction else { return nil }
-        return machine.retention.compactionEnd(
-            rules,
-            for: machine.partition,
-            machine.segments,
-            now: now
-        )
+        guard let (machine, replica) = table[group], !machine.needsCompaction else { return nil }
+        let (partition, time) = (machine.partition, replica.timestamp(at: engine.context.now))
+        let expires = partition.needsTombstoneExpiry(after: rules.tombstoneMilliseconds, at: time)
+        return machine.retention.compactionEnd(rules, for: partition, machine.segments, now: now)
+            ?? (expires ? partition.compaction.end : nil)
     }
 }
 

@@ -85,11 +85,16 @@ struct TieringPlanner {
                     || $0.retentionTimestamp <= now - rules.lagMillisecondsMin)
         }
         let dirty = old.drop { $0.endOffset <= partition.remote.compactedEnd }
-        guard let first = dirty.first else { return nil }
+        let clean = old[..<dirty.startIndex]
+        let hasExpired =
+            clean.last?.endOffset == partition.remote.compactedEnd
+            && partition.hasExpiredRemoteTombstones(after: rules.tombstoneMilliseconds)
+        let expired = hasExpired ? clean : nil
+        guard let first = dirty.first else { return expired }
         let dirtyBytes = dirty.reduce(0) { $0 + $1.byteCount }
         let bytes = old.reduce(0) { $0 + $1.byteCount }
         let isOverdue = first.retentionTimestamp < now - rules.lagMillisecondsMax
-        return isOverdue || dirtyBytes * 1_000 >= bytes * rules.dirtyPerMille ? old : nil
+        return isOverdue || dirtyBytes * 1_000 >= bytes * rules.dirtyPerMille ? old : expired
     }
 
     /// The smallest run of neighbours that fits into one segment, if the list has grown long.

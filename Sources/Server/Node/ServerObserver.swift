@@ -34,6 +34,9 @@ final class ServerObserver: ShardObserver {
     private let loop: LoopWatch
     private let board: ConditionBoard
     private var housekeeping: Housekeeping?
+
+    /// Nil once it has been called.
+    private var onFirstErasure: (() -> Void)?
     private let onEnd: @Sendable (NodeEnding) -> Void
 
     /// `onEnd` is called when the node must stop.
@@ -44,6 +47,7 @@ final class ServerObserver: ShardObserver {
         loop: LoopWatch,
         board: ConditionBoard,
         housekeeping: Housekeeping?,
+        onFirstErasure: @escaping () -> Void,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) {
         shardLabel = Exposition.labels([("shard", "\(shard)")])
@@ -52,10 +56,12 @@ final class ServerObserver: ShardObserver {
         self.loop = loop
         self.board = board
         self.housekeeping = housekeeping
+        self.onFirstErasure = onFirstErasure
         self.onEnd = onEnd
     }
 
     func didTick(_ shard: Shard) {
+        if onFirstErasure != nil, shard.counters.erasurePasses > 0 { onFirstErasure.take()?() }
         housekeeping?.peers.passTick(of: shard)
         if let warning = housekeeping?.peers.checkNames(on: shard) { log.tell(warning) }
         // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.

@@ -168,6 +168,10 @@ final class ShardHost: Sendable {
                     loop: watch,
                     board: health.board,
                     housekeeping: id == .home ? housekeeping(in: directory) : nil,
+                    onFirstErasure: { [workers] in
+                        let record = ErasureRecord(of: id, in: directory)
+                        _ = workers.submit(.fresh) { try? record.save() }
+                    },
                     onEnd: onEnd
                 )
             )

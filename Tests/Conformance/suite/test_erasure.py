@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import time
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
@@ -193,6 +194,43 @@ def test_every_way_of_deleting(make_cluster, nodes, after_deleting):
 
 
 @pytest.mark.long
+def test_a_node_that_keeps_restarting(make_cluster):
+    cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "1m"])
+    (node,) = cluster.nodes
+    secrets = {"record": os.urandom(40)}
+    list(delete_topic(cluster, "events", secrets["record"]))
+    assert search(cluster, secrets)
+
+    def erases_in_a_short_run():
+        kill_and_start(cluster)
+        time.sleep(4)
+        return (node.data / "shard-0" / "erased").exists()
+
+    wait_until(erases_in_a_short_run, "an erasure pass", 90)
+    assert search(cluster, secrets) == {}
+
+
+@pytest.mark.long
+def test_the_names_of_deleted_keys(make_cluster):
+    cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "2s"])
+    cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
+    keys = {"topic": os.urandom(40), "keyspace": os.urandom(40)}
+    config = {"cleanup.policy": "compact", "max.compaction.lag.ms": "100", "delete.retention.ms": "2000"}
+    create_topic(cluster, "state", config=config)
+    produce(cluster, "state", [(keys["topic"], b"value")])
+    client = cluster.etcd()
+    client.put(keys["keyspace"], os.urandom(200_000))
+    wait_until(lambda: search(cluster, keys).keys() == keys.keys(), "the search to find live data")
+    produce(cluster, "state", [(keys["topic"], None), (b"last", b"kept")])
+    deletion = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=keys["keyspace"]))
+    client.kv.Compact(rpc.CompactionRequest(revision=deletion.header.revision))
+    wait_for_a_whole_pass(cluster)
+    client.kv.Compact(rpc.CompactionRequest(revision=client.put(b"later", b"").header.revision))
+    wait_until(lambda: not search(cluster, keys), "the erasure")
+    assert values(cluster, "state") == [b"kept"]
+
+
+@pytest.mark.long
 def test_a_deleted_consumer_group(make_cluster):
     cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "2s"])
     group = os.urandom(16).hex()
@@ -238,9 +276,9 @@ def test_an_encrypted_node_keeps_no_shared_records(make_cluster):
 
 
 @pytest.mark.long
-def test_files_that_are_moved_away_and_back_lose_nothing_and_are_erased(make_cluster, tmp_path):
-    cluster = make_cluster(1, flags=[*FLAGS, "--erase-after", "2s"])
-    (node,) = cluster.nodes
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_files_that_are_moved_away_and_back_lose_nothing_and_are_erased(make_cluster, tmp_path, nodes):
+    cluster = make_cluster(nodes, flags=[*FLAGS, "--erase-after", "2s"])
     records = {create_topic(cluster, topic): [] for topic in ("kept", "deleted")}
     for topic in list(records) * 12:
         records[topic].append(os.urandom(300_000))
@@ -248,12 +286,12 @@ def test_files_that_are_moved_away_and_back_lose_nothing_and_are_erased(make_clu
     wait_for_a_whole_pass(cluster)
     kept = search(cluster, dict(enumerate(records["kept"])))
     files = {path for paths in kept.values() for path in paths if path.name.startswith("records-")}
-    for path in files:
-        path.rename(tmp_path / path.name)
+    for number, path in enumerate(files):
+        path.rename(tmp_path / f"moved-{number}")
     cluster.cli("topic", "delete", "deleted", "--yes")
-    wait_until(lambda: "records are lost" in node.log, "the loss to be reported", 120)
-    for path in files:
-        (tmp_path / path.name).rename(path)
+    wait_until(lambda: all("records are lost" in node.log for node in cluster.nodes), "the loss", 120)
+    for number, path in enumerate(files):
+        (tmp_path / f"moved-{number}").rename(path)
     assert values(cluster, "kept") == records["kept"]
     wait_until(lambda: not search(cluster, dict(enumerate(records["deleted"]))), "the erasure")
 

@@ -53,6 +53,31 @@ struct TieringPlannerTests {
         #expect(trimmed.segmentsToCompact?.map(\.endOffset.number) == [10, 20])
     }
 
+    @Test func expiredTombstonesCauseOneMoreCompaction() throws {
+        let first = try planner(ends: [10], localStart: 10) {
+            $0.compaction = CompactionRules(tombstoneMilliseconds: 50)
+        }
+        var (partition, times) = (first.partition, [Int64]())
+        for time in Int64(0)..<200 {
+            if partition.needsTombstoneExpiry(after: 50, at: GroupTime(time)) {
+                _ = partition.compact(before: .zero, tombstonesFor: 50, at: GroupTime(time))
+            }
+            let next = TieringPlanner(
+                partition: partition,
+                policy: first.policy,
+                backlog: first.backlog,
+                settings: first.settings,
+                now: first.now
+            )
+            guard next.segmentsToCompact != nil else { continue }
+            let target = partition.remoteCompaction(before: Offset(10), tombstonesFor: 50)
+            let new = segment(9..<10, generation: partition.remote.generation)
+            partition.accepts(.replace([new], from: .zero, compaction: target), at: time)
+            times.append(time)
+        }
+        #expect(times == [0, 50])
+    }
+
     @Test func aLongListMergesItsSmallestNeighbours() throws {
         #expect(try planner(ends: Array(1...9)).segmentsToMerge == nil)
         let merged = try planner(ends: [10] + Array(11...18) + [30]).segmentsToMerge

@@ -28,6 +28,11 @@ struct CompactionHistory: Sendable, Equatable {
     /// The compactions whose tombstones are still retained, in offset and time order.
     var marks: [Mark] = []
 
+    /// Whether tombstones may be retained, and all of them for `milliseconds` by `time`.
+    func hasOnlyExpiredMarks(at time: GroupTime, after milliseconds: Int64) -> Bool {
+        marks.last.map { time.number - $0.time.number >= milliseconds } ?? false
+    }
+
     /// Raises the target to `end` and expires tombstones first compacted `milliseconds` ago.
     ///
     /// A consumer that reads the whole log within that time sees every deletion.
@@ -52,6 +57,20 @@ extension Partition {
     /// The exclusive upper bound for compaction, which excludes open transactions.
     public var compactableEnd: Offset {
         lastStableOffset
+    }
+
+    /// Whether tombstones need a `compact` command at `now`, although it would not raise the end.
+    ///
+    /// Waiting for the newest ones spares a partition that is compacted regularly any further rewrite.
+    /// An idle one also records the time in between, which a restart would otherwise lose.
+    public func needsTombstoneExpiry(after milliseconds: Int64, at now: GroupTime) -> Bool {
+        let isTiered = !remote.segments.isEmpty
+        let history = isTiered ? remote.compactions : compactions
+        // For remote segments the command only records the time, and tiering does the rest.
+        guard !history.marks.isEmpty, !(isTiered && hasExpiredRemoteTombstones(after: milliseconds))
+        else { return false }
+        return history.hasOnlyExpiredMarks(at: now, after: milliseconds)
+            || now.number - time.number > milliseconds / Limits.timeRecordsPerTombstoneRetention
     }
 
     /// Advances the compaction target; fails with `offsetOutOfRange` above `compactableEnd`.

@@ -24,6 +24,11 @@ extension Partition {
         return Compaction(end: end, tombstonesEnd: expired?.end ?? history.compaction.tombstonesEnd)
     }
 
+    /// Whether the compacted remote segments may have tombstones, all of which have expired.
+    public func hasExpiredRemoteTombstones(after milliseconds: Int64) -> Bool {
+        remote.compactions.hasOnlyExpiredMarks(at: time, after: milliseconds)
+    }
+
     /// Applies a command, unless the state from which the leader derived it has changed.
     public mutating func apply(
         _ command: RemoteLogCommand,

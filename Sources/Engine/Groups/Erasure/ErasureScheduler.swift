@@ -6,7 +6,7 @@ internal import MartletReplication
 /// Runs the passes that remove deleted data from all of a shard's files (ADR 103).
 ///
 /// A complete pass erases whatever was deleted before it began. Passes begin at half the promised time,
-/// which leaves the other half for the work. Nothing is persisted, so the first follows soon after a start.
+/// which leaves the other half for the work. The first follows soon after a start.
 final class ErasureScheduler {
     private enum Stage {
         case idle(until: Tick)
@@ -32,6 +32,7 @@ final class ErasureScheduler {
     private let partitions: PartitionService
     private let output: EffectBuffer
     private let periodTicks: Int
+    private let firstDelayTicks: Int
     private var stage: Stage
     private var isJobRunning = false
     private var queued: [GroupID] = []
@@ -63,7 +64,9 @@ final class ErasureScheduler {
         self.output = output
         periodTicks = max(1, ticks / 2)
         let delay = Int(Limits.firstErasureNanoseconds / settings.tickNanoseconds)
-        stage = .idle(until: engine.context.tick + min(periodTicks, delay))
+        let halvings = min(settings.startsWithoutErasure, Limits.firstErasureHalvingsMax)
+        firstDelayTicks = min(periodTicks, delay) >> halvings
+        stage = .idle(until: engine.context.tick + firstDelayTicks)
         dueAt = engine.context.tick + ticks
     }
 
@@ -135,7 +138,12 @@ final class ErasureScheduler {
 
     private func endPass() {
         guard blockers == nil else {
-            return stage = .idle(until: min(now + periodTicks / 8, passStart + periodTicks))
+            // Replicas may only have been catching up, and the node may not stay up for long.
+            let delay = min(
+                periodTicks / 8,
+                max(firstDelayTicks, Int(now.number - passStart.number))
+            )
+            return stage = .idle(until: min(now + delay, passStart + periodTicks))
         }
         engine.context.counters.erasurePasses += 1
         dueAt = passStart + 2 * periodTicks

@@ -268,7 +268,9 @@ extension RecordRepair {
 
     private func postpone(_ attempt: RepairAttempt) {
         let (entry, replica, search) = (attempt.damaged, attempt.replica, attempt.search)
-        entry.retryAt = engine.context.tick + retryTicks
+        // The next attempt fetches the same copies again.
+        let delay = retryTicks * (1 + search.byteCount / PartitionLimits.repairBytesMax)
+        entry.retryAt = engine.context.tick + delay
         let lost = attempt.replacedEnd == nil ? search.lost : []
         report(.lost, lost.filter { !entry.lost.contains($0) }, of: entry.group)
         entry.lost = lost

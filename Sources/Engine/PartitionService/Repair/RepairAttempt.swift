@@ -160,7 +160,8 @@ final class RepairAttempt {
 
     /// Memory is bounded by leaving the rest to the next attempt, and a prefix must have no gaps.
     private var isEnough: Bool {
-        search.byteCount >= PartitionLimits.repairBytesMax && (allowsMissing || replacement != nil)
+        search.byteCount >= PartitionLimits.repairBytesMax
+            && (allowsMissing && !lacksFile || replacement != nil)
             || replacement != nil && search.hasGaps
     }
 
@@ -201,7 +202,9 @@ final class RepairAttempt {
             copies.append(RecordCopy(offsets: expired, batches: [], compaction: nil))
         }
         copies.sort { $0.offsets.lowerBound < $1.offsets.lowerBound }
-        var repair = SegmentRepair(segment, copies: copies, allowsMissing: allowsMissing)
+        // Further files may have been moved since the inspection.
+        let mayBePartial = allowsMissing && (!lacksFile || search.hasGaps)
+        var repair = SegmentRepair(segment, copies: copies, allowsMissing: mayBePartial)
         if let replacement, let end = replacedEnd {
             repair.compaction = replacement.progress(upTo: end, from: machine.segments.compaction)
         } else if let uncompactedStart {
@@ -213,10 +216,18 @@ final class RepairAttempt {
         repairs.engine.snapshots.request(replica)
     }
 
-    /// Whether a partial repair would give up the only copy of records whose file may still come back.
+    /// Whether a partial repair would drop the references to a file that may still come back.
+    private var lacksFile: Bool {
+        replacement == nil && damaged.inspection?.damage.lacksFile == true
+    }
+
+    /// Whether the segment stays as it is, because that file may have the only copy of some records.
     private var awaitsFile: Bool {
-        damaged.inspection?.damage.lacksFile == true && search.hasGaps && abandoned.isEmpty
-            && replica.raft.configuration.replicas.count == 1
+        guard lacksFile, search.hasGaps, abandoned.isEmpty else { return false }
+        // A peer may be unable to tell what it has, or to vote, until it gets its snapshot.
+        guard damaged.blocksTransfer, search.isInconclusive else { return true }
+        return replica.raft.configuration.voters.count == 1
+            && cluster.image.acceptedLoss(in: replica.id) == nil
     }
 
     private func markersForAcceptedLoss() -> [RecordCopy] {

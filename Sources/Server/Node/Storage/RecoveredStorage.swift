@@ -19,6 +19,7 @@ struct RecoveredStorage: Sendable {
     let replicas: [RecoveredReplica]
     let held: HeldReplicas
     let boots: UInt64
+    let startsWithoutErasure: Int
     let watermark: DiskWatermark
     let layout: DiskLayout
 
@@ -52,6 +53,7 @@ struct RecoveredStorage: Sendable {
         settings.apply(configuration.raftTiming)
         let tick = settings.tickNanoseconds
         settings.eraseAfterTicks = configuration.eraseAfterNanoseconds.map { Int($0 / tick) }
+        settings.startsWithoutErasure = startsWithoutErasure
         if id == .home { Self.reportRounding(of: configuration) }
         return Shard(
             node: configuration.id,
@@ -147,6 +149,8 @@ struct RecoveredStorage: Sendable {
             replicas: replicas,
             held: HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk),
             boots: plan.directory.boots,
+            startsWithoutErasure: ErasureRecord(of: id, in: plan.directory)
+                .countStartsWithoutErasure(),
             watermark: DiskWatermark(incarnation: plan.directory.incarnation, batch: batch),
             layout: plan.layout,
             damages: damages,

@@ -92,6 +92,20 @@ import Testing
         #expect(replica.batches.map(\.baseOffset.number) == [2])
     }
 
+    @Test func anIdlePartitionExpiresItsTombstonesAndThenRests() throws {
+        var replica = try replica(keyed([("a", "1")]), keyed([("a", nil)]), keyed([("b", "2")]))
+        try compact(&replica, before: 3)
+        var times: [Int64] = []
+        for time in Int64(0)..<300
+        where replica.partition.needsTombstoneExpiry(after: 100, at: GroupTime(time)) {
+            #expect(replica.batches.count == 2)
+            try compact(&replica, before: 3, at: time)
+            times.append(time)
+        }
+        #expect(times == [13, 26, 39, 52, 65, 78, 91, 100])
+        #expect(replica.batches.map(\.baseOffset.number) == [2])
+    }
+
     @Test func theLastRecordStaysUntilThereIsAnother() throws {
         var replica = try replica(keyed([("a", "1")]), keyed([("a", nil)]))
         try compact(&replica, before: 2)
