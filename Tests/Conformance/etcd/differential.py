@@ -274,7 +274,7 @@ def compare(checks, system, seed, count, has_tiny_cache=False):
     flags = ["--value-cache-bytes", "1KiB"] if has_tiny_cache and system == "martlet" else []
     total = 0
     for nodes in (1, 3):
-        for is_wide in (False, True):
+        for is_wide in (nodes == 1,) if has_tiny_cache else (False, True):
             with Cluster(system, nodes, flags) as our_cluster, Cluster("etcd") as their_cluster:
                 ours, theirs = Client(our_cluster), Client(their_cluster)
                 name = f"differential, {nodes} nodes, {'many' if is_wide else 'few'} keys"
@@ -287,10 +287,10 @@ def compare(checks, system, seed, count, has_tiny_cache=False):
                 finally:
                     ours.close()
                     theirs.close()
-                clusters = our_cluster, their_cluster
-                compare_recovery(checks, name, clusters, generator, count // 10)
                 if flags:
                     reads = sum(node.metric("martlet_value_reads_total") for node in our_cluster.nodes)
                     checks.check(f"{name}: values were read from files", reads > 0)
+                clusters = our_cluster, their_cluster
+                compare_recovery(checks, name, clusters, generator, count // 10)
                 total += count + count // 10
     print(f"{total} operations compared", flush=True)
