@@ -42,11 +42,7 @@ extension ErrorMapping {
     )
 
     /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.
-    static let throttled = GRPCStatus(
-        .resourceExhausted,
-        tooManyRequests.message,
-        reason: .throttled
-    )
+    static let throttled = tooManyRequests.with(code: .resourceExhausted)
 
     /// The error for a caller whose credential does not identify anyone.
     static func rejection(of caller: Caller) -> GRPCStatus {

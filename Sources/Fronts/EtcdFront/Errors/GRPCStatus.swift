@@ -4,7 +4,9 @@ internal import MartletHTTP2Wire
 
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {
-    let code: GRPCStatusCode
+    private static let etcdPrefix = "etcdserver: "
+
+    private(set) var code: GRPCStatusCode
 
     /// What a direct caller acts on; `EtcdStatus` must derive the same from the code and message.
     let reason: FailureReason
@@ -13,16 +15,25 @@ struct GRPCStatus: Error, Sendable, Equatable {
     /// The cause, where etcd's clients recognize the error by the exact text of `message`.
     private(set) var detail: String?
 
+    /// Whether this is one of etcd's own errors, rather than gRPC's or Martlet's.
+    private(set) var isEtcdError = false
+
     init(_ code: GRPCStatusCode, _ message: String = "", reason: FailureReason? = nil) {
         self.code = code
         self.reason = reason ?? FailureReason(code: Int(code.rawValue))
         self.message = message
     }
 
+    init(_ code: GRPCStatusCode, etcd text: String, reason: FailureReason? = nil) {
+        self.init(code, Self.etcdPrefix + text, reason: reason)
+        isEtcdError = true
+    }
+
     /// A status from another node, which sends no reason.
     init(_ code: GRPCStatusCode, received message: String) {
         let reason = EtcdStatus(code: Int(code.rawValue), message: message).reason
         self.init(code, message, reason: reason)
+        isEtcdError = message.hasPrefix(Self.etcdPrefix)
     }
 
     init(_ error: GRPCFramingError) {
@@ -33,6 +44,12 @@ struct GRPCStatus: Error, Sendable, Equatable {
     func with(detail: String?) -> GRPCStatus {
         var status = self
         status.detail = detail
+        return status
+    }
+
+    func with(code: GRPCStatusCode) -> GRPCStatus {
+        var status = self
+        status.code = code
         return status
     }
 
