@@ -24,11 +24,11 @@ enum ErrorMapping {
             outOfRange("mvcc: required revision is a future revision")
         case .leaseTTLTooLarge: outOfRange("too large lease TTL")
         case .leaseNotFound:
-            GRPCStatus(.notFound, "etcdserver: requested lease not found", reason: .leaseNotFound)
+            GRPCStatus(.notFound, etcd: "requested lease not found", reason: .leaseNotFound)
         case .leaseExists:
             GRPCStatus(
                 .failedPrecondition,
-                "etcdserver: lease already exists",
+                etcd: "lease already exists",
                 reason: .leaseExists
             )
         case .noSpace: noSpace
@@ -39,7 +39,7 @@ enum ErrorMapping {
                 "martlet: the keyspace is a read-only mirror; write to its source, or run 'martlet mirror promote'"
             )
         case .tooManyAlarms:
-            GRPCStatus(.resourceExhausted, "etcdserver: too many alarms, disarm some")
+            GRPCStatus(.resourceExhausted, etcd: "too many alarms, disarm some")
         case .malformedSnapshot: corrupt
         case .importing(let error): status(of: error)
         case .access(let refusal): status(of: refusal)
@@ -71,8 +71,8 @@ enum ErrorMapping {
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
         switch refusal {
         case .notLoggedIn, .userNameEmpty: invalid("user name is empty", reason: .loginRequired)
-        case .loginEnded: GRPCStatus(.unauthenticated, "etcdserver: invalid auth token")
-        case .permissionDenied: GRPCStatus(.permissionDenied, "etcdserver: permission denied")
+        case .loginEnded: GRPCStatus(.unauthenticated, etcd: "invalid auth token")
+        case .permissionDenied: GRPCStatus(.permissionDenied, etcd: "permission denied")
         case .rootUserMissing: failed("root user does not exist")
         case .rootRoleMissing: failed("root user does not have root role")
         case .invalidManagement: invalid("invalid auth management")
@@ -87,7 +87,7 @@ enum ErrorMapping {
         case .tooMany:
             GRPCStatus(
                 .resourceExhausted,
-                "etcdserver: too many users, roles or permissions, delete some"
+                etcd: "too many users, roles or permissions, delete some"
             )
         case .malformed: invalid("empty user or role change")
         }
@@ -96,7 +96,7 @@ enum ErrorMapping {
     /// Clients come back by themselves, log in anew, and then hear which of their watches may not be.
     static let rightsChanged = GRPCStatus(
         .unavailable,
-        "etcdserver: the user's permissions changed; create the watch again"
+        etcd: "the user's permissions changed; create the watch again"
     )
 
     static let authenticationOff = failed(
@@ -113,21 +113,21 @@ enum ErrorMapping {
         switch refusal {
         case .noLeader: noLeader
         case .groupDamaged: damaged
-        case .timedOut: GRPCStatus(.unavailable, "etcdserver: request timed out")
+        case .timedOut: GRPCStatus(.unavailable, etcd: "request timed out")
         case .tooManyRequests: tooManyRequests
         case .storageFull: noSpace.with(detail: EtcdStatus.diskFullDetail)
         case .memoryFull: noSpace.with(detail: EtcdStatus.memoryFullDetail)
         case .malformedCommand, .unknownProducer:
-            GRPCStatus(.internalError, "etcdserver: cannot decode the command")
+            GRPCStatus(.internalError, etcd: "cannot decode the command")
         case .commandTooLarge: invalid("request is too large", reason: .requestTooLarge)
         case .unknownGroup: keyspaceGone
-        case .notLeader: GRPCStatus(.failedPrecondition, "etcdserver: not leader")
+        case .notLeader: GRPCStatus(.failedPrecondition, etcd: "not leader")
         case .notVoter:
-            GRPCStatus(.failedPrecondition, "etcdserver: bad leader transferee")
+            GRPCStatus(.failedPrecondition, etcd: "bad leader transferee")
         case .notTransferred:
             GRPCStatus(
                 .unavailable,
-                "etcdserver: request timed out, leader transfer took too long"
+                etcd: "request timed out, leader transfer took too long"
             )
         case .olderNodes:
             GRPCStatus(
@@ -144,7 +144,7 @@ enum ErrorMapping {
 
     static func status(of refusal: MetadataRefusal) -> GRPCStatus {
         switch refusal {
-        case .memberNotFound: GRPCStatus(.notFound, "etcdserver: member not found")
+        case .memberNotFound: GRPCStatus(.notFound, etcd: "member not found")
         case .memberExists: failed("member ID already exist")
         case .peerURLTaken: failed("Peer URLs already exists")
         case .notLearner: failed("can only promote a learner member", reason: .notLearner)
@@ -153,7 +153,7 @@ enum ErrorMapping {
         case .removalLosesData(let groups): removalLoses(groups)
         case .notFounded: unhealthy
         case .tooManyNodes(let limit):
-            GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) members")
+            GRPCStatus(.resourceExhausted, etcd: "more than \(limit) members")
         default: status(of: OperationError(refusal))
         }
     }
@@ -188,12 +188,12 @@ enum ErrorMapping {
     /// Unknown, not FailedPrecondition: etcd's table maps it to an error without a code of its own.
     static let notEnoughStarted = GRPCStatus(
         .unknown,
-        "etcdserver: re-configuration failed due to not enough started members"
+        etcd: "re-configuration failed due to not enough started members"
     )
 
     static let unhealthy = GRPCStatus(
         .unavailable,
-        "etcdserver: unhealthy cluster",
+        etcd: "unhealthy cluster",
         reason: .unhealthyCluster
     )
 
@@ -203,7 +203,7 @@ enum ErrorMapping {
     static func votesMissing(in groups: Int) -> GRPCStatus {
         GRPCStatus(
             .unavailable,
-            "etcdserver: the member is promoted, but its vote does not count in \(groups) "
+            etcd: "the member is promoted, but its vote does not count in \(groups) "
                 + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on",
             reason: .promotionIncomplete
         )
@@ -211,12 +211,12 @@ enum ErrorMapping {
 
     static let learner = failed("rpc not supported for learner")
 
-    static let noLeader = GRPCStatus(.unavailable, "etcdserver: no leader", reason: .noLeader)
+    static let noLeader = GRPCStatus(.unavailable, etcd: "no leader", reason: .noLeader)
 
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
     static let damaged = GRPCStatus(
         .unavailable,
-        "etcdserver: the keyspace is halted: this node's replica is damaged, and there is no "
+        etcd: "the keyspace is halted: this node's replica is damaged, and there is no "
             + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
             + "(docs/operations/damaged-data.md)",
         reason: .unavailable
@@ -240,16 +240,16 @@ enum ErrorMapping {
 
     private static let noSpace = GRPCStatus(
         .resourceExhausted,
-        "etcdserver: mvcc: database space exceeded",
+        etcd: "mvcc: database space exceeded",
         reason: .noSpace
     )
 
-    private static let corrupt = GRPCStatus(.dataLoss, "etcdserver: corrupt cluster")
+    private static let corrupt = GRPCStatus(.dataLoss, etcd: "corrupt cluster")
 
     /// Ours alone: etcd would let the client's connection grow without end.
     static let clientTooSlow = GRPCStatus(
         .unavailable,
-        "etcdserver: the client is too slow to read its stream"
+        etcd: "the client is too slow to read its stream"
     )
 
     /// The node has closed, or needed the memory of a direct stream whose reader had stalled.
@@ -264,10 +264,10 @@ enum ErrorMapping {
 
     static let noDowngrade = GRPCStatus(
         .failedPrecondition,
-        "etcdserver: no inflight downgrade job"
+        etcd: "no inflight downgrade job"
     )
 
-    static let unknownAction = GRPCStatus(.unknown, "etcdserver: unknown method")
+    static let unknownAction = GRPCStatus(.unknown, etcd: "unknown method")
 
     static let customSort = GRPCStatus(
         .unimplemented,
@@ -279,24 +279,24 @@ enum ErrorMapping {
         "RangeStream does not support revision filters"
     )
 
-    static let stopped = GRPCStatus(.unavailable, "etcdserver: server stopped")
+    static let stopped = GRPCStatus(.unavailable, etcd: "server stopped")
 
     /// Unknown, not ResourceExhausted: etcd's table maps it to an error without a code of its own.
     static let tooManyRequests = GRPCStatus(
         .unknown,
-        "etcdserver: too many requests",
+        etcd: "too many requests",
         reason: .throttled
     )
 
     private static func invalid(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.invalidArgument, "etcdserver: \(text)", reason: reason)
+        GRPCStatus(.invalidArgument, etcd: "\(text)", reason: reason)
     }
 
     private static func failed(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.failedPrecondition, "etcdserver: \(text)", reason: reason)
+        GRPCStatus(.failedPrecondition, etcd: "\(text)", reason: reason)
     }
 
     private static func outOfRange(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.outOfRange, "etcdserver: \(text)", reason: reason)
+        GRPCStatus(.outOfRange, etcd: "\(text)", reason: reason)
     }
 }

@@ -561,8 +561,8 @@ extension ClientConnection {
 
     func end(_ call: SlotID, _ status: GRPCStatus) {
         guard let entry = remove(call, status.code) else { return }
-        if status.message == ErrorMapping.invalidToken.message
-            || status.message == ErrorMapping.permissionDenied.message
+        if status.isEtcdError,
+            status.reason == .unauthenticated || status.reason == .permissionDenied
         {
             permits.release(acquiredBy: call)
             charges.didDeny(call)
