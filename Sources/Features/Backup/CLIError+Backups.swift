@@ -30,6 +30,14 @@ extension CLIError {
         )
     }
 
+    static func objectsMissing(_ id: String) -> CLIError {
+        CLIError(
+            failure: "backup \(id) lacks some of its objects",
+            cause: "its job failed before the manifest arrived, or it was not copied completely",
+            fix: "unless it is being copied: martlet backup delete \(id)"
+        )
+    }
+
     static func damagedBackup(_ id: String, _ cause: String) -> CLIError {
         CLIError(
             failure: "backup \(id) is damaged",

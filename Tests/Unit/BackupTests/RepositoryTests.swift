@@ -77,6 +77,23 @@ import Testing
         #expect(dataKeys == kept)
     }
 
+    @Test(arguments: [false, true])
+    func aLateManifestCountsOnlyIfItsChunksRemain(isCollected: Bool) async throws {
+        try await backUp(["first"], at: 1)
+        let index = store[BackupRepository.indexKey]
+        let late = try await backUp(["late"], at: 2).id
+        let manifest = store[BackupRepository.manifests + late].take()
+        store[BackupRepository.indexKey] = index
+        if isCollected { try await repository.delete([]) }
+        store[BackupRepository.manifests + late] = manifest
+        // Both add the backups that they find to the index.
+        try await backUp(["next"], at: 3)
+        try await repository.delete([])
+        let listing = try await repository.summaries(of: [late], reportsMissing: true)
+        #expect(listing.readable.isEmpty == isCollected)
+        #expect(listing.unreadable.map { $0.error } == (isCollected ? [.objectsMissing(late)] : []))
+    }
+
     @Test func deletionKeepsSharedChunks() async throws {
         let first = try await backUp(["shared", "old"], at: 1)
         let second = try await backUp(["shared", "new"], at: 2)

@@ -90,7 +90,7 @@ extension BackupRepository {
         )
     }
 
-    /// Adds a backup whose manifest has been written, and any others that the index lacks.
+    /// Adds a backup whose manifest has been written, and any complete ones that the index lacks.
     func addToIndex(_ summary: BackupSummary) async throws {
         let known: BackupIndex?
         do {
@@ -102,7 +102,7 @@ extension BackupRepository {
         let others = try await ids(including: known).filter {
             $0 != summary.id && known?.catalogs[$0] == nil
         }
-        let added = try await summaries(of: others).readable + [summary]
+        let added = try await summaries(of: others, reportsMissing: true).readable + [summary]
         // Otherwise the first index would declare that backups whose manifests are hidden do not exist.
         let unaccounted = known == nil && others.isEmpty ? try await objectOfEachFolder() : [:]
         try await updateIndex { index in
@@ -141,7 +141,7 @@ extension BackupRepository {
     }
 
     /// Returns nil if the index is absent or damaged.
-    private func readableIndex() async throws -> BackupIndex? {
+    func readableIndex() async throws -> BackupIndex? {
         try await read(Self.indexKey).flatMap(BackupIndex.init(decoding:))
     }
 }

@@ -50,6 +50,7 @@ public struct BackupRepository: Sendable {
     /// The summaries of the backups with these IDs, oldest first, and those that cannot be read.
     ///
     /// A backup of the index without a manifest is left out, or is unreadable if `reportsMissing`.
+    /// In that case, one that the index lacks is unreadable unless it has all its objects.
     public func summaries(
         of ids: [String],
         reportsMissing: Bool = false
@@ -66,20 +67,55 @@ public struct BackupRepository: Sendable {
                 unreadable.append((id, error))
             }
         }
+        if reportsMissing, !readable.isEmpty {
+            let index = try await readableIndex()
+            for id in try await incompleteIDs(among: readable.map(\.id), notIn: index) {
+                readable.removeAll { $0.id == id }
+                unreadable.append((id, .objectsMissing(id)))
+            }
+        }
         return (readable.sorted { ($0.created, $0.id) < ($1.created, $1.id) }, unreadable)
     }
 
-    /// Those of the backups whose objects are all listed with the right size; their data is not read.
-    public func completeIDs(among ids: [String]) async throws -> [String] {
-        var (sizes, complete) = ([String: Int](), [String]())
-        try await store.forEachObject(prefix: Self.data) { sizes[$0.key] = $0.size }
+    /// Visits the backups whose objects are all listed with the right size; their data is not read.
+    public func forEachComplete(
+        among ids: [String],
+        _ body: (_ id: String, _ objects: [(info: ObjectInfo, sha256: String)]) async throws -> Void
+    ) async throws {
+        guard !ids.isEmpty else { return }
+        var listed: [String: ObjectInfo] = [:]
+        try await store.forEachObject(prefix: Self.data) { listed[$0.key] = $0 }
         for id in ids {
             guard let objects = try await manifestIfPresent(id)?.objects else { continue }
-            if objects.allSatisfy({ sizes[Self.data + $0.key] == $0.value.size }) {
-                complete.append(id)
+            let found = objects.compactMap { name, object in
+                listed[Self.data + name].flatMap {
+                    $0.size == object.size ? ($0, object.sha256) : nil
+                }
             }
+            if found.count == objects.count { try await body(id, found) }
         }
+    }
+
+    /// The IDs that `forEachComplete` visits.
+    public func completeIDs(among ids: [String]) async throws -> [String] {
+        var complete: [String] = []
+        try await forEachComplete(among: ids) { id, _ in complete.append(id) }
         return complete
+    }
+
+    /// Those of the backups that are not in the index and lack an object.
+    ///
+    /// A manifest whose write was delayed beyond its lease can appear after its chunks were collected.
+    /// Its job has then failed without indexing it, and nothing else may index it unchecked.
+    func incompleteIDs(among ids: [String], notIn index: BackupIndex?) async throws -> [String] {
+        let unindexed = ids.filter { index?.catalogs[$0] == nil }
+        let complete = Set(try await completeIDs(among: unindexed))
+        var incomplete: [String] = []
+        for id in unindexed where !complete.contains(id) {
+            guard let objects = try await manifestIfPresent(id)?.objects else { continue }
+            if try await !absent(among: objects).isEmpty { incomplete.append(id) }
+        }
+        return incomplete
     }
 
     /// Returns nil if the object does not exist.

@@ -177,6 +177,8 @@ public actor BackupWriter {
             if mayHaveManifest { lease.keepUntilExpiry() }
             throw error
         }
+        // The node may have been paused before the write.
+        try lease.check()
         try await repository.addToIndex(summary)
         return summary
     }

@@ -64,11 +64,19 @@ struct ChunkCollector {
             freed += object.size
         }
         // The store may still be full, and the next backup or deletion makes the same changes.
-        try? await repository.updateIndex { [found, gone, deleted] index in
-            index.catalogs.merge(found.catalogs) { $1 }
+        try? await updateIndex()
+        return freed
+    }
+
+    private func updateIndex() async throws {
+        let incomplete = try await repository.incompleteIDs(
+            among: found.catalogs.keys.sorted(),
+            notIn: repository.index()
+        )
+        try await repository.updateIndex { index in
+            index.catalogs.merge(found.catalogs.filter { !incomplete.contains($0.key) }) { $1 }
             for id in gone.union(deleted) { index.catalogs[id] = nil }
         }
-        return freed
     }
 
     /// Reads the manifests that are new; returns false if somebody else has just deleted a backup.

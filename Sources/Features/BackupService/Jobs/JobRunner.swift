@@ -138,7 +138,10 @@ actor JobRunner {
 
     private func outcome(ofLost job: BackupJob) async throws -> BackupJob {
         if job.kind == .backup,
-            let summary = try await options.repository.summaries(of: [job.backup]).readable.first
+            let summary = try await options.repository.summaries(
+                of: [job.backup],
+                reportsMissing: true
+            ).readable.first
         {
             let lack = CLIError.incompleteBackup(job.backup, "some resources could not be read")
             var finished = job.ended(summary.unavailable == nil ? nil : lack)
