@@ -34,6 +34,9 @@ public enum ClusterRecord: Sendable, Equatable {
     /// A record that `isSubjectToCapacity`; it is rejected if it would exceed one of the capacities.
     indirect case withCapacities([ReplicaCapacity], ClusterRecord)
 
+    /// A record that places no replicas; it is rejected unless the metadata meets the conditions.
+    indirect case withConditions([MetadataCondition], ClusterRecord)
+
     case memberUpdated(NodeID, peerURLs: [String])
 
     case topicCreated(TopicCreation)

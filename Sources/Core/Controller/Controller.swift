@@ -46,6 +46,9 @@ public struct Controller: Sendable, Equatable {
             guard let excess = image.excess(over: capacities, since: former) else { return delta }
             image = former
             return .refused(.replicaLimitExceeded(excess))
+        case .withConditions(let conditions, let record):
+            return conditions.allSatisfy(image.meets)
+                ? apply(record, hints: hints) : .refused(.conditionFailed)
         case .memberRemoval(let id, let step):
             return advanceRemoval(of: id, by: step, down: hints.down)
         case .nodeRegistered(let node):
@@ -159,6 +162,9 @@ public enum MetadataRefusal: Sendable, Equatable {
 
     /// The cluster's first leader has not yet said who belongs to it; to be tried again.
     case notFounded
+
+    /// The metadata does not meet a `MetadataCondition` of the record.
+    case conditionFailed
 
     case memberExists(NodeID)
     case memberNotFound(NodeID)

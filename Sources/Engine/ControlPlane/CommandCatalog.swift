@@ -37,6 +37,7 @@ public struct CommandCatalog: Sendable {
         add([.changeCache], since: .services)
         add([.changeTenantAccess], since: .isolation)
         add([.configureVoters, .changeTrash], since: .integrity)
+        add([.withConditions], since: .valueFiles)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -73,6 +74,9 @@ extension CommandKind {
 
     /// Another control command, with the replica capacities that it must respect.
     public static let withCapacities = CommandKind(47)
+
+    /// Another control command, with the conditions under which it applies.
+    public static let withConditions = CommandKind(97)
 
     public static let createTopic = CommandKind(48)
     public static let dropTopic = CommandKind(49)

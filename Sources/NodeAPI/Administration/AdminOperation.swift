@@ -37,6 +37,7 @@ public enum MetadataFreshness: Sendable {
 public struct Plan<Output> {
     /// Nil for a read, or for a change that is already in effect.
     var record: ClusterRecord?
+    var conditions: [MetadataCondition] = []
     var isDryRun = false
     let subject: String
     let details: [String]

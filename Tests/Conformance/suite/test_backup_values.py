@@ -37,7 +37,7 @@ def test_a_dropped_keyspace_that_was_empty_repeats_no_revision_in_any_cluster(ma
     old, new = (make_cluster(1, flags=[*OPEN, "--backup-store", tmp_path / "store"]) for _ in range(2))
     old.cli("keyspace", "create", "gone")
     saved = backup(old, "create")["id"]
-    backup(new, "restore", saved)
+    assert "--bump-revision" in str(backup(new, "restore", saved)["notes"])
     for cluster in (old, new):
         assert put(cluster) == 2
         cluster.cli("keyspace", "drop", "gone", "--yes")

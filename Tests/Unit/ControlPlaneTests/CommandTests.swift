@@ -129,6 +129,13 @@ import Testing
         .cacheChanged(.joined(NodeID(2))), .cacheChanged(.left(NodeID(2))),
         .cacheChanged(.settled(epoch: 7)),
         .topicDropped("orders"),
+        .withConditions(
+            [
+                .topic("a", TopicID(high: 1, low: 2)), .keyspace("b", GroupID(3)),
+                .cluster(having: [TopicSetting(name: "c", value: "d")]),
+            ],
+            .topicDropped("a")
+        ),
         .trashChanged(.deleted(TrashItem.Deletion(.topic, "orders", at: 1, until: 2))),
         .trashChanged(.restored(TrashID(1), name: "a", existingName: "b")),
         .trashChanged(.restored(TrashID(1), name: "a", existingName: nil)),

@@ -83,6 +83,28 @@ import Testing
         }
     }
 
+    @Test func aLateDeletionChecksItsConditions() throws {
+        var controller = founded(1)
+        let topic = try #require(created(creation("orders"), in: &controller))
+        let (same, gone) = (
+            MetadataCondition.topic("orders", topic.id), [TopicSetting(name: "a", value: "b")]
+        )
+        let outdated: [MetadataCondition] = [
+            .topic("orders", TopicID(high: 2, low: 2)), .topic("orders", topic.id, having: gone),
+            .keyspace("default", GroupID(2_000)), .cluster(having: gone),
+        ]
+        for condition in outdated {
+            let delta = controller.apply(
+                .withConditions([same, condition], .topicDropped("orders"))
+            )
+            #expect(delta == .refused(.conditionFailed))
+        }
+        #expect(
+            controller.apply(.withConditions([same], .topicDropped("orders")))
+                == .topicDropped(topic)
+        )
+    }
+
     @Test func aNameIsGivenOnceAndItsGroupsNeverAgain() {
         var controller = founded(1)
         let first = created(creation("orders"), in: &controller)

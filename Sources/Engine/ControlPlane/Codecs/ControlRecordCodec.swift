@@ -17,6 +17,7 @@ enum ControlRecordCodec {
         case .memberRemoval: .advanceRemoval
         case .withLiveness: .withLiveness
         case .withCapacities: .withCapacities
+        case .withConditions: .withConditions
         case .memberUpdated: .updateMember
         case .topicCreated(let creation):
             creation.placement.isEmpty ? .createTopic : .createPlacedTopic
@@ -66,6 +67,8 @@ enum ControlRecordCodec {
             writer.lengthPrefixed(encode(record))
         case .withCapacities(let capacities, let record):
             ReplicaCapacityCodec.encode(capacities, record, into: &writer)
+        case .withConditions(let conditions, let record):
+            MetadataConditionCodec.encode(conditions, record, into: &writer)
         case .memberUpdated(let id, let peerURLs):
             writer.integer(id.number)
             encode(peerURLs, into: &writer)
@@ -131,6 +134,7 @@ enum ControlRecordCodec {
         case .advanceRemoval: return try removal(from: &reader)
         case .withLiveness: return try recordWithLiveness(from: &reader)
         case .withCapacities: return try ReplicaCapacityCodec.record(from: &reader)
+        case .withConditions: return try MetadataConditionCodec.record(from: &reader)
         case .updateMember:
             return .memberUpdated(
                 NodeID(try reader.integer()),

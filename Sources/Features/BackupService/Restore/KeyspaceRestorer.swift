@@ -69,7 +69,7 @@ struct KeyspaceRestorer: Sendable {
                 }
                 throw error
             }
-            if !restorer.isDryRun { try await restorer.mark(keyspace: item) }
+            warnOfRepeatedRevisions(in: image)
             restorer.report.changeAccess(changes.map { "\(item): \($0)" })
             restorer.report.complete(item)
             if isReplacement { restorer.report.replace(item) }
@@ -113,6 +113,8 @@ struct KeyspaceRestorer: Sendable {
             let image = try await cluster.metadata()
             try restorer.checkOwnership(in: image)
             importer.revisionBump = try await reserveBump(from: importer.snapshotRevision, image)
+            // Before the import ends, because a resumed job skips a finished keyspace.
+            try await restorer.mark(keyspace: item)
         }
     }
 
@@ -141,15 +143,27 @@ struct KeyspaceRestorer: Sendable {
         return bump
     }
 
+    /// Only the operator knows whether the other cluster went on, and whether its clients will come here.
+    private func warnOfRepeatedRevisions(in image: MetadataImage) {
+        guard restorer.request.bumpRevision == nil, !isReplacement, restorer.hasClients(keyspace),
+            !restorer.rewinds(keyspace, of: tenant, in: image)
+        else { return }
+        restorer.job.note(
+            "revisions continue from the backup, and repeat any that its cluster issued later; if "
+                + "clients have seen those, restore with --bump-revision N --mark-compacted"
+                + (restorer.isDryRun ? "" : " --replace before they connect")
+        )
+    }
+
     /// Drops only a keyspace that this restore has created, and that still rejects clients.
     private func discard(isNew: Bool) async throws {
         let image = try await cluster.metadata()
         try restorer.checkOwnership(in: image)
-        guard let staged = image.keyspace(named: name) else { return }
+        guard image.keyspace(named: name) != nil else { return }
         let id = try image.tenant(for: tenant).id
         let isImporting = try await cluster.revision(of: keyspace.name, in: id) == nil
         if isNew, isImporting {
-            try await client.perform(DropStagedKeyspace(staged))
+            try await restorer.dropKeyspace(name, in: image)
         } else if isImporting || isReplacement {
             let abort = ImportKeyspaceRequest(id: importID, step: .abort(ImportAbort()))
             try await client.keyspace(name, timeout: ClusterAccess.timeout).call(abort)

@@ -36,7 +36,13 @@ struct ReplacedKeyspaceCopy: Sendable {
         do {
             try await discard()
             try await fill()
-            try await cluster.client().perform(TrashKeyspaceCopy(name, of: original.name))
+            try await cluster.client().perform(
+                restorer.fence(
+                    TrashKeyspaceCopy(name, of: original.name),
+                    of: .keyspace(original.name, original.group),
+                    in: cluster.metadata()
+                )
+            )
         } catch {
             await restorer.cleanUp("keyspace \(name)") { try await discard() }
             try Task.checkCancellation()
@@ -61,7 +67,6 @@ struct ReplacedKeyspaceCopy: Sendable {
     private func discard() async throws {
         let image = try await cluster.metadata()
         try restorer.checkOwnership(in: image)
-        guard let staged = image.keyspace(named: name) else { return }
-        try await cluster.client().perform(DropStagedKeyspace(staged))
+        try await restorer.dropKeyspace(name, in: image)
     }
 }

@@ -3,7 +3,9 @@ internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 internal import MartletUserInput
 
 /// Restores a backup into the running cluster; an item that fails is reported and does not stop the others.
@@ -70,21 +72,41 @@ struct Restorer: Sendable {
         }
     }
 
+    /// Ties a deletion to its target and to this attempt, because it may be applied after a long delay.
+    func fence<Deletion: AdminOperation>(
+        _ deletion: Deletion,
+        of target: MetadataCondition,
+        in image: MetadataImage
+    ) throws(CLIError) -> Conditional<Deletion> {
+        try checkOwnership(in: image)
+        let attempt = image.clusterSettings.filter { $0.name == record.settingName }
+        return Conditional(deletion, if: [target, .cluster(having: attempt)])
+    }
+
+    /// Drops a keyspace that this restore has staged, if `image` has it.
+    func dropKeyspace(_ name: String, in image: MetadataImage) async throws {
+        guard let group = image.keyspace(named: name)?.group else { return }
+        try await cluster.client().perform(
+            fence(DropKeyspaceRequest(name: name), of: .keyspace(name, group), in: image)
+        )
+    }
+
     /// Whether a keyspace returns under its own name to a cluster whose clients saw its later revisions:
     /// the one that took the backup, or one that has restored the keyspace before.
-    ///
-    /// The services of system keyspaces fence their own identifiers.
     func rewinds(
         _ keyspace: BackupCatalog.Keyspace,
         of tenant: BackupCatalog.Tenant,
         in image: MetadataImage
     ) -> Bool {
-        guard !request.isRenaming, SystemKeyspaceName(rawValue: keyspace.name) == nil else {
-            return false
-        }
+        guard hasClients(keyspace) else { return false }
         return isOwnBackup(in: image)
             || image.level ?? .first >= .integrity
                 && image.marking(restored: tenant.item(keyspace)).isEmpty
+    }
+
+    /// Whether clients may remember the keyspace's revisions; system services fence their own identifiers.
+    func hasClients(_ keyspace: BackupCatalog.Keyspace) -> Bool {
+        !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
     }
 
     /// Records for `rewinds` that a keyspace of another cluster now issues revisions here.

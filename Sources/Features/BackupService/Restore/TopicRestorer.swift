@@ -197,12 +197,16 @@ struct TopicRestorer: Sendable {
         }
     }
 
-    /// Deletes by ID, so that an attempt that was paused here spares its successor's topic.
+    /// Deletes the topic that `image` has, unless another restore has finished it by then.
     private func delete(_ topic: Topic, in image: MetadataImage) async throws {
         try restorer.checkOwnership(in: image)
         guard let found = image.topics[key: tenant.qualify(topic.name)] else { return }
         let client = cluster.client(in: try image.tenant(for: tenant).id)
-        try await client.perform(DeleteTopic(ByteSlice(topic.name), id: found.id))
+        let source = found.settings.filter { $0.name == PartitionImporter.sourceSetting }
+        let target = MetadataCondition.topic(found.name, found.id, having: source)
+        try await client.perform(
+            restorer.fence(DeleteTopic(ByteSlice(topic.name)), of: target, in: image)
+        )
     }
 
     private func conflictsOfReplacedTopics(

@@ -194,7 +194,10 @@ struct TopicHandler: RequestHandler {
                 throw AdminError(.unknownTopicID, "no topic has this ID")
             }
             if repeated.contains(name) { throw AdminError.duplicate(name.text) }
-            return try DeleteTopic(name).plan(in: state)
+            guard topic.name == nil else { return try DeleteTopic(name).plan(in: state) }
+            let stored = try state.topic(name, for: .delete).name
+            let id = topic.topicID.topicID
+            return try Conditional(DeleteTopic(name), if: [.topic(stored, id)]).plan(in: state)
         } completion: { results in
             var response = DeleteTopicsResponse()
             for (slot, error) in results.map(\.error).enumerated() {

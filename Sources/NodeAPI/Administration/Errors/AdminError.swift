@@ -98,6 +98,8 @@ public struct AdminError: Error {
                 "nothing was deleted, because the trash holds its limit of \(limit) items; "
                     + "purge some of them, see martlet trash list"
             )
+        case .conditionFailed:
+            self.init(.unknownTopicID, "the resource has changed since it was looked up")
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
         case .notFounded: self.init(.notController, "the cluster is still starting: retry")

@@ -44,23 +44,6 @@ extension DropKeyspaceRequest: AdminOperation {
     }
 }
 
-/// Drops a keyspace that a restore has staged, unless another one has taken its name.
-public struct DropStagedKeyspace: AdminOperation {
-    private let staged: KeyspaceRecord
-
-    public init(_ staged: KeyspaceRecord) { self.staged = staged }
-
-    public var action: String { "DropKeyspace" }
-
-    public func plan(in context: OperationContext) throws -> Plan<Void> {
-        try context.requireClusterAdmin()
-        guard context.image.keyspace(named: staged.name)?.group == staged.group else {
-            return Plan(())
-        }
-        return try DropKeyspaceRequest(name: staged.name).plan(in: context)
-    }
-}
-
 extension SetKeyspacePolicyRequest: AdminOperation {
     public var action: String { "SetKeyspacePolicy" }
 

@@ -124,7 +124,10 @@ extension OperationRunner {
                     continue
                 }
                 let pending = waiter { results.set(outcome(of: plan, $0), at: slot) }
-                shard.propose(record, for: pending)
+                shard.propose(
+                    plan.conditions.isEmpty ? record : .withConditions(plan.conditions, record),
+                    for: pending
+                )
                 didPropose(for: pending)
                 isProposing = true
             } catch {

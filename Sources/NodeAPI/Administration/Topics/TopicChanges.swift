@@ -19,18 +19,13 @@ public struct DescribeTopic: TopicOperation {
 /// Deletes one of the caller's topics with its records, into the trash if that is on.
 public struct DeleteTopic: TopicOperation {
     private let name: ByteSlice
-    private let id: TopicID?
 
-    /// With an `id`, a topic that has taken the name since the caller looked it up is spared.
-    public init(_ name: ByteSlice, id: TopicID? = nil) { (self.name, self.id) = (name, id) }
+    public init(_ name: ByteSlice) { self.name = name }
 
     public var action: String { "DeleteTopics" }
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let topic = try context.topic(name, for: .delete)
-        guard id == nil || id == topic.id else {
-            throw AdminError(.unknownTopicID, "no topic has this ID")
-        }
         // A restore removes the topics that it has staged.
         guard
             context.clusterSettings.allowsTopicDeletion || context.authority.identity.has(.restore)

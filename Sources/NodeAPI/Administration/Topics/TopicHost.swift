@@ -47,7 +47,7 @@ extension AdminError {
 
 extension OperationContext {
     /// One of the caller's topics; a denial does not say whether it exists.
-    func topic(_ name: ByteSlice, for operation: ACLOperation) throws -> TopicRecord {
+    public func topic(_ name: ByteSlice, for operation: ACLOperation) throws -> TopicRecord {
         try require(operation, .topic(name))
         // A name with a slash could be another tenant's.
         guard TopicName.isSound(name.text),
