@@ -6,14 +6,21 @@ internal import MartletKeyspaceModel
 
 extension KeyspaceAPI {
     /// Asks the cluster what the removal of a member would lose; the cluster checks again when it removes.
-    public func removalPlan(of member: UInt64, action: String) async throws(ClientError) -> LossPlan
-    {
+    ///
+    /// It fails if the other members have no quorum, unless a replacement joins them first.
+    public func removalPlan(
+        of member: UInt64,
+        isReplacement: Bool = false,
+        action: String
+    ) async throws(ClientError) -> LossPlan {
         var plan = LossPlan(
             action,
             effects: ["the removed node stops, and its data directory cannot be used again"]
         )
         do throws(ClientError) {
-            let response = try await call(PlanRemovalRequest(id: member))
+            let response = try await call(
+                PlanRemovalRequest(id: member, isReplacement: isReplacement)
+            )
             for risk in response.risks {
                 plan.add(risk.isUnknown ? .unknown : .loss, risk.name, risk.finding, fix: risk.fix)
             }

@@ -1,4 +1,5 @@
 public import MartletBytes
+internal import MartletCryptography
 
 extension ObjectStore {
     /// Passes the object, or `range` of it, to `body` in order and in bounded memory.
@@ -29,6 +30,13 @@ extension ObjectStore {
             await inflight.cancel()
             throw error
         }
+    }
+
+    /// Downloads an object, and returns the first 64 bits of its SHA-256.
+    public func digest(of object: ObjectInfo) async throws -> UInt64 {
+        var hash = SHA256()
+        try await download(object.key, range: 0..<object.size) { hash.add($0) }
+        return hash.digest.array.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     private func size(of key: String) async throws(ObjectStoreError) -> Int {

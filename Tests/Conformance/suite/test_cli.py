@@ -277,6 +277,11 @@ def test_destructive_commands_preview_and_ask(degraded, name):
         assert_error(degraded.cli(*words, name, "--dry-run", check=False), 1, name)
 
 
+def test_the_dry_run_of_a_removal_checks_the_quorum(degraded):
+    assert "no quorum" in degraded.cli("cluster", "remove", "n2", "--dry-run", check=False).stderr
+    degraded.cli("cluster", "replace", "n2", f"localhost:{free_port()}", "--dry-run")
+
+
 def test_progress_appears_only_on_a_terminal(single):
     bench = ("bench", "kv", "--rate", "10", "-o", "json", "--duration")
     with on_terminal(single, *bench, "60") as (_, expect, _):

@@ -28,8 +28,16 @@ def members(cluster, node=None):
 
 
 def risks(cluster, name):
-    plan = json.loads(cluster.cli("cluster", "remove", name, "--dry-run", "-o", "json").stdout)["plan"]
+    def final_plan():
+        output = cluster.cli("cluster", "remove", name, "--dry-run", "-o", "json").stdout
+        return "not verified yet" not in output and json.loads(output)["plan"]
+
+    plan = wait_until(final_plan, "a quorum and the comparison", ignore=AssertionError)
     return {risk["name"]: risk["kind"] for risk in plan["risks"]}
+
+
+def blank(path):
+    path.write_bytes(bytes(path.stat().st_size))
 
 
 def delete_node(node, target):
@@ -71,9 +79,16 @@ def test_objects_on_the_node_block_its_removal_until_they_are_copied(make_cluste
         node.flags += ["--config", "martlet.yaml"]
         node.kill()
     cluster.start()
-    find_paths(tmp_path / "objects/tiered", "*.0")[0].write_bytes(b"truncated")
-    assert risks(cluster, "n1") == {"tiered-records": "loss"}
-    run(MARTLET, "object-store", "copy", first.data / "objects", "--object-store", tmp_path / "objects")
+    segment, chunk = (min(find_paths(tmp_path / "objects", pattern)) for pattern in ("*.0", "data/*/*"))
+    blank(segment)
+    blank(chunk)
+    assert risks(cluster, "n1") == {"tiered-records": "loss", "backups": "loss"}
+    copy = (MARTLET, "object-store", "copy", first.data / "objects", "--object-store", tmp_path / "objects")
+    assert f"{segment.name} with other contents" in run(*copy, check=False).stderr
+    segment.write_bytes(b"truncated")
+    chunk.unlink()
+    run(*copy)
+    assert risks(cluster, "n1") == {}
     with ServiceRunbook(cluster, PAGE, "Remove a node", {"n3": "n1"}) as book:
         for command in ("--dry-run", "cluster remove", "systemctl"):
             book.run(command)
@@ -100,12 +115,14 @@ def test_a_partial_copy_of_a_configured_store_is_refused(make_cluster, tmp_path)
         ("tiered-records", "*.index", os.unlink),
         ("tiered-records", "*.0", lambda path: os.truncate(path, 1)),
         ("backups", "data/*/*", os.unlink),
+        ("tiered-records", "*.0", blank),
     ):
         run(MARTLET, "object-store", "copy", source, "--object-store", target)
         assert risks(cluster, "n1") == {}
         spoil(min(find_paths(target, pattern)))
         assert risks(cluster, "n1") == {risk: "loss"}
 
+    min(find_paths(target, "*.0")).unlink()
     run(MARTLET, "object-store", "copy", source, "--object-store", target)
     folder = min(find_paths(source, "*.0")).parent
     for number in range(10_000):
@@ -178,8 +195,8 @@ def test_a_lost_node_is_replaced_by_the_runbook(make_cluster):
     cluster = make_cluster(3, secured=True)
     cluster.nodes[2].kill()
     cluster.wait_for_brokers()
-    assert "another member is down" in cluster.cli("cluster", "remove", "n2", "--dry-run").stderr
-    assert "would have no quorum" in cluster.cli("cluster", "remove", "n2", check=False).stderr
+    for flags in (["--dry-run"], []):
+        assert "would have no quorum" in cluster.cli("cluster", "remove", "n2", *flags, check=False).stderr
     book = ServiceRunbook(cluster, "docs/operations/node-lost.md", "If its disk is lost, or the machine")
     with ThreadPoolExecutor() as pool:
         replacing = pool.submit(book.run, "cluster replace", timeout=240)

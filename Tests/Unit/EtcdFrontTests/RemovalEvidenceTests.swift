@@ -35,6 +35,15 @@ struct RemovalEvidenceTests {
         #expect(risks(.known(store(.uncopiedTiered)), held) == ["tiered-records"])
     }
 
+    @Test func aCopyIsAnUnknownUntilItIsVerified() {
+        let (held, copy) = (
+            store(.tiered, backups: ["a"]), store(.unverifiedTiered, .unverifiedBackups)
+        )
+        #expect(risks(.known(held), copy) == ["tiered-records?", "backups?"])
+        #expect(risks(.known(held), copy, held) == [])
+        #expect(risks(.known(store(.unverifiedTiered)), held) == ["tiered-records?"])
+    }
+
     @Test func aSilentMemberIsJudgedByTheMetadata() {
         #expect(risks(.silent, store(.tiered), store(.backupStore)) == [])
         #expect(risks(.silent, store()) == ["tiered-records?", "backups?"])

@@ -96,9 +96,12 @@ public struct RemovalRisk: Sendable, Equatable {
 
 public struct PlanRemovalRequest: Sendable, Equatable {
     public var id: UInt64
+    /// Another member joins first. Otherwise the call fails like RemoveNode if the rest have no quorum.
+    public var isReplacement: Bool
 
-    public init(id: UInt64 = 0) {
+    public init(id: UInt64 = 0, isReplacement: Bool = false) {
         self.id = id
+        self.isReplacement = isReplacement
     }
 }
 

@@ -47,14 +47,6 @@ extension Cluster {
             try await etcd.withClient(.cluster) { client, target in
                 let found = try await client.member(member)
                 if cancel { return try await cancelRemoval(of: found, client) }
-                var plan = try await client.removalPlan(
-                    of: found.id,
-                    action: "remove \(found.label)"
-                )
-                if force { plan.accept(NodeRemoval.forcedRisks) }
-                guard try confirmation.approve(plan, isSelfEvident: true) else {
-                    return try await preview(found, client)
-                }
                 let removal = NodeRemoval(
                     member: found,
                     force: force,
@@ -63,6 +55,10 @@ extension Cluster {
                     target: target,
                     output: output
                 )
+                guard try confirmation.approve(await removal.plan(client), isSelfEvident: true)
+                else {
+                    return try await preview(found, client)
+                }
                 try await removal.run(client)
                 output.show(found.result("removed", true), message: "removed \(found.label)")
             }
@@ -83,13 +79,7 @@ extension Cluster {
         private func preview(_ member: Member, _ client: EtcdClient) async throws {
             var node: NodeSummary?
             do throws(ClientError) {
-                let nodes = try await client.listNodes()
-                node = nodes.first { $0.id == member.id }
-                if node?.isDown == false, nodes.contains(where: { $0.isDown && !$0.isRemoved }) {
-                    Output.warn(
-                        "another member is down, so this is refused unless the rest keep a quorum"
-                    )
-                }
+                node = try await client.listNodes().first { $0.id == member.id }
             } catch {
                 guard error.isUnimplemented else { throw error }
                 Output.warn(NodeRemoval.legacyWarning)

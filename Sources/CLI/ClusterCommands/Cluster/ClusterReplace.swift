@@ -56,7 +56,11 @@ extension Cluster {
                 let action = "replace \(plan.old?.label ?? member) with \(successor) at \(url)"
                 var losses = LossPlan(action)
                 if let old = plan.old {
-                    losses = try await client.removalPlan(of: old.id, action: action)
+                    losses = try await client.removalPlan(
+                        of: old.id,
+                        isReplacement: true,
+                        action: action
+                    )
                 }
                 if force { losses.accept(NodeRemoval.forcedRisks) }
                 if members.count == 1 || plan.new?.name.isEmpty == true && members.count == 2 {

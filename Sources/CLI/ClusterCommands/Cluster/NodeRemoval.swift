@@ -4,6 +4,7 @@ import ArgumentParser
 import MartletClientCore
 import MartletEtcdWire
 import MartletKeyspaceModel
+import MartletResources
 
 /// Starts a member's removal and follows it until every replica has been handed over.
 struct NodeRemoval {
@@ -36,6 +37,16 @@ struct NodeRemoval {
     /// Whether partitions may be left behind.
     private var abandonsPartitions: Bool { force || accepted.contains("offline-partitions") }
 
+    func plan(_ client: EtcdClient) async throws -> LossPlan {
+        do {
+            var plan = try await client.removalPlan(of: member.id, action: "remove \(member.label)")
+            if force { plan.accept(Self.forcedRisks) }
+            return plan
+        } catch {
+            throw explained(error)
+        }
+    }
+
     func run(_ client: EtcdClient) async throws {
         let members = try await client.memberList().members
         guard try await begin(client) else { return }
@@ -57,31 +68,33 @@ struct NodeRemoval {
             )
             return true
         } catch {
-            guard let message = error.status?.message else { throw error }
-            if error.isUnimplemented {
-                Output.warn(Self.legacyWarning)
-                let _: MemberRemoveResponse = try await client.call(
-                    .memberRemove,
-                    MemberRemoveRequest(id: member.id)
-                )
-                return false
-            }
-            if error.reason == .unhealthyCluster {
-                throw fail(
-                    "was not removed",
-                    cause: "the other running members would have no quorum (\(message))",
-                    fix: "start or remove the members that are down first: martlet cluster status"
-                )
-            }
-            let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
-            guard [.needsAcceptance, .removalLosesData].contains(error.reason), parts.count == 2
-            else { throw error }
-            throw fail(
+            guard error.isUnimplemented else { throw explained(error) }
+            Output.warn(Self.legacyWarning)
+            let _: MemberRemoveResponse = try await client.call(
+                .memberRemove,
+                MemberRemoveRequest(id: member.id)
+            )
+            return false
+        }
+    }
+
+    private func explained(_ error: ClientError) -> any Error {
+        guard let message = error.status?.message else { return error }
+        if error.reason == .unhealthyCluster {
+            return fail(
                 "was not removed",
-                cause: String(parts[0].trimmingPrefix("martlet: ")),
-                fix: parts[1]
+                cause: "the other running members would have no quorum (\(message))",
+                fix: "start or remove the members that are down first: martlet cluster status"
             )
         }
+        let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
+        guard [.needsAcceptance, .removalLosesData].contains(error.reason), parts.count == 2
+        else { return error }
+        return fail(
+            "was not removed",
+            cause: String(parts[0].trimmingPrefix("martlet: ")),
+            fix: parts[1]
+        )
     }
 
     private func follow(_ client: EtcdClient, among members: [Member]) async throws {

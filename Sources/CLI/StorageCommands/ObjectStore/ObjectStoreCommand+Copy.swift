@@ -95,6 +95,9 @@ private struct StoreCopier {
     /// Returns the number of objects that the target lacked.
     func copy(_ objects: [ObjectInfo]) async throws -> Int {
         var count = 0
+        for object in objects where Stage(object.key) == .data {
+            try await checkEarlierCopy(of: object)
+        }
         // A backup job in the target may collect data before its manifest arrives, so that is checked twice.
         for stage in [Stage.data, .manifests, .data, .indexes, .identity] {
             if stage == .indexes { try await keepManifestTimes(of: objects) }
@@ -112,6 +115,18 @@ private struct StoreCopier {
             }
         }
         return count
+    }
+
+    /// Either side may be the damaged one, so neither is overwritten.
+    private func checkEarlierCopy(of object: ObjectInfo) async throws {
+        guard let copy = try await target.head(object.key), copy.size == object.size,
+            try await target.digest(of: copy) != source.digest(of: object)
+        else { return }
+        throw CommandFailure(
+            failure: "nothing was copied",
+            cause: "\(target.location) has \(object.key) with other contents",
+            fix: "move the damaged one of the two out of its store, and run this command again"
+        )
     }
 
     private func keepManifestTimes(of objects: [ObjectInfo]) async throws {

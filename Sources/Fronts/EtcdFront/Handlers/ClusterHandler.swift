@@ -78,7 +78,7 @@ final class ClusterHandler: CallHandler {
             remove(RemoveNodeRequest(id: request.id), call)
         case .planRemoval:
             guard let request: PlanRemovalRequest = calls.decode(call, message) else { return }
-            planRemoval(of: NodeID(request.id), call)
+            planRemoval(request, call)
         case .removeNode:
             guard let request: RemoveNodeRequest = calls.decode(call, message) else { return }
             remove(request, call)
@@ -149,7 +149,11 @@ final class ClusterHandler: CallHandler {
         propose(call, .memberAdded(member), about: id)
     }
 
-    private func planRemoval(of id: NodeID, _ call: Call) {
+    private func planRemoval(_ request: PlanRemovalRequest, _ call: Call) {
+        let id = NodeID(request.id)
+        if !request.isReplacement, let error = check.error(removing: id) {
+            return calls.fail(call, error)
+        }
         findRisks(ofRemoving: id, call) { [calls] in
             calls.reply(call, PlanRemovalResponse(risks: $0))
         }

@@ -21,6 +21,10 @@ struct RemovalEvidence {
         "copy its objects to a store that the other nodes use, as in "
         + "docs/operations/remove-node.md#objects-on-the-node"
 
+    private static let comparisonFix =
+        "try again later; the nodes read the objects in the background, and "
+        + "'martlet object-store copy' names any that cannot be read"
+
     let name: String
     var holdings = Holdings.known(StoreInventory())
 
@@ -47,6 +51,9 @@ struct RemovalEvidence {
         return (held.contents.contains(.tiered) ? [.tiered(held: held)] : [])
             + (held.backups.isEmpty ? [] : [.backups(held: held)])
     }
+
+    /// Whether only the contents can tell if a staying member has the tiered records.
+    var hasOnlyUnverifiedCopy: Bool { isElsewhere(.unverifiedTiered) && !isElsewhere(.tiered) }
 
     var risks: [RemovalRisk] {
         var plan: [RemovalRisk] = []
@@ -93,13 +100,19 @@ struct RemovalEvidence {
         let reason = answers.compactMap { $0?.problem }.first { !$0.isEmpty }
         let doubt = isCertain ? "" : " (another node: \(reason ?? "no answer"))"
         if held.contents.contains(.uncopiedTiered)
-            || held.contents.contains(.tiered) && !isElsewhere(.tiered)
+            || held.contents.contains(.tiered) && !isElsewhere(.tiered) && !hasOnlyUnverifiedCopy
         {
             plan.add(kind, "tiered-records", "\(subject) tiered records\(doubt)", fix: Self.copyFix)
+        } else if held.contents.contains(.unverifiedTiered) || hasOnlyUnverifiedCopy {
+            let finding = "the copy of the tiered records of \(name) is not verified yet"
+            plan.add(.unknown, "tiered-records", finding, fix: Self.comparisonFix)
         }
         let copied = Set(answers.flatMap { $0?.backups ?? [] })
         let lost = held.backups.filter { !copied.contains($0) }
-        if !lost.isEmpty {
+        if !lost.isEmpty, isElsewhere(.unverifiedBackups) {
+            let finding = "the copy of the backups \(lost.abridged()) is not verified yet"
+            plan.add(.unknown, "backups", finding, fix: Self.comparisonFix)
+        } else if !lost.isEmpty {
             let finding = "\(subject) the backups \(lost.abridged())\(doubt)"
             plan.add(kind, "backups", finding, fix: Self.copyFix)
         }

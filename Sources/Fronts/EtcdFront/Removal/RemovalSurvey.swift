@@ -23,8 +23,12 @@ struct RemovalSurvey {
     private var down: [NodeID] { ReconfigurationCheck(context).downMembers }
 
     /// Calls `completion` once, possibly before this returns.
-    func run(for id: NodeID, completion: @escaping ([RemovalRisk]) -> Void) {
-        findHoldings(of: id) { holdings in
+    func run(
+        for id: NodeID,
+        withDigests: Bool = false,
+        completion: @escaping ([RemovalRisk]) -> Void
+    ) {
+        findHoldings(of: id, withDigests ? .heldWithDigests : .held) { holdings in
             var evidence = RemovalEvidence(name: image.node(id)?.name ?? id.hex, holdings: holdings)
             if image.hasTieredStore { evidence.expected.append(.tiered) }
             if image.clusterSetting(InternalSetting.backupStoreIDs) != nil {
@@ -34,6 +38,10 @@ struct RemovalSurvey {
                 image.clusterSetting(InternalSetting.localBackupsNode) == id.hex
             askMembers(except: id, evidence.questions) { answers in
                 evidence.answers = answers
+                // The member reads its objects only once it is clear that nobody shares its store.
+                if evidence.hasOnlyUnverifiedCopy, !withDigests {
+                    return run(for: id, withDigests: true, completion: completion)
+                }
                 evidence.offlineGroups = image.groupsWithoutMajority(on: id, down: down)
                 evidence.damagedGroups = damagedGroups(needing: id)
                 completion(evidence.risks)
@@ -45,7 +53,11 @@ struct RemovalSurvey {
         context.shard.controlPlane.upgrade.supportedLevel(of: id) ?? .first >= .integrity
     }
 
-    private func findHoldings(of id: NodeID, then: @escaping (RemovalEvidence.Holdings) -> Void) {
+    private func findHoldings(
+        of id: NodeID,
+        _ request: StoreInventoryRequest,
+        then: @escaping (RemovalEvidence.Holdings) -> Void
+    ) {
         guard context.settings.storeInspector != nil, image.hasStarted(id) else {
             return then(.known(StoreInventory()))
         }
@@ -56,8 +68,7 @@ struct RemovalSurvey {
                 image.clusterSetting(InternalSetting.backupStoreIDs)?.contains(",") == true
             return then(hadOthers ? .unchecked("it runs an older version") : .silent)
         }
-        context.environment.peers.call(StoreInventoryRequest.held, at: id, attempts: Self.attempts)
-        {
+        context.environment.peers.call(request, at: id, attempts: Self.attempts) {
             guard let held = $0 else {
                 return then(down.contains(id) ? .silent : .unchecked("it does not answer"))
             }

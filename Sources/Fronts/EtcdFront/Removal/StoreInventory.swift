@@ -15,6 +15,9 @@ public enum StoreInventoryRequest: PeerRequest, Sendable {
     /// What it has in directories, any of which may be on its own disk.
     case held
 
+    /// The same, with the digests of its tiered objects.
+    case heldWithDigests
+
     /// Whether it has the cluster's store for tiered records, with the held objects that are in use.
     case tiered(held: StoreInventory)
 
@@ -33,6 +36,7 @@ public enum StoreInventoryRequest: PeerRequest, Sendable {
         case 1: self = .tiered(held: try StoreInventory(from: &reader))
         case 2: self = .backups(held: try StoreInventory(from: &reader))
         case 3: self = .backupStore
+        case 4: self = .heldWithDigests
         default: throw .malformed("unknown store inventory request")
         }
     }
@@ -47,6 +51,7 @@ public enum StoreInventoryRequest: PeerRequest, Sendable {
             writer.byte(2)
             held.write(to: &writer)
         case .backupStore: writer.byte(3)
+        case .heldWithDigests: writer.byte(4)
         }
     }
 }
@@ -61,6 +66,12 @@ public struct StoreInventory: PeerPayload, Sendable, Equatable {
         /// Tiered objects in the data directory that the node's current store needs and lacks.
         case uncopiedTiered = 1
         case backupStore = 2
+
+        /// A copy of tiered objects with the right names and sizes, whose contents are not compared yet.
+        case unverifiedTiered = 3
+
+        /// The same for backups.
+        case unverifiedBackups = 4
     }
 
     /// The most backups that are compared, which keeps a note small; the newest ones count.

@@ -10,19 +10,28 @@ internal import MartletTiering
 
 /// Tells what a node's object stores hold, so that its removal loses nothing unnoticed (ADR 91).
 struct NodeStores: Sendable {
+    /// How the node's store for tiered records compares with another one.
+    private enum Comparison { case complete, incomplete, unverified }
+
     /// Below the time for which the asking member waits.
     private static let timeout = Duration.milliseconds(3_500)
 
     /// A shared directory needs no listing, so a large one must not use up the timeout.
     private static let listingTimeMax = Duration.seconds(1)
 
+    /// How long a request waits for digests; a survey makes up to three such requests in a row.
+    private static let digestTimeMax = Duration.seconds(1)
+
+    private let digests: ObjectDigests
+    private let deadline = ContinuousClock.now + digestTimeMax
     private let tiering: any ObjectStore
     private let backups: any ObjectStore
 
     /// The default store, which keeps its objects after the node is given another one.
     private let embedded: DirectoryStore
 
-    init(_ node: NodeConfiguration) throws(CLIError) {
+    init(_ node: NodeConfiguration, digests: ObjectDigests = ObjectDigests()) throws(CLIError) {
+        self.digests = digests
         (tiering, backups) = (try node.objectStore.open(), try node.backupStore.open())
         embedded = DirectoryStore(
             root: "\(node.dataDirectory)/\(ObjectStoreSettings.embeddedFolder)"
@@ -31,7 +40,8 @@ struct NodeStores: Sendable {
 
     /// A call to a hung file system cannot be cancelled, so the timeout does not wait for it.
     static func inspector(of node: NodeConfiguration) -> StoreInspector {
-        { request, image, reply in
+        let digests = ObjectDigests()
+        return { request, image, reply in
             let (results, sink) = AsyncStream.makeStream(of: StoreInventory.self)
             @Sendable func fail(_ problem: String) {
                 var inventory = StoreInventory()
@@ -40,7 +50,9 @@ struct NodeStores: Sendable {
             }
             let work = Task {
                 do {
-                    sink.yield(try await NodeStores(node).inventory(request, image))
+                    sink.yield(
+                        try await NodeStores(node, digests: digests).inventory(request, image)
+                    )
                 } catch {
                     fail("\(error)")
                 }
@@ -71,21 +83,27 @@ struct NodeStores: Sendable {
         var found = StoreInventory()
         let repository = BackupRepository(backups)
         switch request {
-        case .held: found = try await holdings(image)
+        case .held: found = try await holdings(image, withDigests: false)
+        case .heldWithDigests: found = try await holdings(image, withDigests: true)
         case .tiered(let held):
             guard let keys = keys(image), try await hasClusterStore(image) else { break }
-            if await !isShared(tiering, keys.probe, with: held) {
-                if try await lacksSegments(among: held.tiered.sizes, image) { break }
-                guard held.tiered.isComplete else {
-                    found.problem = "its store is a copy that is too large to compare"
-                    break
-                }
+            if await isShared(tiering, keys.probe, with: held) {
+                found.contents = [.tiered]
+                break
             }
-            found.contents = [.tiered]
+            switch try await compare(with: held.tiered, image) {
+            case .incomplete: break
+            case _ where !held.tiered.isComplete:
+                found.problem = "its store is a copy that is too large to compare"
+            case .unverified: found.contents = [.unverifiedTiered]
+            case .complete: found.contents = [.tiered]
+            }
         case .backups(let held):
-            let isSame = await isShared(backups, BackupRepository.probe, with: held)
-            found.backups =
-                isSame ? held.backups : try await repository.completeIDs(among: held.backups)
+            if await isShared(backups, BackupRepository.probe, with: held) {
+                found.backups = held.backups
+            } else {
+                found = try await intactBackups(among: held.backups)
+            }
         case .backupStore:
             let ids = image.clusterSetting(KnownStores.setting) ?? ""
             guard let id = KnownStores([KnownStores.setting: ids]).identity(of: repository) else {
@@ -99,17 +117,51 @@ struct NodeStores: Sendable {
         return found
     }
 
+    private func intactBackups(among ids: [String]) async throws -> StoreInventory {
+        var found = StoreInventory()
+        try await BackupRepository(backups).forEachComplete(among: ids) { id, objects in
+            guard
+                let read = try await digests.digests(
+                    of: objects.map(\.info),
+                    in: backups,
+                    until: deadline
+                )
+            else {
+                found.contents = [.unverifiedBackups]
+                return
+            }
+            if objects.allSatisfy({ read[$0.info.key] == UInt64($0.sha256.prefix(16), radix: 16) })
+            {
+                found.backups.append(id)
+            }
+        }
+        return found
+    }
+
+    /// Nil also after a failed read, which must not turn into the risk that `--force` accepts.
+    private func tieredDigests(
+        of objects: [ObjectInfo],
+        in store: any ObjectStore
+    ) async -> [String: UInt64]? {
+        try? await digests.digests(of: objects, in: store, until: deadline)
+    }
+
     /// A store that cannot take the probe, as when it is full, is compared like a copy.
-    private func holdings(_ image: MetadataImage) async throws -> StoreInventory {
+    private func holdings(_ image: MetadataImage, withDigests: Bool) async throws -> StoreInventory
+    {
         var held = StoreInventory()
         held.probe = ByteSlice("\(UInt64.random(in: 0...UInt64.max))\n")
         if tiering is DirectoryStore, let keys = keys(image), try await hasSegments(tiering, image)
         {
             held.contents.append(.tiered)
-            held.tiered = try await listSegments(keys)
+            held.tiered = try await listSegments(keys, withDigests: withDigests)
             try? await tiering.put(keys.probe, held.probe)
         }
-        if try await hasUncopiedSegments(image) { held.contents.append(.uncopiedTiered) }
+        switch try await compareWithDefaultStore(image) {
+        case .incomplete: held.contents.append(.uncopiedTiered)
+        case .unverified: held.contents.append(.unverifiedTiered)
+        case .complete: break
+        }
         let local = try await BackupRepository(embedded).ids()
         held.backups = local
         if backups is DirectoryStore { held.backups += try await BackupRepository(backups).ids() }
@@ -146,41 +198,61 @@ struct NodeStores: Sendable {
         return try await tiering.head(keys.identity(id)) != nil
     }
 
-    private func listSegments(_ keys: RemoteKeys) async throws -> TieredListing {
-        var listing = TieredListing()
+    private func listSegments(_ keys: RemoteKeys, withDigests: Bool) async throws -> TieredListing {
+        var (listing, objects) = (TieredListing(), [ObjectInfo]())
         let deadline = ContinuousClock.now + Self.listingTimeMax
         var after: String?
         repeat {
             let room = TieredListing.objectsMax - listing.sizes.count
             let page = try await tiering.list(prefix: keys.partitions, after: after, limit: room)
             for object in page.objects { listing.sizes[object.key] = object.size }
+            objects += page.objects
             after = page.next
         } while after != nil && listing.sizes.count < TieredListing.objectsMax && .now < deadline
         listing.isComplete = after == nil
+        if withDigests { listing.digests = await tieredDigests(of: objects, in: tiering) }
         return listing
     }
 
-    /// Whether `--object-store` was set without a complete copy of the default store.
-    private func hasUncopiedSegments(_ image: MetadataImage) async throws -> Bool {
-        guard tiering.location != embedded.location, let keys = keys(image) else { return false }
-        var sizes: [String: Int] = [:]
-        try await embedded.forEachObject(prefix: keys.partitions) { sizes[$0.key] = $0.size }
-        return try await lacksSegments(among: sizes, image)
+    /// Finds out whether `--object-store` was set without a complete copy of the default store.
+    private func compareWithDefaultStore(_ image: MetadataImage) async throws -> Comparison {
+        guard tiering.location != embedded.location, let keys = keys(image) else {
+            return .complete
+        }
+        var (listing, objects) = (TieredListing(), [ObjectInfo]())
+        try await embedded.forEachObject(prefix: keys.partitions) { objects.append($0) }
+        for object in objects { listing.sizes[object.key] = object.size }
+        listing.digests = await tieredDigests(of: objects, in: embedded)
+        return try await compare(with: listing, image)
     }
 
-    /// Whether the node's store lacks one of another store's objects, given as sizes by key.
+    private func compare(
+        with other: TieredListing,
+        _ image: MetadataImage
+    ) async throws -> Comparison {
+        guard !other.sizes.isEmpty, let keys = keys(image) else { return .complete }
+        var copies: [ObjectInfo] = []
+        try await tiering.forEachObject(prefix: keys.partitions) {
+            if other.sizes[$0.key] == $0.size { copies.append($0) }
+        }
+        let absent = Set(other.sizes.keys).subtracting(copies.map(\.key))
+        if try await needsAny(of: Array(absent), keys, image) { return .incomplete }
+        guard other.isComplete, let own = await tieredDigests(of: copies, in: tiering),
+            let expected = other.digests
+        else { return .unverified }
+        let different = own.keys.filter { own[$0] != expected[$0] }
+        return try await needsAny(of: different, keys, image) ? .incomplete : .complete
+    }
+
+    /// Whether the node's store needs one of these objects.
     ///
-    /// A segment that a later manifest omits has expired since the copy, and is not missing.
-    private func lacksSegments(
-        among objects: [String: Int],
+    /// A segment that a later manifest omits has expired since the copy.
+    private func needsAny(
+        of objects: [String],
+        _ keys: RemoteKeys,
         _ image: MetadataImage
     ) async throws -> Bool {
-        guard !objects.isEmpty, let keys = keys(image) else { return false }
-        var sizes = objects
-        try await tiering.forEachObject(prefix: keys.partitions) {
-            if sizes[$0.key] == $0.size { sizes[$0.key] = nil }
-        }
-        let missing = Dictionary(grouping: sizes.keys.compactMap(keys.parse), by: \.group)
+        let missing = Dictionary(grouping: objects.compactMap(keys.parse), by: \.group)
         for (group, segments) in missing where image.partition(of: group) != nil {
             var (needed, generation) = (Set<RemoteSegment.ID>(), UInt64(0))
             try await tiering.forEachObject(prefix: keys.manifests(of: group)) { object in

@@ -158,6 +158,7 @@ extension PlanRemovalRequest: WireMessage, MergingMessage {
         while let tag = try reader.nextTag() {
             switch tag {
             case 8: try reader.read(&id)
+            case 16: try reader.read(&isReplacement)
             default: try reader.skip(tag)
             }
         }
@@ -166,11 +167,13 @@ extension PlanRemovalRequest: WireMessage, MergingMessage {
     public var encodedLength: Int {
         var length = 0
         length += WireLength.field(1, id)
+        length += WireLength.field(1, isReplacement)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(8, id)
+        writer.field(16, isReplacement)
     }
 }
 
