@@ -39,6 +39,7 @@ import Testing
         for status in statuses {
             let received = GRPCStatus(status.code, received: status.message)
             #expect(received.reason == status.reason, "\(status.message)")
+            #expect(received.isEtcdError == status.isEtcdError, "\(status.message)")
         }
     }
 

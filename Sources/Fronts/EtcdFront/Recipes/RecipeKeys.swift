@@ -134,13 +134,8 @@ extension GRPCStatus {
 extension GRPCStatus {
     static let tooManyInQueue = ofRecipe(ErrorMapping.tooManyRequests)
 
-    /// A failure of what a recipe is made of, with the code that etcd's recipes give it.
-    ///
-    /// What gRPC itself says, of bytes that are no message, stays as it is.
+    /// etcd's Lock and Election services report its errors with the code Unknown.
     static func ofRecipe(_ status: GRPCStatus) -> GRPCStatus {
-        status.message.hasPrefix("etcdserver: ")
-            ? GRPCStatus(.unknown, status.message, reason: status.reason).with(
-                detail: status.detail
-            ) : status
+        status.isEtcdError ? status.with(code: .unknown) : status
     }
 }
