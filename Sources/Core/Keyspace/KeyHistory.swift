@@ -147,7 +147,15 @@ extension KeyHistory {
 
     func keyValue(of version: KeyVersion, keysOnly: Bool = false) throws(KeyspaceError) -> KeyValue
     {
-        version.keyValue(with: keysOnly ? .empty : try value(of: version))
+        if keysOnly { return version.keyValue(with: .empty) }
+        if case .evicted(let digest) = version.value {
+            do throws(ValueError) {
+                try source?.willReturn(byteCount: Int(digest.byteCount))
+            } catch {
+                throw .value(error)
+            }
+        }
+        return version.keyValue(with: try value(of: version))
     }
 
     func event(of version: KeyVersion) throws(KeyspaceError) -> Event {

@@ -51,11 +51,11 @@ extension Keyspace {
         let isCopying = writes.isCopyingBytes
         let key = isCopying ? request.key.compacted : request.key
         // Capturing the whole request would add reference counting at every tree level.
-        var given = isCopying ? request.value.compacted : request.value
+        var given = VersionValue.resident(isCopying ? request.value.compacted : request.value)
         if request.ignoreValue, let kept = history.liveVersion(of: key) {
-            given = try history.value(of: kept).compacted
+            given = try history.keptValue(of: kept)
         }
-        let value = VersionValue.resident(given)
+        let value = given
         let givenLease = request.ignoreLease ? nil : LeaseID(request.lease)
         var lease = LeaseID.none
         let replaced = history.add(key) { newest, ancestry in

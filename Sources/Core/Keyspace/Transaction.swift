@@ -151,7 +151,7 @@ extension KeyHistory {
         try newest.tryVisit(range) { (version) throws(KeyspaceError) in
             guard !version.isTombstone else { return true }
             isEmpty = false
-            let value = compare.target == .value ? try value(of: version) : .empty
+            let value = compare.target == .value ? try value(of: version, for: compare) : .empty
             holds = compare.holds(for: version, value: value)
             return holds
         }

@@ -40,10 +40,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     let values: ReplicaValues
     private var nextLayoutProposal = Tick.zero
-    private var paused: PausedCommand?
-
-    /// Whether too many committed commands waited behind `paused` at the last tick.
-    private var isBacklogged = false
+    private var pause: ApplyPause
+    public let responseMemory: ResponseMemory
 
     /// Compactions that are answered once their history is swept, and so no longer counts for the quota.
     private var physicalCompactions: [(waiter: Waiter, response: KeyspaceResponse)] = []
@@ -54,6 +52,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     init(_ stored: KeyspaceReplica, service: KeyspaceService) {
         keyspace = stored.keyspace
         values = ReplicaValues(stored, service: service)
+        pause = ApplyPause(service)
+        responseMemory = ResponseMemory(service)
         watches.pace.loadedBytesMax = service.settings.values.responseBytesMax
         self.service = service
     }
@@ -86,14 +86,10 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if byteCount > KeyspaceCommand.sharedBytesMax {
             command.detachSmallPuts(byteCount: byteCount)
         }
-        precondition(
-            paused == nil || paused?.index == committed.index,
-            "a paused command was skipped"
-        )
-        var waiter = committed.waiter ?? paused?.waiter
+        var waiter = pause.waiter(of: committed)
         let result: Result<KeyspaceResponse, KeyspaceError>
         let before = inspect { ($0.isImporting, $0.revision, $0.leaseCount) }
-        if let paused, case .finished(let outcome) = paused.stage {
+        if let outcome = pause.outcome {
             let isLarge =
                 command.mayReplaceHistory
                 || keyspace.keyCount - outcome.keyspace.keyCount > service.settings.values.keysMax
@@ -105,8 +101,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             result = outcome.result
             // This is the only refusal after which a client must assume that its write took effect.
             if !outcome.isComplete { refuse(waiter.take(), .timedOut) }
-        } else if pauses(for: command, committed, hasWaiter: waiter != nil, in: replica) {
-            return
+        } else if let stage = prepare(command, committed, hasWaiter: waiter != nil, in: replica) {
+            return pause.hold(committed, at: stage, in: replica)
         } else {
             result = keyspace.apply(
                 command,
@@ -115,7 +111,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
                 returnsValues: waiter != nil
             )
         }
-        paused = nil
+        pause.didApply()
         didApply(command, committed, before: before, in: replica)
         if case .success(let response) = result { counters.count(command, response) }
         guard let waiter else { return }
@@ -203,13 +199,14 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
-        let isThrottled = isBacklogged || values.rejectsWrites && KeyspaceCommand.mayGrow(payload)
+        let isThrottled =
+            pause.isBacklogged || values.rejectsWrites && KeyspaceCommand.mayGrow(payload)
         return isThrottled ? .tooManyRequests : nil
     }
 
     /// A replica that waits for a repair keeps appending, since its group may need it for a majority.
     public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
-        !isBacklogged || append.entries.isEmpty || stalledValue != nil
+        !pause.isBacklogged || append.entries.isEmpty || stalledValue != nil
     }
 
     public var canLead: Bool { stalledValue == nil }
@@ -219,7 +216,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let stored = snapshot as? KeyspaceReplica else { return false }
         let restored = stored.keyspace
-        refuse(paused.take()?.waiter, .timedOut)
+        pause.abandon()
         replica.raft.resumeApply()
         replaceKeyspace(with: restored)
         values.didRestore(stored, in: replica)
@@ -236,7 +233,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
             && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
             && watches.retained.isEmpty && clock.isIdle && !watches.awaitsValues
-            && paused == nil && !isBacklogged && values.storage.isIdle && !needsFiles(replica)
+            && pause.isIdle && values.storage.isIdle && !needsFiles(replica)
     }
 
     public func didOpen(_ replica: Replica) {
@@ -246,8 +243,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     public func willClose(_ replica: Replica, failingWith refusal: Refusal) {
-        // The command is committed, so other replicas apply it.
-        refuse(paused.take()?.waiter, .timedOut)
+        pause.abandon()
         answerCompactions()
         values.close()
         account.take()?.close()
@@ -255,7 +251,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     public func willStep(_ replica: Replica) {
-        if let paused, mayResume(paused) { replica.raft.resumeApply() }
+        if pause.mayResume(with: values) { replica.raft.resumeApply() }
         if leases.hasBacklog { leases.proposeExpiry(of: keyspace, in: replica, service.engine) }
     }
 
@@ -265,7 +261,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             collectWatchEvents(in: replica)
             if watches.hasBacklog { service.engine.replicas.touch(replica) }
         }
-        if paused?.freezesKeyspace != true { freeMemory(replica) }
+        if !pause.freezesKeyspace { freeMemory(replica) }
         account?.didStep(keyspace, in: replica)
         if replica.raft.snapshot.index != trimmedIndex {
             trimmedIndex = replica.raft.snapshot.index
@@ -282,7 +278,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             let alarm = AlarmRequest(action: .activate, memberID: member, alarm: .noSpace)
             engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
         }
-        tickPause(replica)
+        pause.tick(replica)
+        let loadRetryTicks = UInt64(max(1, engine.context.settings.storageRetryTicks))
+        if engine.context.tick.number.isMultiple(of: loadRetryTicks) { watches.retryFailedLoads() }
         if needsFiles(replica) { proposeLayout(in: replica) }
         values.tick(replica)
         if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
@@ -340,34 +338,28 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 // Commands that cannot be applied at once.
 extension KeyspaceMachine {
     /// The value that keeps this replica from applying its next command, because it cannot be read.
-    public var stalledValue: ValueHandle? { paused?.unreadable }
+    public var stalledValue: ValueHandle? { pause.unreadable }
 
-    /// Pauses apply and starts what the command waits for; false if it can be applied now.
-    private func pauses(
-        for command: KeyspaceCommand,
+    /// Starts what the command has to wait for; nil if it can be applied now.
+    private func prepare(
+        _ command: KeyspaceCommand,
         _ committed: CommittedCommand,
         hasWaiter: Bool,
         in replica: Replica
-    ) -> Bool {
+    ) -> ApplyPause.Stage? {
         let (kind, keysMax) = (committed.header.kind, service.settings.values.keysMax)
-        let stage: PausedCommand.Stage
         if kind == .compact || kind == .expireHistory, !prepareCompaction(command, in: replica) {
-            stage = .awaitingWatches
-        } else if values.awaitsFlush, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
-            service.cache.counters.throttledCommands += 1
-            stage = .awaitingFlush
-        } else if !inspect({ $0.isQuick(command, returnsValues: hasWaiter, keysMax: keysMax) }),
-            let host = service.host
-        {
-            offload(command, committed, hasWaiter: hasWaiter, to: host, in: replica)
-            stage = .running
-        } else {
-            return false
+            return .awaitingWatches
         }
-        paused = paused ?? PausedCommand(committed, stage: stage, at: service.engine.context.tick)
-        paused?.stage = stage
-        replica.raft.pauseApply(at: committed.index)
-        return true
+        if values.awaitsFlush, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
+            service.cache.counters.throttledCommands += 1
+            return .awaitingFlush
+        }
+        guard !inspect({ $0.isQuick(command, returnsValues: hasWaiter, keysMax: keysMax) }),
+            let host = service.host
+        else { return nil }
+        offload(command, committed, hasWaiter: hasWaiter, to: host, in: replica)
+        return .running
     }
 
     /// Gives watchers the events that a compaction is about to discard; false until their values are read.
@@ -392,62 +384,22 @@ extension KeyspaceMachine {
     ) {
         // In a long run of such commands, this is the only moment at which the keyspace may change.
         freeMemory(replica)
-        let bytesMax = command.asksForValues ? service.settings.values.responseBytesMax : nil
+        let lost = stalledValue == nil ? [] : service.repairs.lostValues(of: replica.id)
+        let source = values.makeSource(
+            bytesMax: responseMemory.loadedBytesMax,
+            admits: true,
+            lost: lost
+        )
         let job = OffloadedCommand(
             command: command,
             header: committed.header,
-            keyspace: readable(),
-            responding: hasWaiter
-                ? readable(bytesMax: bytesMax) : nil
+            keyspace: keyspace.reading(from: source),
+            hasWaiter: hasWaiter
         )
         let (slot, index) = (replica.slot, committed.index)
         service.cache.counters.offloadedCommands += 1
         host.offload(to: host.values.appliers, job.run) { service, result in
-            service.deliver(to: slot) { $0.didRun(index, result, in: $1) }
-        }
-    }
-
-    private func didRun(
-        _ index: LogIndex,
-        _ result: Result<OffloadedCommand.Outcome, ValueError>,
-        in replica: Replica
-    ) {
-        // A peer's snapshot may have overtaken the command.
-        guard let paused, paused.index == index else { return }
-        let context = service.engine.context
-        switch result {
-        case .success(let outcome): paused.stage = .finished(outcome)
-        case .failure(.unreadable(let handle)):
-            // The first failure may be transient, or repaired at once.
-            if paused.unreadable != nil, replica.isLeader, let next = replica.raft.likelySuccessor {
-                service.engine.transfers.transfer(replica, to: NodeID(next.number))
-            }
-            paused.unreadable = handle
-            paused.stage = .failed(retryAt: context.tick + context.settings.storageRetryTicks)
-        case .failure(.evicted), .failure(.tooLarge):
-            preconditionFailure("a command's source must supply any amount of values")
-        }
-    }
-
-    /// Whether the paused command is worth another attempt.
-    private func mayResume(_ paused: PausedCommand) -> Bool {
-        switch paused.stage {
-        case .awaitingFlush: !values.awaitsFlush
-        case .running: false
-        case .awaitingWatches, .finished: true
-        case .failed(let retryAt): service.engine.context.tick >= retryAt
-        }
-    }
-
-    private func tickPause(_ replica: Replica) {
-        let context = service.engine.context
-        isBacklogged =
-            paused != nil && replica.raft.hasBacklog(above: service.settings.values.backlogBytesMax)
-        if let paused, context.tick >= paused.since + context.settings.requestTimeoutTicks {
-            refuse(paused.waiter.take(), .timedOut)
-        }
-        if context.tick.number.isMultiple(of: UInt64(max(1, context.settings.storageRetryTicks))) {
-            watches.retryFailedLoads()
+            service.deliver(to: slot) { $0.pause.didRun(index, result, in: $1) }
         }
     }
 }
@@ -466,7 +418,7 @@ extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
     /// Returns a copy that reads evicted values from files, and so must be used only off the shard.
     ///
     /// - Parameters:
-    ///   - bytesMax: The most that it reads in all, beyond which it throws `ValueError.tooLarge`.
+    ///   - bytesMax: The most that it returns from files, beyond which it throws `ValueError.tooLarge`.
     ///   - admits: Whether the values that it reads return to the cache.
     /// - Returns: A copy that pins the current files.
     public func readable(bytesMax: Int? = nil, admits: Bool = true) -> Keyspace {
@@ -486,8 +438,7 @@ extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
 
     func didSave(_ files: ValueManifest) {
         values.didSave(files)
-        // The snapshot may have repaired a file.
-        if case .failed = paused?.stage { paused?.stage = .failed(retryAt: .zero) }
+        pause.didSave()
     }
 
     /// Sweeps and evicts for one turn, and asks for another if there is more.

@@ -13,6 +13,9 @@ public struct KeyspaceReplica: Sendable {
     /// Writes the newest versions to a file however few they are, so that they can be evicted.
     public var flushesTail = false
 
+    /// Whether new versions may have only the digest of a lost value, which only a file can record.
+    public var keepsLostValues = false
+
     /// Files with lower numbers are cleaned if they have any dead data, not only if most of it is.
     public var cleansFilesBelow: UInt64 = 0
 
@@ -40,7 +43,7 @@ public struct ValueFileRepair: Sendable, Equatable {
     /// Replacements for evicted values; one that does not match its digest is ignored.
     public var values: [ChangePosition: ByteSlice]
 
-    /// The values that are recorded as missing if they are corrupt; any other one fails the repair.
+    /// The values that are recorded as missing if they are corrupt or absent; any other one fails the repair.
     public var abandoned: Set<ChangePosition>
 
     public init(

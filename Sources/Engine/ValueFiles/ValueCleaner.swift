@@ -129,19 +129,13 @@ struct ValueCleaner<Storage: Disk> {
     ) throws(StorageError) -> ByteSlice? {
         let repair = repair(of: entry)
         if let value = repair?.values[position], ValueDigest(of: value) == digest { return value }
-        var mayAbandon = false
+        let handle = ValueHandle(history: entry.file.history, position: position, digest: digest)
         do throws(StorageError) {
-            if repair != nil, let fetch = replica.fetch {
-                let history = entry.file.history
-                return try fetch(ValueHandle(history: history, position: position, digest: digest))
-            }
-            if repair?.abandoned.contains(position) == true {
-                // A file that is absent or short may have been moved, or be on its way back.
-                mayAbandon = try reader.hasFullLength(entry.file, of: group)
-            }
+            if repair != nil, let fetch = replica.fetch { return try fetch(handle) }
             return try reader.value(at: position, digest, in: entry.file, of: group)
+                ?? reader.recover(handle, missingFrom: replica.files, of: group)
         } catch {
-            if case .damaged = error, mayAbandon { return nil }
+            if case .damaged = error, repair?.abandoned.contains(position) == true { return nil }
             unreadable.append((entry.file.number, error))
             throw error
         }

@@ -14,6 +14,10 @@ public struct ValueFolder: Sendable {
         "\(path)/\(FileNumber.text(number))\(Self.suffix)"
     }
 
+    func numbers(on disk: some Disk) throws(StorageError) -> [UInt64] {
+        try disk.attempt { (disk) throws(DiskError) in try disk.list(path) }.compactMap(number)
+    }
+
     /// Nil if the name is not that of a value file.
     func number(of name: String) -> UInt64? {
         guard let number = UInt64(name.dropLast(Self.suffix.count), radix: 16), number < 1 << 62

@@ -21,6 +21,9 @@ public final class ValueReader<Storage: Disk> {
         costMax: Limits.readerBytesMax
     )
 
+    /// The complete files that a group's manifest does not list, once a missing value was looked for.
+    private var unlisted: [GroupID: [ValueFile]] = [:]
+
     /// `directory` holds the folders of a shard's groups.
     public init(on disk: Storage, in directory: String) {
         self.disk = disk
@@ -36,6 +39,9 @@ public final class ValueReader<Storage: Disk> {
         let file = manifest.file(holding: handle)
         if let file, let value = try value(at: handle.position, handle.digest, in: file, of: group)
         {
+            return value.compacted
+        }
+        if file != nil, let value = recover(handle, missingFrom: manifest, of: group) {
             return value.compacted
         }
         let folder = ValueFolder(in: directory, of: group)
@@ -66,10 +72,6 @@ public final class ValueReader<Storage: Disk> {
         let input = try open(file, of: group)
         _ = try input.describe(number: file.number, checksum: file.checksum)
         for index in 0..<file.blockCount { try input.read(file.block(at: index)) { _ in } }
-    }
-
-    func hasFullLength(_ file: ValueFile, of group: GroupID) throws(StorageError) -> Bool {
-        try open(file, of: group).size() >= file.byteCount
     }
 
     /// Nil if the file is intact there, but has no such value.
@@ -122,5 +124,58 @@ public final class ValueReader<Storage: Disk> {
 
     private func path(of file: ValueFile, _ group: GroupID) -> String {
         ValueFolder(in: directory, of: group).path(of: file.number)
+    }
+}
+
+// A file that was replaced while it was absent may be put back, with the values that are now missing.
+extension ValueReader {
+    /// Looks for a value in the unlisted files; after a failed read it just stays missing.
+    func recover(
+        _ handle: ValueHandle,
+        missingFrom manifest: ValueManifest,
+        of group: GroupID
+    ) -> ByteSlice? {
+        if unlisted[group] == nil { unlisted[group] = try? files(beside: manifest, of: group) }
+        for file in unlisted[group] ?? []
+        where file.history == handle.history && file.positions.contains(handle.position) {
+            if let value = try? value(at: handle.position, handle.digest, in: file, of: group) {
+                return value
+            }
+        }
+        return nil
+    }
+
+    /// Whether an older file may have a value that `entry` lacks; an incomplete one may be on its way back.
+    func mayComplete(_ entry: ValueManifest.Entry, from number: UInt64, of group: GroupID) -> Bool {
+        guard number < entry.file.number else { return false }
+        guard let file = try? describe(number, of: group) else { return true }
+        guard file.history == entry.file.history else { return false }
+        var absent = file.missing.makeIterator()
+        for position in entry.missing where file.positions.contains(position) {
+            guard !absent.seek(to: position), let block = file.valueBlock(for: position) else {
+                continue
+            }
+            do throws(StorageError) {
+                _ = try values(in: block, of: file, group)
+            } catch {
+                if case .damaged = error { continue }
+            }
+            return true
+        }
+        return false
+    }
+
+    private func files(
+        beside manifest: ValueManifest,
+        of group: GroupID
+    ) throws(StorageError) -> [ValueFile] {
+        let listed = Set(manifest.files.map(\.number))
+        return try ValueFolder(in: directory, of: group).numbers(on: disk)
+            .filter { !listed.contains($0) }.compactMap { try? describe($0, of: group) }
+    }
+
+    private func describe(_ number: UInt64, of group: GroupID) throws(StorageError) -> ValueFile {
+        try ValueFileInput(ValueFolder(in: directory, of: group).path(of: number), on: disk)
+            .describe(number: number, checksum: nil)
     }
 }

@@ -44,12 +44,13 @@ extension ValueStore {
             if flush.manifest.histories.isEmpty, !replica.isLoading {
                 history.compactRevision = keyspace.compactRevision
             }
-            let bytesMin = replica.flushesTail ? 0 : settings.flushBytesMin
+            let bytesMin =
+                replica.flushesTail || replica.keepsLostValues ? 0 : settings.flushBytesMin
             while case let tail = RetainedVersions(of: keyspace, from: history.flushedEnd),
                 tail.reaches(bytesMin)
             {
                 history.entries.append(
-                    try writeFile(from: tail, in: group, layout: layout, fetch: replica.fetch)
+                    try writeFile(from: tail, in: group, layout: layout, of: replica)
                 )
             }
             history.entries = try cleaner.clean(history.entries, of: keyspace, layout: layout)
@@ -66,12 +67,14 @@ extension ValueStore {
         from versions: RetainedVersions,
         in group: GroupID,
         layout: ValueLayout,
-        fetch: KeyspaceReplica.Fetch?
+        of replica: KeyspaceReplica
     ) throws(StorageError) -> ValueManifest.Entry {
         try write(in: group, layout: layout) { (writer) throws(StorageError) in
             for var version in versions {
-                if let digest = version.digest {
-                    guard let fetch else { preconditionFailure("an unflushed value was evicted") }
+                if let digest = version.digest, !replica.keepsLostValues {
+                    guard let fetch = replica.fetch else {
+                        preconditionFailure("an unflushed value was evicted")
+                    }
                     let (history, position) = (layout.history, version.record.position)
                     let handle = ValueHandle(history: history, position: position, digest: digest)
                     if let value = try fetch(handle) {

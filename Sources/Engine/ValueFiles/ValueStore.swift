@@ -51,9 +51,7 @@ public final class ValueStore<Storage: Disk> {
 
     /// The numbers of all files in the group's folder, ascending, whether or not they are complete.
     public func numbers(of group: GroupID) throws(StorageError) -> [UInt64] {
-        let folder = folder(of: group)
-        return try disk.attempt { (disk) throws(DiskError) in try disk.list(folder.path) }
-            .compactMap(folder.number)
+        try folder(of: group).numbers(on: disk)
     }
 
     /// Creates an empty file with a new number.
@@ -169,15 +167,20 @@ public final class ValueStore<Storage: Disk> {
         try delete(orphans, of: group)
     }
 
-    /// Durably deletes files, pinned or not, except those that a start may need.
+    /// Durably deletes files, pinned or not, except those that a start or a repair may need.
     public func delete(_ numbers: [UInt64], of group: GroupID) throws(StorageError) {
         guard !numbers.isEmpty else { return }
         let needed = (groups[group]?.doubtful ?? [])
             .union(manifest(of: group)?.files.map(\.number) ?? [])
         let folder = folder(of: group)
+        let incomplete = manifest(of: group)?.entries.filter { !$0.missing.isEmpty } ?? []
+        let reader = ValueReader(on: disk, in: directory)
         var isChanged = false
         for number in numbers where !needed.contains(number) {
             groups[group]?.pins[number] = nil
+            if incomplete.contains(where: { reader.mayComplete($0, from: number, of: group) }) {
+                continue
+            }
             try disk.attempt { (disk) throws(DiskError) in
                 do throws(DiskError) {
                     try disk.delete(folder.path(of: number))

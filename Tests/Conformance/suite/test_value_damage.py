@@ -76,7 +76,23 @@ def test_a_node_that_lost_a_file_keeps_its_others(make_cluster):
 
 
 @pytest.mark.long
-def test_a_replay_that_needs_a_lost_value_is_reported_as_halted(make_cluster):
+def test_a_replay_compares_and_keeps_a_lost_value(make_cluster):
+    cluster = make_cluster(1, flags=TINY_CACHE)
+    node, client = cluster.nodes[0], cluster.etcd()
+    write(client, NUMBERS)
+    wait_for_eviction(node)
+    compare = rpc.Compare(key=key(3), target="VALUE", value=value(3))
+    put = rpc.RequestOp(request_put=rpc.PutRequest(key=key(3), ignore_value=True))
+    assert client.kv.Txn(rpc.TxnRequest(compare=[compare], success=[put])).succeeded
+    before = hash_of(client)
+    node.kill()
+    corrupt(node, 3)
+    node.start(wait=False)
+    assert hash_of(client) == before
+
+
+@pytest.mark.long
+def test_a_replay_that_orders_a_lost_value_is_reported_as_halted(make_cluster):
     cluster = make_cluster(1, flags=TINY_CACHE)
     node, client = cluster.nodes[0], cluster.etcd()
     write(client, NUMBERS)

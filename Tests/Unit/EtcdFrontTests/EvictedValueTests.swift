@@ -34,7 +34,9 @@ import Testing
     init() throws {
         var settings = EtcdFrontSettings()
         settings.responseBudgetBytes = 4 << 20
-        node = Node(settings: settings, openValues: { [source] _, _ in source })
+        var values = ValueSettings()
+        (values.responseBytesMax, values.reservedBytesMax) = (1 << 20, 4 << 20)
+        node = Node(settings: settings, values: values, openValues: { [source] _, _ in source })
         client = try TestClient(node)
         let layout = ValueLayout(history: HistoryID(seed: 1), inlineBytesMax: 0)
         var keyspace = Keyspace()
@@ -84,6 +86,48 @@ import Testing
         #expect(response.succeeded)
     }
 
+    private var deletion: DeleteRangeRequest {
+        DeleteRangeRequest(key: all.key, rangeEnd: all.rangeEnd, prevKv: true)
+    }
+
+    @Test func largeResponsesTakeTurnsWithTheirMemory() throws {
+        let read = TxnRequest(success: [RequestOp(request: .requestRange(all))])
+        #expect(try client.call(.txn, read).status == .ok)
+        var other = node.shard.keyspace(.defaultKeyspace)?.responseMemory.reserve(2 << 20)
+        #expect(try client.call(.deleteRange, deletion).ending == ErrorMapping.tooManyRequests)
+        withExtendedLifetime(other.take()) {}
+        let response: DeleteRangeResponse = try client.call(.deleteRange, deletion)
+        #expect(response.prevKvs == pairs)
+    }
+
+    @Test func aWriteWhoseResponseIsTooLargeIsNotProposed() throws {
+        let large = [
+            RequestOp(request: .requestRange(all)),
+            RequestOp(request: .requestDeleteRange(deletion)),
+        ]
+        let lastIndex = node.lastIndex
+        #expect(try client.call(.txn, TxnRequest(success: large)).status == .resourceExhausted)
+        #expect(node.lastIndex == lastIndex)
+        #expect(try client.call(.txn, TxnRequest(failure: large)).status == .ok)
+    }
+
+    @Test func comparedValuesAreNotPartOfTheResponse() throws {
+        let request = TxnRequest(
+            compare: [
+                Compare(
+                    result: .notEqual,
+                    target: .value,
+                    key: all.key,
+                    targetUnion: .value("other"),
+                    rangeEnd: all.rangeEnd
+                )
+            ],
+            success: [RequestOp(request: .requestPut(PutRequest(key: pairs[36].key, prevKv: true)))]
+        )
+        let response: TxnResponse = try client.call(.txn, request)
+        #expect(response.succeeded)
+    }
+
     @Test(arguments: [EtcdMethod.range, .rangeStream, .snapshot])
     func aReadThatFailsMidwayEndsWithAnError(method: EtcdMethod) throws {
         lose(pairs[36])
@@ -125,7 +169,9 @@ import Testing
             repeating: Compare(target: .value, key: all.key, rangeEnd: all.rangeEnd),
             count: 30
         )
-        #expect(try client.call(.txn, request).ending == ErrorMapping.operandsTooLarge)
+        #expect(
+            try client.call(.txn, request).ending == ErrorMapping.operandsTooLarge(limit: 4 << 20)
+        )
     }
 
     @Test func otherWritesPassOneThatReadsItsOperand() throws {

@@ -36,10 +36,12 @@ final class Node {
         quotaBytes: Int? = nil,
         shardCount: Int = Node.defaultShardCount,
         tokens: (any TokenVerifier)? = nil,
+        values: ValueSettings = ValueSettings(),
         openValues: ValueEnvironment.Opener? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.quotaBytes = quotaBytes
+        shardSettings.values = values
         let id = NodeID(0x5eed)
         var runtime = RuntimeSettings.inMemory(
             id,

@@ -118,6 +118,10 @@ import Testing
         return try? keyspace?.range(RangeRequest(key: ByteSlice(key))).kvs.first?.value
     }
 
+    private func keyspace(at node: UInt64) -> Keyspace? {
+        cluster[node].shard.keyspace(group)?.keyspace
+    }
+
     private func paths(at node: UInt64) -> [String] {
         let files = cluster[node].shard.keyspace(group)?.files.files ?? []
         return files.map {
@@ -190,6 +194,53 @@ import Testing
         run(600)
         #expect(read("d", at: victim) == value("d") && read("e", at: victim) == nil)
         #expect(condition(at: victim) == .lost)
+    }
+
+    @Test func anAbsentFileBlocksNoTransferAndCanBePutBack() throws {
+        cluster.stop(victim)
+        write("d", "e", "f", "g", "h")
+        let (moved, manager) = (try #require(paths(at: leader).last), FileManager.default)
+        try manager.moveItem(atPath: moved, toPath: "\(root)/moved")
+        try manager.removeItem(atPath: try #require(paths(at: other).last))
+        cluster[victim].isDown = false
+        run(600)
+        #expect(keyspace(at: victim)?.keyCount == 8 && read("h", at: victim) == nil)
+        try manager.moveItem(atPath: "\(root)/moved", toPath: moved)
+        run(300)
+        #expect(!manager.fileExists(atPath: moved))
+        for node in [leader, victim] {
+            #expect(read("h", at: node) == value("h") && condition(at: node) == .intact)
+        }
+    }
+
+    @Test func committedWritesOutliveTheirOperandOnceNoReplicaHasIt() throws {
+        var expected = try #require(keyspace(at: leader))
+        let intact = "\(root)/intact"
+        try FileManager.default.copyItem(atPath: "\(root)/\(leader)", toPath: intact)
+        let source = Source(
+            root: intact,
+            files: try #require(cluster[leader].shard.keyspace(group)?.files)
+        )
+        try corrupt("a", at: 1, 2, 3)
+        cluster.stop(other)
+        for given in [value("b"), value("a")] {
+            let request = TxnRequest(
+                compare: [Compare(target: .value, key: "a", targetUnion: .value(given))],
+                success: [RequestOp(request: .requestPut(PutRequest(key: "a", ignoreValue: true)))],
+                failure: [RequestOp(request: .requestPut(PutRequest(key: "differs")))]
+            )
+            cluster[leader].shard.propose(.txn, body: request.encoded, to: group, for: .none)
+            expected = try expected.reading(from: source).applying(.txn(request), at: .zero)
+                .keyspace
+        }
+        run(200)
+        #expect(cluster[leader].shard.keyspace(group)?.stalledValue != nil)
+        cluster[other].isDown = false
+        run(800)
+        for node in [leader, victim, other] {
+            #expect(keyspace(at: node)?.contentHash == expected.contentHash)
+            #expect(read("a", at: node) == nil && condition(at: node) == .lost)
+        }
     }
 
     @Test func aCommandWhoseValueThePeersHaveCompactedIsBypassed() throws {

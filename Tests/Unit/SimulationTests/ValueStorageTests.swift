@@ -268,7 +268,10 @@ import Testing
         let all = Set(stored.replica.files.entries[0].retained)
         stored.replica.repairs = [ValueFileRepair(number: 1, abandoned: all)]
         #expect(stored.save())
+        #expect(!stored.listed.contains(1))
+        #expect(try stored.thread.values.numbers(of: stored.group).contains(1) == isCopyBegun)
         try disk.rename(path + ".moved", to: path)
+        #expect(stored.save())
         try stored.verify()
     }
 

@@ -4,6 +4,18 @@ public import MartletBytes
 public protocol ValueSource: AnyObject, Sendable {
     /// Returns bytes that match the handle's digest.
     func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice
+
+    /// Precedes the read of a value for a response; one that is only compared or sorted is not held.
+    func willReturn(byteCount: Int) throws(ValueError)
+
+    /// Whether a repair has established that no replica has the value; a failed read does not.
+    func isLost(_ handle: ValueHandle) -> Bool
+}
+
+extension ValueSource {
+    public func willReturn(byteCount: Int) throws(ValueError) {}
+
+    public func isLost(_ handle: ValueHandle) -> Bool { false }
 }
 
 /// Why this replica cannot supply a value; never the outcome of a committed command.

@@ -69,6 +69,19 @@ public final class ValueRepair {
         return [repair]
     }
 
+    /// The values that no peer has, and that a rewrite has recorded as missing, as no I/O error does.
+    func lostValues(of group: GroupID) -> Set<ValueHandle> {
+        var handles = Set<ValueHandle>()
+        for file in suspects where file.replica.id == group {
+            let recorded = recordedMissing(in: file)
+            for value in file.damaged where value.isLost && recorded.contains(value.handle.position)
+            {
+                handles.insert(value.handle)
+            }
+        }
+        return handles
+    }
+
     /// The group's manifest was loaded, saved or received.
     func didChangeFiles(of group: GroupID) {
         guard let entries = service[group]?.files.entries else { return }
@@ -111,6 +124,10 @@ public final class ValueRepair {
 
     private func entry(_ number: UInt64, of group: GroupID) -> ValueManifest.Entry? {
         service[group]?.files.entries.first { $0.file.number == number }
+    }
+
+    private func recordedMissing(in file: SuspectFile) -> Set<ChangePosition> {
+        Set(entry(file.number, of: file.replica.id)?.missing ?? [])
     }
 
     /// Nil if the replica no longer uses the file.
@@ -179,6 +196,10 @@ extension ValueRepair {
 
     private func didInspect(_ inspection: ValueInspector.Inspection, id: UInt64) {
         guard id == requestID, case (let file, .inspecting)? = attempt else { return }
+        // A missing value that can be read comes from a file that was put back.
+        if !recordedMissing(in: file).isSubset(of: inspection.damaged.map(\.handle.position)) {
+            file.needsRewrite = true
+        }
         guard !inspection.damaged.isEmpty || file.needsRewrite else { return forget(file) }
         let wasLost = Dictionary(uniqueKeysWithValues: file.damaged.map { ($0.handle, $0.isLost) })
         if !file.hasUnlistedDamage {
@@ -212,8 +233,11 @@ extension ValueRepair {
             file.damaged[index].isLost = lost.contains(file.damaged[index].handle)
         }
         updateCondition(of: file.replica)
-        if service[file.replica.id]?.stalledValue.map(missing.contains) == true {
+        if let needed = service[file.replica.id]?.stalledValue, missing.contains(needed) {
             requestBypass(for: file)
+            if lost.contains(needed), !recordedMissing(in: file).contains(needed.position) {
+                file.needsRewrite = true
+            }
         }
         // A rewrite discards what it cannot read, so two attempts must agree on that.
         let isConfirmed = missing.isSubset(of: file.unobtainable)

@@ -10,32 +10,9 @@ extension KeyspaceCommand {
         default: false
         }
     }
-
-    /// Whether its response can need a stored value.
-    var asksForValues: Bool {
-        switch self {
-        case .put(let request): request.prevKv
-        case .deleteRange(let request): request.prevKv
-        case .txn(let request), .mirrorTxn(let request): request.asksForValues
-        default: false
-        }
-    }
 }
 
 extension TxnRequest {
-    fileprivate var asksForValues: Bool {
-        (success + failure).contains {
-            switch $0.request {
-            case .requestRange(let range):
-                !range.keysOnly && !range.countOnly || range.sortTarget == .value
-            case .requestPut(let put): put.prevKv
-            case .requestDeleteRange(let deletion): deletion.prevKv
-            case .requestTxn(let nested): nested.asksForValues
-            case nil: false
-            }
-        }
-    }
-
     /// The keys whose values any branch compares or keeps.
     public var operands: [RangeRequest] {
         var ranges = success.flatMap(\.operands) + failure.flatMap(\.operands)

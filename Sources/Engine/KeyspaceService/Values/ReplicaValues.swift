@@ -17,6 +17,9 @@ final class ReplicaValues {
     /// The bytes of the commands since the last `update`.
     private var appliedBytes = 0
 
+    /// Whether a command was ever allowed to proceed without a lost value.
+    private var keepsLostValues = false
+
     private unowned let service: KeyspaceService
 
     /// Nil until the keyspace has a layout.
@@ -51,13 +54,16 @@ final class ReplicaValues {
     func close() { if usesFiles { service.cache.remove(self) } }
 
     /// Returns a source that pins the current files; nil if no value can have been evicted.
-    func makeSource(bytesMax: Int, admits: Bool) -> (any ValueSource)? {
+    func makeSource(bytesMax: Int, admits: Bool, lost: Set<ValueHandle> = []) -> (any ValueSource)?
+    {
         guard let (group, slot) = address, let host = service.host else { return nil }
+        if !lost.isEmpty { keepsLostValues = true }
         let share = max(1, service.settings.values.cacheBytes / Self.cacheShareOfReader)
         return ReportingValueSource(
             host.open(group, storage.manifest),
             bytesMax: bytesMax,
             admittedBytesMax: admits ? share : 0,
+            lost: lost,
             reads: service.cache.reads
         ) { [post = host.post, generation = storage.retired.generation] report in
             post { $0.deliver(to: slot) { $0.values.receive(report, generation, in: $1) } }
@@ -72,6 +78,7 @@ final class ReplicaValues {
     func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
         guard let address else { return KeyspaceReplica(keyspace) }
         var replica = storage.beginSave(of: keyspace)
+        replica.keepsLostValues = keepsLostValues
         replica.repairs = service.repairs.requests(for: address.group)
         return replica
     }

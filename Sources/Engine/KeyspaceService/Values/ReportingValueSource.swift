@@ -20,35 +20,45 @@ final class ReadCount: Sendable {
     func increment() { count.add(1, ordering: .relaxed) }
 }
 
-/// Limits what one copy of a keyspace reads from files, and reports it to the shard.
+/// Limits what one copy of a keyspace returns from files, and reports its reads to the shard.
 final class ReportingValueSource: ValueSource {
     private static let bytesBetweenReports = 1 << 20
 
     private let files: any ValueSource
     private let bytesMax: Int
     private let admittedBytesMax: Int
+    private let lost: Set<ValueHandle>
     private let reads: ReadCount
     private let report: @Sendable (ReadReport) -> Void
     private let byteCount = Atomic(0)
+    private let returnedBytes = Atomic(0)
 
     /// Values are offered to the cache until `admittedBytesMax` have been read.
     init(
         _ files: any ValueSource,
         bytesMax: Int,
         admittedBytesMax: Int,
+        lost: Set<ValueHandle>,
         reads: ReadCount,
         report: @escaping @Sendable (ReadReport) -> Void
     ) {
         self.files = files
         self.bytesMax = bytesMax
         self.admittedBytesMax = admittedBytesMax
+        self.lost = lost
         self.reads = reads
         self.report = report
     }
 
+    func willReturn(byteCount: Int) throws(ValueError) {
+        let total = returnedBytes.add(byteCount, ordering: .relaxed).newValue
+        guard total <= bytesMax else { throw .tooLarge(bytesMax: bytesMax) }
+    }
+
+    func isLost(_ handle: ValueHandle) -> Bool { lost.contains(handle) }
+
     func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice {
         let (before, after) = byteCount.add(Int(handle.digest.byteCount), ordering: .relaxed)
-        guard after <= bytesMax else { throw .tooLarge(bytesMax: bytesMax) }
         let value: ByteSlice
         do throws(ValueError) {
             value = try files.value(of: handle)

@@ -18,8 +18,11 @@ public struct ValueSettings: Sendable {
     /// A replica whose apply is paused takes no more commands once this many committed bytes wait.
     public var backlogBytesMax = 64 << 20
 
-    /// The evicted values that the response to a write may hold.
+    /// The evicted values that the response to a write may hold without a reservation.
     public var responseBytesMax = 256 << 20
+
+    /// What larger responses may reserve on the node together; the default is the limit of a gRPC message.
+    public var reservedBytesMax = Int(Int32.max)
 
     /// The delay between a compaction and the snapshot that frees its disk space: 2 seconds.
     public var cleaningDelayTicks = 40

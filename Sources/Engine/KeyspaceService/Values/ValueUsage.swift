@@ -16,6 +16,7 @@ struct ValueFootprint: Sendable, Equatable {
 /// Adds up the values in the memory of all shards of a node.
 public final class ValueLedger: Sendable {
     private let total = Mutex(ValueFootprint())
+    let responses = ReservedBytes()
 
     public init() {}
 

@@ -39,11 +39,7 @@ struct CommandProposer {
 
     /// Proposes a request that is already decoded or that the server has built for the client.
     func propose(_ call: Call, _ kind: CommandKind, _ request: some WireMessage, growth: Int = 0) {
-        propose(call, kind, body: request.encoded, growth: growth)
-    }
-
-    private func propose(_ call: Call, _ kind: CommandKind, body: ByteSlice, growth: Int = 0) {
-        guard let payload = body.withUnsafeBytes({ prepare(call, kind, $0) }),
+        guard let payload = request.encoded.withUnsafeBytes({ prepare(call, kind, $0) }),
             admits(call, growth: growth)
         else { return }
         submit(call, payload)
@@ -100,15 +96,31 @@ struct CommandProposer {
         guard let check = OperandCheck(request, by: call.login, in: calls.machine(call)) else {
             return submit(call, payload)
         }
+        postpone(call, payload, kind, for: check.run) { [unowned calls] payload, _ in
+            CommandProposer(calls).submit(call, payload)
+        }
+    }
+
+    /// Runs `check` on a reader thread, and passes its result on with a payload that can be submitted.
+    func postpone<Value: Sendable>(
+        _ call: Call,
+        _ payload: ByteSlice,
+        _ kind: CommandKind,
+        for check: @escaping @Sendable () -> Result<Value, GRPCStatus>,
+        then proceed: @escaping (ByteSlice, Value) -> Void
+    ) {
         // The largest request must fit, although its connection may still be charged for it.
         let charged = min(payload.count, context.budgets.requests.limit / 4)
         guard let lease = context.budgets.requests.lease(charged, for: call.holder) else {
             return calls.fail(call, ErrorMapping.tooManyRequests)
         }
-        calls.offload(call, to: .readers, check.run) { [unowned calls] in
+        calls.offload(call, to: .readers, check) { [unowned calls] value in
             withExtendedLifetime(lease) {}
             // Other proposals may have taken the payload's sequence number.
-            CommandProposer(calls).propose(call, kind, body: CommandHeader.body(of: payload))
+            let renewed = CommandHeader.body(of: payload).withUnsafeBytes {
+                CommandProposer(calls).prepare(call, kind, $0)
+            }
+            if let renewed { proceed(renewed, value) }
         }
     }
 

@@ -23,7 +23,7 @@ struct OperandCheck: Sendable {
         else { return nil }
         self.request = request
         self.login = login
-        keyspace = machine.readable(bytesMax: Limits.operandBytesMax)
+        keyspace = machine.readable(bytesMax: machine.responseMemory.reservedBytesMax)
     }
 
     /// Reads the values and discards them; it blocks.
@@ -36,7 +36,9 @@ struct OperandCheck: Sendable {
             }
             return .success(())
         } catch {
-            if case .value(.tooLarge) = error { return .failure(ErrorMapping.operandsTooLarge) }
+            if case .value(.tooLarge(let limit)) = error {
+                return .failure(ErrorMapping.operandsTooLarge(limit: limit))
+            }
             return .failure(ErrorMapping.status(of: error))
         }
     }

@@ -54,11 +54,22 @@ enum ErrorMapping {
         }
     }
 
-    static let operandsTooLarge = GRPCStatus(
-        .resourceExhausted,
-        "martlet: the transaction compares or keeps more than \(Limits.operandBytesMax >> 20) MiB "
-            + "of values on disk; compare revisions instead, or use fewer keys"
-    )
+    static func responseTooLarge(_ byteCount: Int, limit: Int) -> GRPCStatus {
+        GRPCStatus(
+            .resourceExhausted,
+            "martlet: the request was not executed, because it would return \(byteCount) bytes of values "
+                + "and the limit is \(limit); use smaller ranges, or leave out prev_kv",
+            reason: .messageTooLarge
+        )
+    }
+
+    static func operandsTooLarge(limit: Int) -> GRPCStatus {
+        GRPCStatus(
+            .resourceExhausted,
+            "martlet: the transaction compares or keeps more than \(limit >> 20) MiB "
+                + "of values on disk; compare revisions instead, or use fewer keys"
+        )
+    }
 
     /// The request had no effect.
     static let unreadableValue = GRPCStatus(

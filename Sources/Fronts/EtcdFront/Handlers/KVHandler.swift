@@ -20,6 +20,7 @@ final class KVHandler: CallHandler {
     private let proposer: CommandProposer
     private let responses: ResponseWriter
     private var pendingReads = SlotMap<PendingRead>()
+    private var reservations = SlotMap<ResponseMemory.Reservation>()
 
     init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
         self.calls = calls
@@ -36,13 +37,7 @@ final class KVHandler: CallHandler {
     func receive(_ call: Call, inPlace message: UnsafeRawBufferPointer) {
         switch call.method {
         case .put: if let payload = proposer.prepare(call, .put, message) { put(call, payload) }
-        case .deleteRange:
-            proposer.propose(call, .deleteRange, message) {
-                (request: DeleteRangeRequest) throws(KeyspaceError) in
-                try Keyspace.check(request)
-                if request.prevKv { try calls.require(.read, call) }
-                return 0
-            }
+        case .deleteRange: deleteRange(call, message)
         case .compact:
             proposer.propose(call, .compact, message) {
                 (_: CompactionRequest) throws(KeyspaceError) in 0
@@ -86,7 +81,10 @@ final class KVHandler: CallHandler {
         }
     }
 
-    func release(_ call: Call) { pendingReads.remove(call.id) }
+    func release(_ call: Call) {
+        pendingReads.remove(call.id)
+        reservations.remove(call.id)
+    }
 
     private func put(_ call: Call, _ payload: ByteSlice) {
         guard let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload))
@@ -102,6 +100,21 @@ final class KVHandler: CallHandler {
         charge(call, keptBytes: valueBytes(of: request.key, call))
         let equivalent = TxnRequest(success: [RequestOp(request: .requestPut(request))])
         proposer.submit(call, payload, .put, checking: equivalent)
+    }
+
+    private func deleteRange(_ call: Call, _ message: UnsafeRawBufferPointer) {
+        guard let payload = proposer.prepare(call, .deleteRange, message),
+            let request: DeleteRangeRequest = calls.decode(call, CommandHeader.body(of: payload))
+        else { return }
+        do throws(KeyspaceError) {
+            try Keyspace.check(request)
+            if request.prevKv { try calls.require(.read, call) }
+        } catch {
+            return calls.fail(call, error)
+        }
+        guard request.prevKv else { return proposer.submit(call, payload) }
+        let equivalent = TxnRequest(success: [RequestOp(request: .requestDeleteRange(request))])
+        submit(call, payload, .deleteRange, checking: equivalent)
     }
 
     private func range(_ call: Call, _ message: ByteSlice) {
@@ -207,12 +220,46 @@ final class KVHandler: CallHandler {
         charge(call, keptBytes: request.keptBytes { valueBytes(of: $0, call) })
         if Keyspace.isMirrorWrite(request) {
             guard let payload = proposer.prepare(call, .mirrorTxn, message) else { return }
-            proposer.submit(call, payload, .mirrorTxn, checking: request)
+            submit(call, payload, .mirrorTxn, checking: request)
         } else if limits == .standard || TxnLimits.standard.admits(request) {
-            proposer.submit(call, payload, .txn, checking: request)
+            submit(call, payload, .txn, checking: request)
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
-            proposer.submit(call, payload, .largeTxn, checking: request)
+            submit(call, payload, .largeTxn, checking: request)
         }
+    }
+
+    /// Proposes a write once there is memory for its response.
+    private func submit(
+        _ call: Call,
+        _ payload: ByteSlice,
+        _ kind: CommandKind,
+        checking request: TxnRequest
+    ) {
+        guard let check = responseCheck(call, request) else {
+            return proposer.submit(call, payload, kind, checking: request)
+        }
+        proposer.postpone(call, payload, kind, for: check.run) {
+            [unowned self] payload, byteCount in
+            if reserve(byteCount, call) { proposer.submit(call, payload, kind, checking: request) }
+        }
+    }
+
+    private func responseCheck(_ call: Call, _ request: TxnRequest) -> ResponseCheck? {
+        guard request.asksForData else { return nil }
+        let limit = responses.encodedBytesMax(call)
+        return ResponseCheck(request, by: call.login, in: calls.machine(call), limit: limit)
+    }
+
+    /// Reserves memory until the call ends, or fails the call and returns false.
+    private func reserve(_ byteCount: Int, _ call: Call) -> Bool {
+        guard let memory = calls.requireMachine(call)?.responseMemory else { return false }
+        guard byteCount > memory.unreservedBytesMax else { return true }
+        guard let reservation = memory.reserve(byteCount) else {
+            calls.fail(call, ErrorMapping.tooManyRequests)
+            return false
+        }
+        reservations.insert(reservation, for: call.id)
+        return true
     }
 
     /// A put with `ignore_value` adds a version of the whole value, which its request does not carry.
@@ -229,12 +276,21 @@ final class KVHandler: CallHandler {
     }
 
     private func read(_ call: Call, _ request: TxnRequest) {
+        guard let check = responseCheck(call, request) else { return answer(call, request) }
+        calls.offload(call, to: .readers, check.run) { [unowned self] byteCount in
+            if reserve(byteCount, call) { answer(call, request) }
+        }
+    }
+
+    private func answer(_ call: Call, _ request: TxnRequest) {
         guard let machine = calls.requireMachine(call) else { return }
         if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
         let header = calls.header(call, revision: machine.inspect { $0.revision.number })
         let isLarge = machine.inspect { $0.keysHeld } > Limits.keysInTransactionOnLoopMax
         responses.reply(call, from: machine, isSlow: isLarge && request.readsRanges) {
-            (keyspace) throws(KeyspaceError) in
+            [reservation = reservations[call.id]] (keyspace) throws(KeyspaceError) in
+            // The job may outlive a cancelled call.
+            defer { withExtendedLifetime(reservation) {} }
             var response = try keyspace.read(request, by: call.login)
             response.header = header
             return response

@@ -166,13 +166,8 @@ final class ResponseWriter {
 
     /// Returns a copy for another thread; a response that is built whole may load only so much.
     func readable(_ machine: KeyspaceMachine, isWhole: Bool, isShort: Bool) -> Keyspace {
-        let context = calls.context
-        let bytesMax = max(
-            context.budgets.heldResponses.limit / 2,
-            context.settings.limits.loadedBytesMin
-        )
-        return machine.readable(
-            bytesMax: isWhole ? bytesMax : nil,
+        machine.readable(
+            bytesMax: isWhole ? machine.responseMemory.loadedBytesMax : nil,
             admits: isShort || machine.inspect { $0.byteCount } <= Limits.cachedScanBytesMax
         )
     }
@@ -191,7 +186,7 @@ final class ResponseWriter {
     }
 
     /// The size of the largest response that may be encoded whole, which must fit a tenant's share.
-    private func encodedBytesMax(_ call: Call) -> Int {
+    func encodedBytesMax(_ call: Call) -> Int {
         guard case .tenant = call.holder else { return Limits.responseBytesMax }
         return calls.context.budgets.heldResponses.limit / 2
     }

@@ -9,6 +9,8 @@ extension MemoryBudget {
         settings.excessBytesMax = min(settings.excessBytesMax, logBytes)
         settings.backlogBytesMax = min(settings.backlogBytesMax, logBytes)
         settings.responseBytesMax = min(settings.responseBytesMax, limit.bytes / 16)
+        // A keyspace that would fit in memory can be returned whole.
+        settings.reservedBytesMax = min(settings.reservedBytesMax, keyBytes)
         settings.filesFromBytes = min(settings.filesFromBytes, valueCacheBytes / 4)
         settings.unflushedBytesMin = min(settings.unflushedBytesMin, valueCacheBytes / 8)
         settings.inlineBytesMax = min(settings.inlineBytesMax, valueCacheBytes / 512)

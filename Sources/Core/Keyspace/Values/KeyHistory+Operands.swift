@@ -1,0 +1,37 @@
+internal import MartletBytes
+internal import MartletKeyspaceModel
+
+// A committed write must have the outcome that it had, or would have had, before its operand was lost.
+// The digest in the index is enough for that, except to order two different values.
+extension KeyHistory {
+    /// The value of a put with `ignore_value`; if it is lost, the new version has only its digest too.
+    func keptValue(of version: KeyVersion) throws(KeyspaceError) -> VersionValue {
+        do throws(KeyspaceError) {
+            return .resident(try value(of: version).compacted)
+        } catch {
+            return .evicted(try lostDigest(after: error))
+        }
+    }
+
+    /// Returns the value or, if it is lost, bytes for which the comparison has the same result.
+    func value(of version: KeyVersion, for compare: Compare) throws(KeyspaceError) -> ByteSlice {
+        do throws(KeyspaceError) {
+            return try value(of: version)
+        } catch {
+            let digest = try lostDigest(after: error)
+            // An evicted value is never empty.
+            guard case .value(let given)? = compare.targetUnion, !given.isEmpty else { return "\0" }
+            if ValueDigest(of: given) == digest { return given }
+            guard compare.result != .greater, compare.result != .less else { throw error }
+            return .empty
+        }
+    }
+
+    /// Throws the error of a read again, unless its value is lost.
+    private func lostDigest(after error: KeyspaceError) throws(KeyspaceError) -> ValueDigest {
+        guard case .value(.unreadable(let handle)) = error, source?.isLost(handle) == true else {
+            throw error
+        }
+        return handle.digest
+    }
+}

@@ -1,0 +1,48 @@
+internal import Synchronization
+
+/// The memory for the evicted values of one keyspace's responses that are built whole.
+public struct ResponseMemory {
+    /// Holds its bytes until it is released, on any thread.
+    public final class Reservation: Sendable {
+        private let byteCount: Int
+        private let totals: [ReservedBytes]
+
+        fileprivate init(_ byteCount: Int, in totals: [ReservedBytes]) {
+            self.byteCount = byteCount
+            self.totals = totals
+            for total in totals { total.add(byteCount) }
+        }
+
+        deinit { for total in totals { total.add(-byteCount) } }
+    }
+
+    private unowned let service: KeyspaceService
+    private let reserved = ReservedBytes()
+
+    init(_ service: KeyspaceService) { self.service = service }
+
+    /// The largest response that needs no reservation; it can double before its command is applied.
+    public var unreservedBytesMax: Int { service.settings.values.responseBytesMax / 2 }
+
+    /// The most that the node's responses can reserve.
+    public var reservedBytesMax: Int { service.settings.values.reservedBytesMax }
+
+    /// The most that a response may load now; a command does not know which reservation is its own.
+    public var loadedBytesMax: Int { service.settings.values.responseBytesMax + reserved.count }
+
+    /// Nil while other responses hold too much.
+    public func reserve(_ byteCount: Int) -> Reservation? {
+        guard let node = service.host?.ledger.responses else { return nil }
+        let reservation = Reservation(byteCount, in: [reserved, node])
+        return node.count <= reservedBytesMax ? reservation : nil
+    }
+}
+
+/// The sum of a keyspace's or a node's reservations.
+final class ReservedBytes: Sendable {
+    private let total = Atomic(0)
+
+    var count: Int { total.load(ordering: .relaxed) }
+
+    fileprivate func add(_ byteCount: Int) { total.add(byteCount, ordering: .relaxed) }
+}
