@@ -37,7 +37,7 @@ def all_nemeses():
         processes.Freeze, networks.Isolate, networks.Partition, networks.OneWay, networks.Loss, networks.SlowPeers,
         networks.BrokenClients, processes.ClockJumps, storage.FullDisk, storage.FailingSync,
         storage.SmallDevice, storage.SlowDisk, storage.PowerLoss, storage.PowerLossWithValueFiles,
-        storage.BitFlips,
+        storage.BitFlips, storage.BitFlipsInValueFiles,
     ]
     return {kind.name: kind for kind in kinds}
 

@@ -233,3 +233,21 @@ class BitFlips(Nemesis):
                 place = self.chance.randrange(4096, max(4097, used * 2 // 3))
                 file.seek(place)
                 file.write(bytes([content[place] ^ 1 << self.chance.randrange(8)]))
+
+
+class BitFlipsInValueFiles(BitFlips):
+    name = "bit-flips-values"
+    flags = ("--value-cache-bytes", "1KiB")
+
+    def files(self, node):
+        found = sorted(file for file in node.data.rglob("*.values") if file.stat().st_size)
+        return found or super().files(node)
+
+    def flip(self, path):
+        """A value file has neither padding nor a torn end."""
+        if path.suffix != ".values":
+            return super().flip(path)
+        content = bytearray(path.read_bytes())
+        for _ in range(5):
+            content[self.chance.randrange(len(content))] ^= 1 << self.chance.randrange(8)
+        path.write_bytes(content)
