@@ -58,9 +58,6 @@ public enum Limits {
     /// And encoded in one if it has no more bytes: they wait for the client.
     static let pageBytesMax = 1 << 20
 
-    /// The evicted values that one write may compare or keep; its keyspace applies nothing while they are read.
-    static let operandBytesMax = 64 << 20
-
     /// The values in a page that a direct call reads from files; the smallest node may load as much.
     static let directPageBytesMax = 4 << 20
 
