@@ -8,6 +8,9 @@ public struct RetainedChanges: Sendable {
     private var changes: [WatchChange] = []
     private var revisions: ClosedRange<Revision>?
 
+    /// An upper bound on the memory of the changes.
+    public private(set) var byteCount = 0
+
     public init() {}
 
     public var isEmpty: Bool { revisions == nil }
@@ -41,6 +44,7 @@ public struct RetainedChanges: Sendable {
             kept.append(change)
         }
         (changes, revisions) = (kept.reversed(), first <= end ? first...end : nil)
+        self.byteCount = min(byteCount, WatchLimits.retainedBytesMax)
     }
 
     /// Takes the evicted values, whose files a compaction frees, and starts after the last that is missing.

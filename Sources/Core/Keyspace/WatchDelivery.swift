@@ -19,6 +19,9 @@ public struct WatchDelivery: Sendable, Equatable {
     /// The bytes that were read from files for this delivery alone, and so are not shared with the keyspace.
     public var loadedBytes = 0
 
+    /// What the receiver must read to complete the events; see `WatchHub.allowOmittedValues`.
+    public var omitted: OmittedValues?
+
     public init(stream: WatchStreamID, response: WatchResponse) {
         self.stream = stream
         self.response = response

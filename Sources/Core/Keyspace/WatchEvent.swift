@@ -22,6 +22,12 @@ struct WatchEvent: Sendable {
 
     /// The event for a client, which requires `isResident`.
     var message: Event {
+        precondition(isResident, "an event is delivered before its values are loaded")
+        return residentPart
+    }
+
+    /// The event with empty values in place of the evicted ones.
+    var residentPart: Event {
         Event(type: type, kv: Self.pair(of: version), prevKv: previous.map(Self.pair))
     }
 
@@ -31,7 +37,7 @@ struct WatchEvent: Sendable {
 
     private static func pair(of version: KeyVersion) -> KeyValue {
         guard case .resident(let bytes) = version.value else {
-            preconditionFailure("an event is delivered before its values are loaded")
+            return version.keyValue(with: .empty)
         }
         return version.keyValue(with: bytes)
     }

@@ -82,7 +82,7 @@ extension WatchHub {
         }
         let limit = pace.eventsPerPassMax
         guard let changes = try? keyspace.watchChanges(from: next, through: position, limit: limit)
-        else { return end(ticket, in: keyspace, into: &deliveries) }
+        else { return cancel(ticket, compactedAt: keyspace.compactRevision, into: &deliveries) }
         let pass = WatchPass(
             changes: changes,
             end: changes.last?.revision ?? position,
@@ -98,18 +98,6 @@ extension WatchHub {
         }
     }
 
-    private mutating func end(
-        _ ticket: WatchTicket,
-        in keyspace: Keyspace,
-        into deliveries: inout [WatchDelivery]
-    ) {
-        guard let watch = watches.elements[ticket.watch],
-            let id = streams.elements[watch.stream]?.id
-        else { return }
-        remove(ticket.watch)
-        deliveries.append(compacted(watch.watchID, on: id, in: keyspace))
-    }
-
     /// Delivers a watch's events from a pass, now or when their values have been loaded.
     private mutating func advance(
         _ ticket: WatchTicket,
@@ -122,19 +110,23 @@ extension WatchHub {
             return
         }
         var found = pass.events(for: watch.audience, from: next, in: keyspace)
+        found.omitsValues =
+            found.evictedBytes > min(pace.omittedBytesMin, pace.loadedBytesMax)
+            && found.events.count > 1
+            && streams.elements[watch.stream]?.allowsOmittedValues == true
         // A watch that must wait for its turn to load sends nothing.
-        if found.evictedBytes > 0, !loads.catchUp.isIdle { found.bytes = 0 }
+        if found.needsLoad, !loads.catchUp.isIdle { found.bytes = 0 }
         spend(found, on: watch.stream, &budget)
         if let reason = obstacle(to: watch, receiving: found, in: keyspace) {
             cancel(ticket, because: reason, into: &deliveries)
-        } else if found.evictedBytes > 0 {
+        } else if found.needsLoad {
             awaitValues(of: found, ticket)
         } else {
             deliver(found, to: ticket, into: &deliveries)
         }
     }
 
-    /// Delivers resident events, and makes the watch live if it has caught up.
+    /// Delivers events that need no load, and makes the watch live if it has caught up.
     mutating func deliver(
         _ found: WatchPass.Found,
         to ticket: WatchTicket,
@@ -150,10 +142,14 @@ extension WatchHub {
             let response = WatchResponse(
                 header: ResponseHeader(revision: found.end.number),
                 watchID: watch.watchID,
-                events: found.events.map(\.message)
+                events: found.events.map { found.omitsValues ? $0.residentPart : $0.message }
             )
             var delivery = WatchDelivery(stream: id, response: response)
-            delivery.loadedBytes = found.evictedBytes
+            if found.omitsValues {
+                delivery.omitted = OmittedValues(of: found.events)
+            } else {
+                delivery.loadedBytes = found.evictedBytes
+            }
             deliveries.append(delivery)
         }
         guard isCaughtUp else {
@@ -206,9 +202,12 @@ struct WatchPass: Sendable {
         var bytes = 0
         var evictedBytes = 0
         var comparisons = 0
+        var omitsValues = false
 
         /// The last revision scanned for this watch.
         var end: Revision
+
+        var needsLoad: Bool { evictedBytes > 0 && !omitsValues }
     }
 
     func events(

@@ -18,6 +18,15 @@ extension WatchHub {
     /// Keeps the values for the next `collect`, unless the hub was reset since the load was taken.
     public mutating func finish(_ values: LoadedValues) { loads.finish(values) }
 
+    /// Leaves the values of a stream's large deliveries to the caller, which reads them as it sends them.
+    ///
+    /// The call is ignored before the stream's first watch.
+    public mutating func allowOmittedValues(on stream: WatchStreamID) {
+        if let number = streamNumbers[stream] {
+            streams.elements[number]?.allowsOmittedValues = true
+        }
+    }
+
     /// Lets the watches whose reads failed try again; call it about once a second.
     public mutating func retryFailedLoads() {
         queue += loads.failed
@@ -103,7 +112,7 @@ extension WatchHub {
         receiving found: WatchPass.Found,
         in keyspace: Keyspace
     ) -> String? {
-        if found.evictedBytes > pace.loadedBytesMax {
+        if found.needsLoad, found.evictedBytes > pace.loadedBytesMax {
             return "martlet: the values of revision \(found.end.number) exceed "
                 + "\(pace.loadedBytesMax) bytes: watch a smaller range, or without prev_kv"
         }
@@ -115,9 +124,11 @@ extension WatchHub {
             + "before this member could read them"
     }
 
+    /// Ends a lagging watch, either with a reason or because its history is compacted.
     mutating func cancel(
         _ ticket: WatchTicket,
-        because reason: String,
+        because reason: String = "",
+        compactedAt revision: Revision = .zero,
         into deliveries: inout [WatchDelivery]
     ) {
         guard let watch = watches.elements[ticket.watch],
@@ -129,6 +140,7 @@ extension WatchHub {
             header: ResponseHeader(),
             watchID: watch.watchID,
             canceled: true,
+            compactRevision: revision.number,
             cancelReason: reason
         )
         deliveries.append(WatchDelivery(stream: id, response: response))

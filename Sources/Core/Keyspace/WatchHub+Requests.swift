@@ -173,7 +173,7 @@ extension WatchHub {
     }
 
     /// Builds the cancellation for compacted history; as in etcd, its header has no revision.
-    func compacted(
+    private func compacted(
         _ watchID: Int64,
         on stream: WatchStreamID,
         in keyspace: Keyspace

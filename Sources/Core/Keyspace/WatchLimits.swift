@@ -38,7 +38,10 @@ public struct WatchPace: Sendable {
     /// The size at which a load for live watches ends after the current revision.
     public var bytesPerLoadMax = 4 << 20
 
-    /// The evicted bytes that one delivery may need; a revision cannot be split, so more cancels the watch.
+    /// The evicted bytes above which a delivery of several events omits them, if its stream allows that.
+    public var omittedBytesMin = 2 << 20
+
+    /// The evicted bytes that any other delivery may need; a revision cannot be split, so more cancels the watch.
     public var loadedBytesMax = 256 << 20
 
     public init() {}

@@ -14,6 +14,9 @@ struct WatchStream: Sendable {
     /// False while the front reports backpressure.
     var isWritable = true
 
+    /// Whether the front completes deliveries that have `OmittedValues`.
+    var allowsOmittedValues = false
+
     /// Lagging watches, which wait for the stream to be writable.
     var parked: [WatchTicket] = []
 

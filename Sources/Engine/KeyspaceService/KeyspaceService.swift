@@ -46,6 +46,7 @@ public final class KeyspaceService {
     let output: any KeyspaceOutput
     private var machines = ReplicaStates<KeyspaceMachine>()
     private(set) var count = 0
+    var handoffAllowance = HandoffAllowance()
     let plane: ControlPlane
 
     /// Without one, revisions are not dated.

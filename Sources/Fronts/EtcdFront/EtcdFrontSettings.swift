@@ -56,6 +56,30 @@ public struct EtcdFrontSettings: Sendable {
     /// How long a holder may take to accept a link before the next is tried: one election timeout.
     var connectTimeoutNanoseconds: UInt64 { leaderlessNanoseconds / 3 }
 
+    /// The streams of one connection that the node's memory allows.
+    var streamCapacity: Int {
+        min(
+            max(responseBudgetBytes / Limits.callBytes, Limits.streamsPerConnectionMin),
+            Limits.streamsPerConnectionMax
+        )
+    }
+
+    /// `http2` within that capacity, for a client that may cancel all its streams at once.
+    var connectionSettings: HTTP2Settings {
+        var settings = http2
+        settings.concurrentStreams = min(http2.concurrentStreams, streamCapacity)
+        settings.resets = FloodBudget(
+            burst: max(http2.resets.burst, settings.concurrentStreams),
+            perSecond: http2.resets.perSecond
+        )
+        return settings
+    }
+
+    /// Applies `--max-concurrent-streams`; as in gRPC, zero sets no limit.
+    public mutating func limitStreams(to count: Int) {
+        if count > 0 { http2.concurrentStreams = count }
+    }
+
     /// Lengthens the timeouts that must outlast an election, by etcd's rules.
     public mutating func allow(electionMilliseconds: Int) {
         leaderlessNanoseconds = max(

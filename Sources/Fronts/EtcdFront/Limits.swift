@@ -21,11 +21,12 @@ public enum Limits {
     /// be without.
     static let leaderChecksPerTimeout: UInt64 = 3
 
-    /// Streams that one connection may have open: a client with more calls at once queues them.
-    ///
-    /// etcd allows as many as the client likes; a kube-apiserver keeps some hundred watches on one
-    /// connection.
-    public static let streamsPerConnectionMax = 4_096
+    /// The streams that one connection may have open, according to the node's memory; clients queue further calls.
+    static let streamsPerConnectionMin = 8_192
+    static let streamsPerConnectionMax = 65_536
+
+    /// The streams that calls without an end may not take, so that they cannot block their connection.
+    static let streamsReserved = 1_024
 
     /// The default of `--max-request-bytes`, as in etcd.
     public static let requestBytesDefault = 1_536 * 1024
@@ -166,8 +167,8 @@ public enum Limits {
     /// Requests of a stream in one body.
     public static let gatewayMessagesMax = 1_024
 
-    /// The least limit on a response that is converted to JSON, during which it is held twice.
-    static let gatewayAnswerBytesMin = 32 << 20
+    /// The JSON of one message that is held back, so that an error can still replace it; more is streamed.
+    static let gatewayBufferBytes = 4 << 20
 
     /// How much of a long range a worker encodes at once: the way to it and back costs a tenth of
     /// that, and to send it holds the loop for less than a tenth of a millisecond.

@@ -37,7 +37,4 @@ public struct RequestLimits: Sendable {
         return max(Limits.gatewayBodyBytesMin, 2 * messageBytes)
             + extraOperations * Limits.gatewayBytesPerOperation
     }
-
-    /// The protobuf size of a response that is converted to JSON: a value and its predecessor fit.
-    var gatewayAnswerBytes: Int { max(Limits.gatewayAnswerBytesMin, 2 * messageBytes) }
 }

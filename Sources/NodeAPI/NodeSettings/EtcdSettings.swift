@@ -27,6 +27,7 @@ enum EtcdSettings {
     static let tokenSeconds = Setting("auth-token-ttl")
     static let discoveryDomain = Setting("discovery-srv")
     static let discoverySuffix = Setting("discovery-srv-name")
+    static let concurrentStreams = Setting("max-concurrent-streams")
 
     /// Settings that are honoured with etcd's meaning.
     static let translated = [
@@ -35,7 +36,7 @@ enum EtcdSettings {
         peerCertificateAuth, clientCRL, clientCommonNames, clientHostnames, peerCRL,
         peerCommonNames, peerHostnames, peerDiallingCertificate, peerDiallingKey, peerSkipHostCheck,
         autoTLS, peerAutoTLS, selfSignedYears, token, tokenSeconds, discoveryDomain,
-        discoverySuffix,
+        discoverySuffix, concurrentStreams,
     ]
 
     /// Other names for Martlet's own settings.
@@ -57,7 +58,7 @@ enum EtcdSettings {
     static let ignoredValues: Set<String> = [
         "wal-dir", "snapshot-count", "snapshot-catchup-entries", "max-snapshots", "max-wals",
         "backend-bbolt-freelist-type", "backend-batch-interval", "backend-batch-limit",
-        "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",
+        "grpc-keepalive-min-time", "grpc-keepalive-interval",
         "grpc-keepalive-timeout", "raft-read-timeout", "raft-write-timeout", "v2-deprecation",
         "discovery-fallback", "discovery-proxy", "discovery-dial-timeout",
         "discovery-request-timeout", "discovery-keepalive-time", "discovery-keepalive-timeout",

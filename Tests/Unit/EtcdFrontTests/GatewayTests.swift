@@ -28,6 +28,11 @@ import Testing
 
     private let header = "\"header\":{\"cluster_id\":\"193\",\"member_id\":\"24301\","
 
+    @Test func aBodyWithTooManyRequestsIsRejected() throws {
+        let request = post("/v3/watch", String(repeating: "{}", count: 1_025))
+        #expect(try ask(request, RawClient(Node())).hasPrefix("HTTP/1.1 400"))
+    }
+
     @Test func aPutAndARange() throws {
         let client = try RawClient(Node())
         let put = try ask(post("/v3/kv/put", "{\"key\":\"YQ==\",\"value\":\"MQ==\"}"), client)

@@ -3,6 +3,7 @@ import MartletController
 import MartletEtcdWire
 import MartletGroups
 import MartletHTTP2Wire
+import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
@@ -111,6 +112,67 @@ import Testing
             }
             #expect(Set(seen) == [[2, 3, 4, 5, 6, 7]])
         }
+    }
+
+    @Test func aWatchMovesOnlyAfterItsLastFragment() throws {
+        let cluster = try ForwardingCluster()
+        let writer = try grant(1...1, cluster)
+        let value = ByteSlice([UInt8](repeating: 7, count: 1_100_000))
+        for key: ByteSlice in ["a", "b", "c", "d"] {
+            let _: PutResponse = try cluster.call(
+                .put,
+                PutRequest(key: key, value: value),
+                by: writer
+            )
+        }
+        let client = try TestClient(cluster.origin)
+        let stream = client.open(.watch, fields: ForwardingCluster.fields)
+        let create = WatchCreateRequest(key: "a", rangeEnd: "z", prevKv: true, fragment: true)
+        try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
+        let _: [WatchResponse] = try cluster.take(1, from: stream, of: client)
+        client.becomeUnwritable()
+        let deletion = DeleteRangeRequest(key: "a", rangeEnd: "z")
+        let _: DeleteRangeResponse = try cluster.call(.deleteRange, deletion, by: writer)
+        let (holder, group) = (
+            cluster.holder, try #require(cluster.image?.keyspace(named: "orders")?.group)
+        )
+        var ticksDemoted = 0
+        try drain(holder, cluster) {
+            if !holder.fronts.contains(where: {
+                KeyspaceLocator($0.context).hasUsableReplica(of: group)
+            }) {
+                ticksDemoted += 1
+            }
+            if ticksDemoted > 10 { try client.becomeWritable() }
+        }
+        try client.becomeWritable()
+        let _: PutResponse = try cluster.call(.put, PutRequest(key: "e"), by: writer)
+        let parts: [WatchResponse] = try cluster.take(5, from: stream, of: client)
+        #expect(parts.flatMap(\.events).map(\.kv?.key) == ["a", "b", "c", "d", "e"])
+    }
+
+    @Test func compactedChangesAreKeptForAMemberThatIsCutOff() throws {
+        let cluster = try ForwardingCluster()
+        let writer = try grant(1...1, cluster)
+        let (leader, origin) = (cluster.holder, cluster.origin)
+        let group = try #require(cluster.image?.keyspace(named: "orders")?.group)
+        let machine = try #require(
+            leader.fronts.compactMap { $0.context.shard.keyspace(group) }.first
+        )
+        let follower = try #require(cluster.nodes.first { $0 !== leader && $0 !== origin })
+        cluster.stopped = [follower.shard.node]
+        for _ in 0..<2 {
+            let _: PutResponse = try cluster.call(.put, PutRequest(key: "k"), by: writer)
+        }
+        let _: CompactionResponse = try cluster.call(
+            .compact,
+            CompactionRequest(revision: 3),
+            by: writer
+        )
+        cluster.pass(seconds: 15)
+        #expect(!machine.watches.retained.isEmpty)
+        cluster.stopped = []
+        try cluster.wait { machine.watches.retained.isEmpty }
     }
 
     @Test(arguments: [false, true]) func candidatesKeepTheirPlaces(holderStops: Bool) throws {

@@ -3,6 +3,7 @@ import MartletEtcdWire
 import MartletHTTP2Wire
 import MartletKeyspace
 import MartletKeyspaceModel
+import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront
@@ -134,6 +135,47 @@ import Testing
         #expect(parts.map(\.fragment) == [true, false])
         #expect(parts.map(\.events.count) == [2, 1])
         #expect(parts.allSatisfy { $0.header?.revision == 5 })
+    }
+
+    @Test func fragmentsWaitForTheirClient() throws {
+        let node = Node()
+        let (client, writer) = (try TestClient(node), try TestClient(node))
+        let value = ByteSlice([UInt8](repeating: 1, count: 1_000_000))
+        for index in 0..<16 {
+            let _: PutResponse = try writer.call(
+                .put,
+                PutRequest(key: ByteSlice("k\(index)"), value: value)
+            )
+        }
+        let stream = client.open(.watch)
+        let create = WatchCreateRequest(key: "k", rangeEnd: "l", prevKv: true, fragment: true)
+        _ = try watch(client, create, on: stream)
+        client.becomeUnwritable()
+        #expect(
+            try writer.call(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l")).status == .ok
+        )
+        #expect(try writer.call(.put, PutRequest(key: "k")).status == .ok)
+        #expect(node.front.context.budgets.responses.used < 5_000_000)
+        try client.becomeWritable()
+        let parts = try client.take(stream, as: WatchResponse.self)
+        #expect(parts.map(\.events.count) == [2, 2, 2, 2, 2, 2, 2, 2, 1])
+        #expect(parts.firstIndex { !$0.fragment } == 7)
+    }
+
+    @Test func manyStreamsDoNotBlockTheirConnection() throws {
+        var settings = EtcdFrontSettings()
+        settings.responseBudgetBytes = 4 << 20
+        let node = Node(settings: settings)
+        let client = try TestClient(node)
+        try client.exchange()
+        let streams = (0..<7_168).map { _ in client.open(.watch) }
+        let excess = client.open(.watch)
+        #expect(try client.call(.put, PutRequest(key: "k")).status == .ok)
+        #expect(client.reply(excess).status == .resourceExhausted)
+        #expect(streams.allSatisfy { client.reply($0).status == nil })
+        for stream in streams.reversed() { client.http.reset(stream, .cancel) }
+        #expect(try client.call(.put, PutRequest(key: "k")).status == .ok)
+        #expect(node.fronts.allSatisfy { $0.dispatcher.calls.count == 0 })
     }
 
     @Test func whatManyHearIsTheSameForEach() throws {

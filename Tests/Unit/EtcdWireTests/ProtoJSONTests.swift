@@ -14,8 +14,17 @@ import Testing
     }
 
     private func text(_ response: some WireMessage, _ method: EtcdMethod) throws -> String {
-        var text: [UInt8] = []
-        try ProtoJSON.append(response.encoded, of: method, to: &text)
+        let bytes = response.encoded
+        func convert(step: Int) throws -> [UInt8] {
+            var transcoder = IncrementalTranscoder(responseOf: method, length: bytes.count)
+            let text = try stride(from: 0, through: bytes.count, by: step).flatMap {
+                try transcoder.convert(bytes[$0..<min($0 + step, bytes.count)])
+            }
+            #expect(transcoder.isComplete)
+            return text
+        }
+        let text = try convert(step: bytes.count + 1)
+        for step in 1...7 { #expect(try convert(step: step) == text) }
         return String(decoding: text, as: UTF8.self)
     }
 

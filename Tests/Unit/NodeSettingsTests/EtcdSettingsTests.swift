@@ -103,6 +103,11 @@ import Testing
         )
     }
 
+    @Test(arguments: [0, 100, 4_294_967_295]) func theStreamLimitIsHonoured(count: Int) throws {
+        let node = try node("--config-file f", file: "max-concurrent-streams: \(count)")
+        #expect(node.concurrentStreamsMax == count)
+    }
+
     @Test func clientsAndPeersHaveTheirOwnAllowedNames() throws {
         let file = """
             auth-token-ttl: 60

@@ -279,15 +279,22 @@ final class CallForwarder: CallHandler {
 
     /// Returns true if the output is a message that now waits for `resume`.
     private func hold(_ output: CallOutput, of call: Call) -> Bool {
+        if case .body = output, call.method == .watch, !calls.isWritable(call) {
+            countBlocked(output)
+        }
         guard case .message(let message, let tail) = output, tail.isEmpty else { return false }
         let mayWait =
             message.count >= HeldMessages.messageBytesMin
             || call.method == .watch && calls.hasBacklog(call)
         guard held.contains(call) || mayWait && !calls.isWritable(call) else { return false }
-        bytesHeldSincePause += output.cost
-        if bytesHeldSincePause >= Self.pauseStepBytes { pauseBlockedWatches() }
+        countBlocked(output)
         held.append(message, for: call, from: forwarded[call.id]?.link?.throttle, at: context.now)
         return true
+    }
+
+    private func countBlocked(_ output: CallOutput) {
+        bytesHeldSincePause += output.cost
+        if bytesHeldSincePause >= Self.pauseStepBytes { pauseBlockedWatches() }
     }
 
     /// Credit bounds one call, but the windows of many watches together exceed any budget.

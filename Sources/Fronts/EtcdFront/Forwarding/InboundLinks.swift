@@ -170,7 +170,10 @@ final class InboundLinks {
             dispatcher.halfClose(call.id)
         case .credit(let count):
             if calls.credit(call, byteCount: count) { dispatcher.resume(call.id) }
-        case .handOver: dispatcher.handOver(call)
+        case .handOver:
+            dispatcher.handOver(call)
+            // If the call was in the middle of a step, its move is announced again.
+            link.openCalls[number]?.isMoving = false
         case .cancel: calls.cancel(call.id)
         case .pause(let isPaused):
             calls.setPaused(call, isPaused)

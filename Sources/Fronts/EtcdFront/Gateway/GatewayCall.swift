@@ -22,11 +22,17 @@ struct GatewayCall {
         self.method = method
         self.headers = headers
         do throws(DecodeError) {
-            let limit = method.streamsRequests ? Limits.gatewayMessagesMax : 1
+            let limit = method.streamsRequests ? Limits.gatewayMessagesMax + 1 : 1
             let decoded = try ProtoJSON.requests(of: method, in: body, max: limit)
             messages = decoded.isEmpty && !method.streamsRequests ? [.empty] : decoded
         } catch {
             throw GRPCStatus(.invalidArgument, "\(error)")
+        }
+        guard messages.count <= Limits.gatewayMessagesMax else {
+            throw GRPCStatus(
+                .invalidArgument,
+                "martlet: the body has more than \(Limits.gatewayMessagesMax) requests: use several calls"
+            )
         }
         if let text = headers.timeout, !text.isEmpty {
             guard case .after(let nanoseconds) = GRPCTimeout(text) else {

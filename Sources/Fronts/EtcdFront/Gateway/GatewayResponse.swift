@@ -9,70 +9,66 @@ final class GatewayResponse {
 
     private let channel: any HTTPResponseSink
     private let request: HTTP1Request
-    private let messageBytesMax: Int
-    private var reader: GRPCMessageReader
 
-    /// The JSON of a unary call's message, held until the call's status is known.
-    private var unaryBody: [UInt8]?
-    private var hasSentHead = false
+    /// Converts the message whose bytes are arriving.
+    private var transcoder: IncrementalTranscoder?
 
-    init(
-        to request: HTTP1Request,
-        _ method: EtcdMethod,
-        on channel: any HTTPResponseSink,
-        limits: RequestLimits
-    ) {
+    /// The JSON of an incomplete message, or of a unary call's until its status is known.
+    private var text: [UInt8] = []
+    private(set) var hasSentHead = false
+
+    /// Whether a part of that message has been written, so that no error can take its place.
+    private var isPartlyWritten = false
+
+    /// Whether the connection can serve another request afterwards.
+    private(set) var keepsAlive: Bool
+
+    init(to request: HTTP1Request, _ method: EtcdMethod, on channel: any HTTPResponseSink) {
         self.request = request
         self.method = method
         self.channel = channel
-        messageBytesMax = limits.gatewayAnswerBytes
-        reader = GRPCMessageReader(limit: messageBytesMax)
+        keepsAlive = request.keepsAlive
     }
 
-    /// Whether the connection can serve another request afterwards.
-    var keepsAlive: Bool { request.keepsAlive }
-
     /// Converts one message; false if the response has ended.
-    @discardableResult
     func send(message: ByteSlice) -> Bool {
+        beginMessage(length: message.count)
+        return send(body: message)
+    }
+
+    /// Converts a piece of one message, the first with gRPC's prefix; false if the response has ended.
+    func send(body: ByteSlice) -> Bool {
         guard !isFinished else { return false }
-        guard message.count <= messageBytesMax else {
-            return finish(GRPCFramingError.tooLarge(length: message.count, limit: messageBytesMax))
-        }
-        var json = method.streamsResponses ? Array("{\"result\":".utf8) : []
         do throws(DecodeError) {
-            try ProtoJSON.append(message, of: method, to: &json)
+            var reader = ByteReader(body)
+            if transcoder == nil {
+                try reader.skip(1)
+                beginMessage(length: Int(UInt32(bigEndian: try reader.integer())))
+            }
+            let json = try transcoder?.convert(reader.slice(reader.remaining))
+            text += json ?? []
         } catch {
             finish(GRPCStatus(.internalError, "\(error)"))
             return false
         }
-        if method.streamsResponses {
+        if transcoder?.isComplete == true { transcoder = nil }
+        let endsLine = transcoder == nil && method.streamsResponses
+        if endsLine { text += "}\n".utf8 }
+        if endsLine || isPartlyWritten || text.count > Limits.gatewayBufferBytes {
             sendStreamHead()
-            channel.writeBody(json + "}\n".utf8)
-        } else {
-            unaryBody = json
+            channel.writeBody(exchange(&text, with: []))
+            isPartlyWritten = !endsLine
         }
         return true
-    }
-
-    /// Converts the messages that these framed bytes complete; false if the response has ended.
-    func send(body: ByteSlice) -> Bool {
-        var messages: [ByteSlice] = []
-        let failure = body.withUnsafeBytes { bytes -> GRPCFramingError? in
-            do throws(GRPCFramingError) {
-                try reader.receive(bytes) { messages.append(ByteSlice(copying: $0)) }
-                return nil
-            } catch {
-                return error
-            }
-        }
-        if let failure { return finish(failure) }
-        return !isFinished && messages.allSatisfy { send(message: $0) }
     }
 
     func finish(_ status: GRPCStatus) {
         guard !isFinished else { return }
         isFinished = true
+        if isPartlyWritten, status.code != .ok {
+            keepsAlive = false
+            return channel.abortResponse()
+        }
         if hasSentHead || method.streamsResponses && status.code == .ok {
             sendStreamHead()
             if status.code != .ok {
@@ -80,7 +76,7 @@ final class GatewayResponse {
             }
             return channel.writeEnd()
         }
-        let body = (status.code == .ok ? unaryBody : nil) ?? Self.json(status)
+        let body = status.code == .ok && !text.isEmpty ? text : Self.json(status)
         let response = ProbeResponse(
             status: status.code.httpStatus,
             contentType: .json,
@@ -89,9 +85,9 @@ final class GatewayResponse {
         channel.write(response, keepsAlive: keepsAlive)
     }
 
-    private func finish(_ error: GRPCFramingError) -> Bool {
-        finish(GRPCStatus(error))
-        return false
+    private func beginMessage(length: Int) {
+        transcoder = IncrementalTranscoder(responseOf: method, length: length)
+        text = method.streamsResponses ? Array("{\"result\":".utf8) : []
     }
 
     private func sendStreamHead() {

@@ -180,7 +180,7 @@ final class HTTP2Gateway {
 
     private func call(_ method: EtcdMethod, with upload: Upload, on stream: StreamID) {
         let (request, sink) = (upload.request, StreamSink(http, stream))
-        responses[stream] = GatewayResponse(to: request, method, on: sink, limits: limits)
+        responses[stream] = GatewayResponse(to: request, method, on: sink)
         do throws(GRPCStatus) {
             let converted = try GatewayCall(
                 method,
@@ -220,6 +220,8 @@ private final class StreamSink: HTTPResponseSink {
     func writeBody(_ bytes: [UInt8]) { send(ByteSlice(bytes), isLast: false) }
 
     func writeEnd() { send(.empty, isLast: true) }
+
+    func abortResponse() { http.reset(stream, .internalError) }
 
     private func send(_ bytes: ByteSlice, isLast: Bool) {
         if !http.sendBody(stream, bytes, endStream: isLast) { http.reset(stream, .enhanceYourCalm) }

@@ -16,7 +16,9 @@ final class WatchHandler: CallHandler {
     /// A response that waits for its client.
     private struct Held {
         let response: WatchResponse
-        let isFragmenting: Bool
+
+        /// What is left to send, if the response goes out in parts.
+        var large: LargeWatchResponse?
 
         /// The charge for values that were loaded for it, or for a response without events; others share their memory.
         let lease: BudgetLease?
@@ -75,13 +77,17 @@ final class WatchHandler: CallHandler {
     }
 
     func resume(_ call: Call) {
-        while calls.isWritable(call) {
+        while !calls.hasJob(call), calls.isWritable(call) {
             guard let held = streams[call.id]?.held.first else {
                 return setWritable(call, true)
             }
             if deferIfBehind(held.response, to: call) { return }
-            streams[call.id]?.held.removeFirst()
-            transmit(held.response, isFragmenting: held.isFragmenting, to: call)
+            if let large = held.large {
+                advance(large, call)
+            } else {
+                streams[call.id]?.held.removeFirst()
+                transmit(held.response, to: call)
+            }
         }
     }
 
@@ -101,7 +107,12 @@ final class WatchHandler: CallHandler {
             guard delivery.stream.client == WaiterClient.calls,
                 let call = calls[SlotID(number: delivery.stream.request)]
             else { continue }
-            deliver(delivery.response, to: call, loadedBytes: delivery.loadedBytes)
+            deliver(
+                delivery.response,
+                to: call,
+                loadedBytes: delivery.loadedBytes,
+                omitted: delivery.omitted
+            )
         }
         sharedEvents.forget()
     }
@@ -172,6 +183,8 @@ final class WatchHandler: CallHandler {
         _ call: Call
     ) {
         streams[call.id]?.permits[id] = permit
+        // A direct call takes each response whole.
+        if !call.isDirect { calls.machine(call)?.watches.allowOmittedValues(on: call.watchStream) }
         if request.fragment { streams[call.id]?.fragmenting.insert(id) }
         if request.progressNotify, streams[call.id]?.progressAt == nil {
             scheduleProgress(of: call, at: nextProgressTime())
@@ -217,10 +230,14 @@ final class WatchHandler: CallHandler {
         nextProgressAt = min(nextProgressAt ?? time, time)
     }
 
-    private func deliver(_ response: WatchResponse, to call: Call, loadedBytes: Int = 0) {
-        guard let isFragmenting = streams[call.id]?.fragmenting.contains(response.watchID) else {
-            return
-        }
+    private func deliver(
+        _ response: WatchResponse,
+        to call: Call,
+        loadedBytes: Int = 0,
+        omitted: OmittedValues? = nil
+    ) {
+        guard streams.contains(call.id) else { return }
+        let large = split(response, omitted, for: call)
         if response.canceled, !response.created {
             streams[call.id]?.permits[response.watchID] = nil
             streams[call.id]?.fragmenting.remove(response.watchID)
@@ -231,7 +248,12 @@ final class WatchHandler: CallHandler {
         if streams[call.id]?.held.isEmpty == true, skipsPacing || calls.isWritable(call),
             !deferIfBehind(response, to: call)
         {
-            transmit(response, isFragmenting: isFragmenting, to: call)
+            if let large {
+                streams[call.id]?.held.append(Held(response: response, large: large, lease: nil))
+                setWritable(call, false)
+                return resume(call)
+            }
+            transmit(response, to: call)
             if calls.isWritable(call) { return }
         } else {
             var lease: BudgetLease?
@@ -245,7 +267,7 @@ final class WatchHandler: CallHandler {
                 guard lease != nil else { return calls.end(call, ErrorMapping.clientTooSlow) }
             }
             streams[call.id]?.held.append(
-                Held(response: response, isFragmenting: isFragmenting, lease: lease)
+                Held(response: response, large: large, lease: lease)
             )
         }
         setWritable(call, false)
@@ -260,14 +282,14 @@ final class WatchHandler: CallHandler {
         return true
     }
 
-    private func transmit(_ response: WatchResponse, isFragmenting: Bool, to call: Call) {
+    private func transmit(_ response: WatchResponse, to call: Call) {
         guard calls.mayRead(response.events, call) else {
             return calls.end(call, calls.interruption(of: call))
         }
         var response = response
         // As in etcd, the response to a watch of a compacted revision has revision zero.
         calls.completeHeader(&response.header, call)
-        if isFragmenting { sendFragments(call, response) } else { send(call, response) }
+        send(call, response)
     }
 
     /// Sends one message; events that several watches receive are encoded only once.
@@ -280,30 +302,71 @@ final class WatchHandler: CallHandler {
         calls.send(call, head, then: events, isPaced: true)
     }
 
-    /// Splits a response between events so that each part stays below the limit, as etcd does.
-    private func sendFragments(_ call: Call, _ response: WatchResponse) {
+    /// Returns nil if the response can be sent at once.
+    private func split(
+        _ response: WatchResponse,
+        _ omitted: OmittedValues?,
+        for call: Call
+    ) -> LargeWatchResponse? {
+        let isFragmenting =
+            response.events.count > 1
+            && streams[call.id]?.fragmenting.contains(response.watchID) == true
+        guard isFragmenting || omitted != nil else { return nil }
+        var (response, omitted) = (response, omitted)
+        calls.completeHeader(&response.header, call)
         let limit = context.settings.limits.messageBytes
-        guard response.events.count > 1, response.encodedLength >= limit else {
-            return send(call, response)
+        guard omitted != nil || response.encodedLength >= limit else { return nil }
+        // This pins the files, so a compaction cannot interrupt the response.
+        if let machine = calls.machine(call) {
+            omitted = omitted?.reading(from: machine.readable(admits: false))
         }
-        var part = response
-        part.events = []
-        part.fragment = true
-        let overhead = part.encodedLength
-        var length = overhead
-        for event in response.events {
-            // One byte of tag, and at most five of length.
-            let size = event.encodedLength + 6
-            if !part.events.isEmpty, length + size >= limit {
-                calls.send(call, part, isPaced: true)
-                part.events = []
-                length = overhead
+        return LargeWatchResponse(
+            response,
+            omitted: omitted,
+            fragmentBytesMax: isFragmenting ? limit : nil
+        )
+    }
+
+    /// Sends the next part of the oldest held response, or starts to read its values.
+    private func advance(_ large: LargeWatchResponse, _ call: Call) {
+        guard large.readsFiles else {
+            switch large.nextPart() {
+            case .success(let part): return transmit(part, of: large, to: call)
+            case .failure(let status): return calls.end(call, status)
             }
-            part.events.append(event)
-            length += size
         }
-        part.fragment = false
-        calls.send(call, part, isPaced: true)
+        calls.offload(call, to: .readers, as: .continuation) {
+            large.nextPart()
+        } then: { [unowned self] part in
+            // Other calls may have taken the room meanwhile; the part is then read again.
+            guard calls.isWritable(call), !deferIfBehind(part.fields, to: call) else { return }
+            transmit(part, of: large, to: call)
+            resume(call)
+        }
+    }
+
+    private func transmit(
+        _ part: LargeWatchResponse.Part,
+        of large: LargeWatchResponse,
+        to call: Call
+    ) {
+        guard calls.mayRead(part.fields.events, call) else {
+            return calls.end(call, calls.interruption(of: call))
+        }
+        streams[call.id]?.held[0].large = part.rest
+        if part.rest == nil { streams[call.id]?.held.removeFirst() }
+        if large.isFragmented { return calls.send(call, part.fields, isPaced: true) }
+        var writer = ByteWriter()
+        if !large.hasBegun {
+            let length = large.encodedLength
+            guard length <= Limits.responseBytesMax else {
+                return calls.end(call, .tooLarge(length, limit: Limits.responseBytesMax))
+            }
+            writer.byte(0)
+            writer.integer(UInt32(length).bigEndian)
+        }
+        part.fields.encode(into: &writer)
+        _ = calls.sendBody(call, writer.slice, beginsMessage: !large.hasBegun)
     }
 
     /// Applies backpressure: the hub produces no events for a stream that is not writable.
@@ -318,6 +381,8 @@ extension WatchHandler: MovableCallHandler {
     /// Events that wait for a slow client are dropped, and the next replica produces them again.
     func handOver(_ call: Call) -> CallHandoff? {
         guard let stream = streams[call.id], let machine = calls.machine(call) else { return nil }
+        // The next replica could not continue in the middle of a revision.
+        guard stream.held.first?.large?.hasBegun != true, !calls.hasJob(call) else { return nil }
         var state = machine.watches.state(of: call.watchStream)
         var firstUnsent: [Int64: Int64] = [:]
         for response in stream.held.map(\.response) {
@@ -325,7 +390,7 @@ extension WatchHandler: MovableCallHandler {
             if response.created || response.canceled {
                 // A later watch may have the ID of a cancelled one.
                 firstUnsent[id] = nil
-                transmit(response, isFragmenting: false, to: call)
+                transmit(response, to: call)
             } else if let revision = response.events.first?.kv?.modRevision {
                 firstUnsent[id] = firstUnsent[id] ?? revision
             } else if id == -1 {

@@ -24,8 +24,8 @@ struct LongRange: Sendable {
         cursor = try RangeCursor(request, in: keyspace)
         pool = JobPool(reading: keyspace)
         summary = cursor.summary { pair, valueBytes in
-            Self.fieldLength(
-                pair.encodedLength + (valueBytes > 0 ? Self.fieldLength(valueBytes) : 0)
+            ByteWriter.fieldLength(
+                pair.encodedLength + (valueBytes > 0 ? ByteWriter.fieldLength(valueBytes) : 0)
             )
         }
     }
@@ -74,9 +74,11 @@ struct LongRange: Sendable {
     func closing() -> ByteSlice { last.encoded }
 
     private var last: RangeResponse { RangeResponse(more: summary.more, count: summary.count) }
+}
 
+extension ByteWriter {
     /// The size of a protobuf field with a one-byte tag and `count` bytes of content.
-    private static func fieldLength(_ count: Int) -> Int {
-        1 + ByteWriter.varintLength(UInt64(count)) + count
+    static func fieldLength(_ count: Int) -> Int {
+        1 + varintLength(UInt64(count)) + count
     }
 }

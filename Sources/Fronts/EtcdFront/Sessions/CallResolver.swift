@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
+internal import MartletHTTP2Wire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
@@ -49,13 +50,25 @@ final class CallResolver {
     }
 
     /// Throws if the node takes no such call now, from a connection that runs so many recipes.
-    func checkAvailability(of method: EtcdMethod, besideRecipes count: Int) throws(GRPCStatus) {
+    func checkAvailability(
+        of method: EtcdMethod,
+        beside calls: Int,
+        recipes: Int
+    ) throws(GRPCStatus) {
         if context.isShuttingDown { throw ErrorMapping.stopped }
         // Old metadata may list the node as a learner although it has been promoted since.
         if context.isLearner, !method.isServedByLearner {
             throw context.gate.rejection(of: .init(method: method)) ?? ErrorMapping.learner
         }
-        if method.runsRecipe, count >= Limits.recipesPerConnectionMax { throw .tooManyInQueue }
+        if method.runsRecipe, recipes >= Limits.recipesPerConnectionMax { throw .tooManyInQueue }
+        if method.waitsIndefinitely || method.streamsRequests,
+            calls >= context.settings.streamCapacity - Limits.streamsReserved
+        {
+            throw GRPCStatus(
+                .resourceExhausted,
+                "martlet: too many streams on this connection: open another, or share a stream"
+            )
+        }
     }
 
     /// The call's target, or nil if `resolve` must find it; that includes most calls that are denied.

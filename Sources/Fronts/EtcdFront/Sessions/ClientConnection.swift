@@ -22,6 +22,7 @@ final class ClientConnection: FlushableSession {
     private let registry: ConnectionRegistry
     private var transport: (any CallTransport)?
     private var entries = SlotTable<SessionCall>()
+    private var streamIndex = StreamIndex()
     private var recipeCount = 0
     var permits = ConnectionPermits()
     var affinity = ShardAffinity()
@@ -149,8 +150,9 @@ extension ClientConnection {
             refreshesMetadata: context.now >= nextRefresh
         )
         let target: CallTarget?
+        let count = entries.count
         do throws(GRPCStatus) {
-            try front.resolver.checkAvailability(of: method, besideRecipes: recipeCount)
+            try front.resolver.checkAvailability(of: method, beside: count, recipes: recipeCount)
             target = try front.resolver.lookUp(query, metadata)
         } catch {
             context.tracer.end(trace, slowNanoseconds: nil) {
@@ -164,6 +166,7 @@ extension ClientConnection {
         let call = entries.insert(
             SessionCall(stream: stream, method: method, begun: context.moment)
         )
+        streamIndex.set(call, on: stream)
         tracer.begin(call, trace, keyspace: keyspace)
         if let target {
             route(call, to: target, query, metadata)
@@ -192,7 +195,7 @@ extension ClientConnection {
     }
 
     /// Searches for the call on a stream that the transport has already forgotten.
-    func call(on stream: StreamID) -> SlotID? { entries.firstID { $0.stream == stream } }
+    func call(on stream: StreamID) -> SlotID? { streamIndex.call(on: stream, in: entries) }
 
     /// Lets a call that has just begun compress its messages with gzip.
     func allowCompression(for call: SlotID) {
@@ -585,6 +588,7 @@ extension ClientConnection {
             context.quotas.writeWindows.end(write, latency: code == .ok ? nanoseconds : nil)
         }
         logins.remove(call)
+        streamIndex.set(nil, on: entry.stream)
         return entry
     }
 }

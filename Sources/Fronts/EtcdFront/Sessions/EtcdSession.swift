@@ -69,7 +69,7 @@ public final class EtcdSession: ProtocolSession {
             former?.http
             ?? HTTP2Connection(
                 role: .server,
-                settings: context.settings.http2,
+                settings: context.settings.connectionSettings,
                 paths: Self.paths
             )
         guard let former else { return }

@@ -6,6 +6,9 @@ public protocol HTTPResponseSink: AnyObject {
     func writeHead(status: Int, headers: [(name: String, value: String)])
     func writeBody(_ bytes: [UInt8])
     func writeEnd()
+
+    /// Ends a response so that its client sees that it is incomplete.
+    func abortResponse()
 }
 
 /// The HTTP/1 codec and socket beneath an `HTTP1Session`.
@@ -23,6 +26,11 @@ public protocol HTTP1Channel: HTTPResponseSink {
     func closeOutput()
     func closeWhenFlushed()
     func close()
+}
+
+extension HTTP1Channel {
+    /// The session closes the connection, without the last chunk.
+    public func abortResponse() {}
 }
 
 /// What the parser reports, in the order of the input.

@@ -43,8 +43,8 @@ public final class HTTP1Session {
         didSet { connection.charges.addRequestBytes(chargedBytes - oldValue) }
     }
 
-    /// The size of the latest unary response, or of what a stream has written since its client kept up.
-    private var written = (bytes: 0, isStream: false)
+    /// The size of the latest response, or of what a chunked one has written since its client kept up.
+    private var writtenBytes = 0
 
     /// Numbers the gateway calls, so that a call cannot write into its successor's response.
     private var stream = StreamID(0)
@@ -133,6 +133,8 @@ public final class HTTP1Session {
             while true {
                 if case .calling(let response, _) = state, response.isFinished {
                     state = response.keepsAlive ? .idle : .finished
+                    // A long response must not count as idle time, or its end would be dropped.
+                    if !isInputClosed { closeAt = context.now + Limits.http1IdleNanosecondsMax }
                 }
                 guard sendBody(to: channel), !isServing, !isFinished else { break }
                 if context.isShuttingDown {
@@ -230,10 +232,10 @@ public final class HTTP1Session {
     private func call(_ method: EtcdMethod, _ request: HTTP1Request, _ channel: any HTTP1Channel) {
         defer { body = [] }
         let limits = context.settings.limits
-        let response = GatewayResponse(to: request, method, on: channel, limits: limits)
+        let response = GatewayResponse(to: request, method, on: channel)
         stream = StreamID(stream.rawValue &+ 1)
         state = .calling(response, nil)
-        written = (0, method.streamsResponses)
+        writtenBytes = 0
         let converted: GatewayCall
         do throws(GRPCStatus) {
             let name = channel.certificateName
@@ -248,8 +250,10 @@ public final class HTTP1Session {
     }
 
     private func noteWritten(_ byteCount: Int) {
-        if written.isStream, channel?.isWritable == true { written.bytes = 0 }
-        written.bytes += byteCount
+        if response(on: stream)?.hasSentHead == true, channel?.isWritable == true {
+            writtenBytes = 0
+        }
+        writtenBytes += byteCount
     }
 
     private func discardInput() {
@@ -290,7 +294,7 @@ extension HTTP1Session: CallTransport {
 
     func isWritable(_ stream: StreamID) -> Bool { channel?.isWritable == true }
 
-    var queuedBytes: Int { channel?.isWritable == false ? written.bytes : 0 }
+    var queuedBytes: Int { channel?.isWritable == false ? writtenBytes : 0 }
 
     func dropChannel() { channel?.close() }
 

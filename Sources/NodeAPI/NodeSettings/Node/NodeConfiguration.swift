@@ -132,6 +132,9 @@ public struct NodeConfiguration: Sendable {
     public var txnOperationsMax = SettingLimits.txnOperationsDefault
     public var requestBytesMax = SettingLimits.requestBytesDefault
 
+    /// The streams of one etcd connection; zero leaves the limit to the node's memory.
+    public var concurrentStreamsMax = 0
+
     /// Both are set, or both are nil for the engine's defaults.
     public var heartbeatMilliseconds: Int?
     public var electionMilliseconds: Int?

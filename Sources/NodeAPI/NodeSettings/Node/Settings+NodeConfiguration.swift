@@ -119,6 +119,9 @@ extension Settings {
         if let value = self[.requestBytes] {
             node.requestBytesMax = try value.bytes(in: SettingLimits.requestBytes, example: "10MiB")
         }
+        if let value = nonEmpty(EtcdSettings.concurrentStreams) {
+            node.concurrentStreamsMax = try value.integer(in: 0...Int(UInt32.max), example: 1_000)
+        }
         node.shardCount = try self[.shards]?.integer(in: SettingLimits.shards, example: 4)
         if node.holdsFeatureLevel, node.shardCount ?? 1 > 1 {
             let message = "no shards are added while --hold-feature-level is set"

@@ -17,6 +17,7 @@ extension NodeConfiguration {
             settings.tokenLifetime.nanoseconds = lifetime
         }
         settings.tokenLifetime.isRenewedByUse = tokens.isRenewedByUse
+        settings.limitStreams(to: concurrentStreamsMax)
         settings.hasPeerListener = peer != nil
         settings.allow(electionMilliseconds: raftTiming.electionMilliseconds)
         return settings

@@ -29,19 +29,6 @@ public enum ProtoJSON {
         return requests
     }
 
-    /// Appends a response that this server has encoded.
-    public static func append(
-        _ response: ByteSlice,
-        of method: EtcdMethod,
-        to text: inout [UInt8]
-    ) throws(DecodeError) {
-        guard let name = ProtoSchema.etcd.methods[method.path]?.response else { return }
-        var writer = ResponseTranscoder(appendingTo: text)
-        text = []
-        try writer.message(response, name)
-        text = writer.text
-    }
-
     /// Appends a string in quotes.
     public static func append(_ string: String, to text: inout [UInt8]) {
         JSONWriter(shortEscapes: "").append(string, to: &text)

@@ -2,7 +2,7 @@ internal import MartletBytes
 
 /// Writes protobuf's bytes as JSON.
 struct ResponseTranscoder {
-    private(set) var text: [UInt8]
+    var text: [UInt8]
 
     init(appendingTo text: [UInt8]) { self.text = text }
 
@@ -27,7 +27,7 @@ struct ResponseTranscoder {
         raw("}")
     }
 
-    private mutating func begin(_ field: ProtoSchema.Field, after last: ProtoSchema.Field?) {
+    mutating func begin(_ field: ProtoSchema.Field, after last: ProtoSchema.Field?) {
         if let last {
             if last.number == field.number, field.isRepeated { return raw(",") }
             raw(last.isRepeated ? "]," : ",")
@@ -36,7 +36,7 @@ struct ResponseTranscoder {
         raw(field.isRepeated ? ":[" : ":")
     }
 
-    private mutating func value(
+    mutating func value(
         of field: ProtoSchema.Field,
         _ tag: UInt32,
         from reader: inout WireReader
@@ -88,5 +88,5 @@ struct ResponseTranscoder {
 
     private mutating func string(_ string: String) { ProtoJSON.append(string, to: &text) }
 
-    private mutating func raw(_ string: String) { text.append(contentsOf: string.utf8) }
+    mutating func raw(_ string: String) { text.append(contentsOf: string.utf8) }
 }
