@@ -3,6 +3,7 @@ import MartletBytes
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
 import MartletSessions
 import MartletStreams
 import Testing
@@ -21,7 +22,11 @@ import Testing
         broker = Broker(recordMemoryBytes: 64 << 10, disk: disk)
         try broker.create("orders")
         client = Client(broker)
-        for number in 0..<400 as Range<Int64> {
+        try produce(0..<400)
+    }
+
+    private func produce(_ times: Range<Int64>) throws {
+        for number in times {
             var builder = BatchBuilder()
             let value = ByteSlice("\(number)" + String(repeating: "-", count: 900))
             builder.add(key: nil, value: value, timestamp: Self.start + number)
@@ -165,8 +170,22 @@ import Testing
         #expect(try offsetOf(Self.start + 400) == -1)
     }
 
-    private func offsetOf(_ timestamp: Int64) throws -> Int64 {
-        let request = ListOffsetsRequest(
+    @Test(arguments: [false, true])
+    func recordsThatAreFlushedDuringASearchAreFound(wantsLargest: Bool) throws {
+        let searcher = Client(broker)
+        broker.node.storage[0].holdsReads = true
+        try searcher.send(lookup(of: wantsLargest ? -3 : Self.start + 400), version: 7)
+        broker.turn()
+        try produce(400..<401)
+        try produce(0..<100)
+        broker.node.storage[0].holdsReads = false
+        broker.pass(milliseconds: 50)
+        let response: ListOffsetsResponse = try #require(try searcher.answer(version: 7))
+        #expect(response.topics.first?.partitions.first?.offset == 400)
+    }
+
+    private func lookup(of timestamp: Int64) -> ListOffsetsRequest {
+        ListOffsetsRequest(
             replicaID: -1,
             topics: [
                 ListOffsetsRequest.Topic(
@@ -175,7 +194,10 @@ import Testing
                 )
             ]
         )
-        let response: ListOffsetsResponse = try client.ask(request, version: 7)
+    }
+
+    private func offsetOf(_ timestamp: Int64) throws -> Int64 {
+        let response: ListOffsetsResponse = try client.ask(lookup(of: timestamp), version: 7)
         let partition = try #require(response.topics.first?.partitions.first)
         #expect(partition.errorCode == .none)
         return partition.offset

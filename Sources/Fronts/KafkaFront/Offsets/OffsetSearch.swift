@@ -4,6 +4,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSegments
 internal import MartletSessions
 internal import MartletStreams
 
@@ -47,22 +48,43 @@ final class OffsetSearch: RequestHandler {
         }
     }
 
-    private func readBatch(from offset: Offset, for search: Search) {
+    /// `latest` is the batch with the largest timestamp before `offset`, if the search is for that.
+    private func readBatch(from offset: Offset, latest: StoredBatch? = nil, for search: Search) {
         let query: RecordQuery =
             switch search.query {
             case .timestamp(let timestamp): .notBefore(timestamp: timestamp, from: offset)
             case .maxTimestamp, .earliest, .latest: .latest(from: offset)
             }
-        context.readRecords(query, of: search.group) { self.didRead($0, for: search) }
+        let storedEnd = max(
+            shard.partitions.segments(of: search.group)?.endOffset ?? .zero,
+            shard.partition(search.group)?.memoryStartOffset ?? .zero
+        )
+        context.readRecords(query, of: search.group) {
+            self.didRead($0, before: max(offset, storedEnd), latest: latest, for: search)
+        }
     }
 
-    private func didRead(_ result: CompletionResult, for search: Search) {
+    private func didRead(
+        _ result: CompletionResult,
+        before end: Offset,
+        latest: StoredBatch?,
+        for search: Search
+    ) {
         guard let partition = shard.partition(search.group), shard.servingTerm(search.group) != nil
         else { return search.completion(.failure(PartitionError(.notLeaderOrFollower))) }
         guard case .streams(.records(let found)) = result, !client.isClosed else {
             return search.completion(.failure(PartitionError(.kafkaStorageError)))
         }
-        let batch: StoredBatch? = if case .batch(let batch) = found { batch } else { nil }
+        var batch = latest
+        if case .batch(let read) = found,
+            latest.map({ read.maxTimestamp > $0.maxTimestamp }) ?? true
+        {
+            batch = read
+        }
+        // Records that were flushed during the read are neither in its segments nor in memory.
+        if partition.memoryStartOffset > end, batch == nil || search.query == .maxTimestamp {
+            return readBatch(from: end, latest: batch, for: search)
+        }
         run(TimestampLookup(partition, search.query, isolation, inCold: batch), for: search)
     }
 
