@@ -161,6 +161,12 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// faults end no other object of the cluster remains.
     case tiering = "P7"
 
+    /// A search by timestamp finds the first record of that time or later.
+    case timestampLookup = "P8"
+
+    /// Retention deletes only expired records and, once faults end, all of them.
+    case retention = "P9"
+
     /// Who reads what is committed sees whole transactions, and those alone that are committed.
     case transactionAtomicity = "T1"
 

@@ -68,7 +68,17 @@ public struct ObservedRecord: Sendable, Equatable {
     /// Of all that its producer wrote.
     public var contentHash: UInt32
 
-    public init(offset: Offset, key: UInt32?, isTombstone: Bool, contentHash: UInt32) {
+    /// Milliseconds since 1970.
+    public var timestamp: Int64
+
+    public init(
+        offset: Offset,
+        key: UInt32?,
+        isTombstone: Bool,
+        contentHash: UInt32,
+        timestamp: Int64 = 0
+    ) {
+        self.timestamp = timestamp
         self.offset = offset
         self.key = key
         self.isTombstone = isTombstone

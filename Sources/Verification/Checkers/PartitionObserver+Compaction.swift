@@ -100,7 +100,7 @@ extension PartitionObserver {
 
     /// Whoever reads misses nothing by what is gone: it was aborted, or its key has a later value, or
     /// was deleted long enough ago.
-    private func checkGone(
+    func checkGone(
         _ record: ObservedRecord,
         of batch: ObservedBatch,
         _ bounds: CompactionBounds

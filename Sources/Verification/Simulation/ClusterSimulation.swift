@@ -66,6 +66,8 @@ public final class ClusterSimulation {
             LockServiceWorkload(clientNetwork, monitors: monitors),
             TenantsWorkload(clientNetwork),
             DamageSweep(host),
+            TimestampWorkload(clientNetwork, monitor: monitors.streams),
+            SalvageWorkload(clientNetwork, monitor: monitors.streams, tiering: tiering),
         ]
         let storageChecks: [any Workload] = [
             ErasureCheck(cluster, monitor: monitors.keyspaces),

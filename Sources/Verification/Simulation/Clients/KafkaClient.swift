@@ -191,7 +191,7 @@ final class KafkaClient: SimulationComponent {
     }
 
     /// With `mayRepeat`, a copy sometimes arrives later, as if over a connection that broke.
-    private func exchange<Request: KafkaRequest>(
+    func exchange<Request: KafkaRequest>(
         _ request: Request,
         with node: SimulatedNode?,
         timeout: UInt64? = nil,

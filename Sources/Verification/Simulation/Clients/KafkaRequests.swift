@@ -13,6 +13,7 @@ protocol CoordinatorRequest: KafkaRequest {
 
 extension ProduceRequest: KafkaRequest { typealias Response = ProduceResponse }
 extension FetchRequest: KafkaRequest { typealias Response = FetchResponse }
+extension ListOffsetsRequest: KafkaRequest { typealias Response = ListOffsetsResponse }
 extension MetadataRequest: KafkaRequest { typealias Response = MetadataResponse }
 extension FindCoordinatorRequest: KafkaRequest { typealias Response = FindCoordinatorResponse }
 extension DeleteRecordsRequest: KafkaRequest { typealias Response = DeleteRecordsResponse }

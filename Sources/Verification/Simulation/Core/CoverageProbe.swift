@@ -49,6 +49,7 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case diskRefused
     case malformedFrameRefused
     case appendBatched, leftBroken
+    case savedDuringReplay, diskPressureLow, diskPressureExhausted, remoteSegmentSalvaged
 
     // Value files and erasure.
     case keyspaceMigrated, valueFileFlushed, valueFileCleaned, valueFileDeleted, valueFileRepaired
@@ -85,6 +86,7 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     // What Kafka's clients meet.
     case recordsAcknowledged, recordsKnownAlready, recordsOutOfOrder, recordsDeleted
     case recordsReadFromDisk, partitionsBatched, referencedFileTrimmed
+    case timestampSearched, timestampSearchedOnDisk, recordsExpired, scannedForRetention
     case readerWentBack, producerFenced, transactionCommitted, transactionAborted
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked

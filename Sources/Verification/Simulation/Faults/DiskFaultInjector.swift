@@ -20,7 +20,8 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
         let disk = volume.disk
         switch fault {
         case .diskFull:
-            disk.faults.capacity = disk.usedBytes + faultRandom.below(2_000)
+            let freeMax = max(2_000, options.shard.diskReserveBytes * 5 / 4)
+            disk.faults.capacity = disk.usedBytes + faultRandom.below(freeMax)
             begin(.diskFilled, on: node, lasting: 1_000_000_000) { disk.faults.capacity = nil }
         case .spaceErrors:
             node.mayStop = true

@@ -60,6 +60,9 @@ final class FaultInjector: SimulationComponent {
         if !exchanges.isEmpty, faultRandom.happens(permille: 150) {
             return replacements.inject(faultRandom.pick(exchanges), into: pickVictim())
         }
+        if options.shard.diskReserveBytes > 0, faultRandom.happens(permille: 200) {
+            return inject(.diskFull, into: pickVictim())
+        }
         // Isolating a leader takes several faults at once, which would rarely coincide at random.
         if options.has(.sieges), faultRandom.happens(permille: 250) {
             return network.isolateLeader(of: pickGroup())

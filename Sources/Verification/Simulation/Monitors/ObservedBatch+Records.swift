@@ -76,7 +76,8 @@ extension ObservedRecord {
             offset: record.offset,
             key: record.key.map { CRC32C.of($0) },
             isTombstone: record.value == nil,
-            contentHash: checksum.value
+            contentHash: checksum.value,
+            timestamp: record.timestamp
         )
     }
 }

@@ -11,6 +11,13 @@ final class ObservedPartition {
     var log: PartitionObserver
     private var states = StatesByIndex()
 
+    /// The highest log start of any replica, and the highest that a client has asked for.
+    private(set) var logStart = Offset.zero
+    var requestedStart = Offset.zero
+
+    /// Whether a loss has been accepted, after which even local records may be fetched from the store.
+    var isLossAccepted = false
+
     /// The remote segments and the local start at the highest index that any replica has applied.
     private(set) var remote = (
         index: LogIndex.zero, log: MartletStreams.Partition().remote, localStart: Offset.zero
@@ -55,6 +62,7 @@ final class ObservedPartition {
                 "node \(node) deletes records of \(log.name) before their upload"
             )
         }
+        logStart = max(logStart, partition.logStartOffset)
         if index > remote.index {
             let isTrimmed = partition.localStartOffset > partition.logStartOffset
             remote = (

@@ -38,6 +38,13 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     /// Learns of new groups and placements as soon as any node has applied them.
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) {
         diskReadCount += effects.recordReads.count
+        for read in effects.recordReads {
+            switch read.query {
+            case .batches: break
+            case .notBefore, .latest: mark(.timestampSearchedOnDisk)
+            case .extents: mark(.scannedForRetention)
+            }
+        }
         guard options.streams.isOn || options.placesSecondKeyspace, host.observed.hasNewMetadata,
             let image = host.shard.metadata
         else { return }
@@ -145,6 +152,7 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     ) {
         guard !catalog.isAbandoned, let observed = partitions.first(where: { $0.group == group })
         else { return }
+        mark(.savedDuringReplay)
         context.verify {
             try observed.compare(state, at: index, on: node.id, boot: node.starts, isThorough: true)
         }

@@ -77,7 +77,7 @@ struct ShardRecovery {
         let groups = try snapshots.replay(
             index,
             over: &found,
-            recordBytes: options.shard.recordMemoryBytes / map.count,
+            recordBytes: options.streams.replayBytes ?? options.shard.recordMemoryBytes / map.count,
             hasPeers: disk.hasPeers
         ) { host.monitors.streams.replayed($0, to: $1, $2, on: node) }
         fixed = try Recovery.replicas(

@@ -44,6 +44,8 @@ final class SimulatedNode {
     var isDamaged = false
     /// Whether a fault has ever kept it from reading a value.
     var hasFailedValueRead = false
+    /// The end of its `SimulationOptions.valueOutage`; nil until that begins.
+    var valueOutageEnd: UInt64?
 
     init(index: Int, options: SimulationOptions) {
         self.index = index

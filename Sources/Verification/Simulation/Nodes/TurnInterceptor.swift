@@ -91,6 +91,8 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
             context.verify { throw Violation(.orderlyStop, "\(host) reports \(event)") }
         case .nodeDead: mark(.nodeDeclaredDead)
         case .movesStarted(let count, _): mark(.movePlanned, count)
+        case .diskPressureChanged(.low, _): mark(.diskPressureLow)
+        case .diskPressureChanged(.exhausted, _): mark(.diskPressureExhausted)
         case .shard, .peer, .diskPressureChanged: return
         }
     }

@@ -38,6 +38,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
                 options.addKeyClient()
             }
         }
+        if self == .streams || self == .tiering { options.varyRecordStorage() }
+        if self == .values, random.happens(permille: 150) { options.addValueOutages() }
         if erases ?? drawn.erasure { options.addErasure() }
         return options
     }

@@ -26,7 +26,7 @@ extension SimulationOptions {
         guard streams.isTiered else { return [] }
         var random = SeededGenerator(seed: seed, subsystem: "local retention")
         let limits = [("ms", "0"), ("bytes", "0"), ("bytes", "500")]
-        let (unit, value) = random.pick(limits)
+        let (unit, value) = streams.salvages ? ("ms", "-1") : random.pick(limits)
         return [("remote.storage.enable", "true"), ("local.retention.\(unit)", value)]
     }
 

@@ -59,6 +59,12 @@ extension SimulationOptions {
         shard.scrubBytesPerSecond = max(shard.scrubBytesPerSecond, 100_000)
     }
 
+    /// Fails value reads for longer than a watch retries them.
+    mutating func addValueOutages() {
+        (shard.tickNanoseconds, shard.storageRetryTicks) = (10_000_000, 1)
+        (valueOutage, watcherPauseMax) = (1_000_000_000, 800_000_000)
+    }
+
     /// Gives a run that writes no keys one slow client and a watcher.
     mutating func addKeyClient() {
         guard clients == 0 else { return }

@@ -84,6 +84,8 @@ public struct SimulationOptions: Sendable {
     var watchPace = WatchPace()
     /// Whether even small keyspaces use value files.
     var usesValueFiles = false
+    /// For how long all of a node's value reads fail, once, in nanoseconds.
+    var valueOutage: UInt64?
     var valueFiles = ValueFileSettings()
     var network: SimulatedNetwork.Conditions
     var diskLatency: UInt64

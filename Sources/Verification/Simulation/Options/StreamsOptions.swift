@@ -63,6 +63,18 @@ struct StreamsOptions: Sendable {
     /// Whether the topics are tiered.
     var isTiered = false
 
+    /// Whether `SalvageWorkload` runs.
+    var salvages = false
+
+    /// A record is less than this many milliseconds old when it is sent; nil gives all the same timestamp.
+    var timestampSpread: Int?
+
+    /// The topics' `retention.ms`; nil is no limit.
+    var retentionMilliseconds: Int64?
+
+    /// The bytes of entries after which a start saves partitions; nil is the shard's record memory.
+    var replayBytes: Int?
+
     /// The share group, if the run has one.
     var queue: QueueOptions?
 

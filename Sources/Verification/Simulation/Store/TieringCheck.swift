@@ -119,8 +119,8 @@ final class TieringCheck: SimulationComponent, Workload {
         return referenced
     }
 
-    private func objects(of segment: RemoteSegment, in group: GroupID) throws(Violation) -> [String]
-    {
+    /// The keys of a segment's index and parts.
+    func objects(of segment: RemoteSegment, in group: GroupID) throws(Violation) -> [String] {
         if let known = objectKeys[segment.id] { return known }
         guard let keys else { return [] }
         let indexKey = keys.key(of: segment.id, part: nil, in: group)

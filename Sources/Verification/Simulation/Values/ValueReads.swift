@@ -54,7 +54,7 @@ final class ValueReads: SimulationComponent {
             if host.isOnThread { report("\(host) blocks on a value of group \(group)") }
             let (disk, faults) = (host.volume.disk, host.volume.disk.faults)
             defer { disk.faults = faults }
-            injectFault(into: disk)
+            injectFault(into: disk, of: host.node)
             do throws(StorageError) {
                 let value = try reader.value(of: handle, in: files, group: group)
                 let current = host.isOnThread ? nil : host.shard.keyspace(group)?.files
@@ -71,8 +71,12 @@ final class ValueReads: SimulationComponent {
         }
     }
 
-    private func injectFault(into disk: SimulatedDisk) {
+    private func injectFault(into disk: SimulatedDisk, of node: SimulatedNode) {
+        if isFaulty, now < node.valueOutageEnd ?? 0 { return disk.faults.readFaultPermille = 1_000 }
         guard isFaulty, faultRandom.happens(permille: 20) else { return }
+        if let outage = options.valueOutage, node.valueOutageEnd == nil {
+            node.valueOutageEnd = now + outage
+        }
         if options.has(.failedValueReads), faultRandom.happens(permille: 500) {
             disk.faults.readFaultPermille = 1_000
             mark(.valueReadFailed)

@@ -50,7 +50,9 @@ struct PartitionReader: StreamsClient {
         if !world.isCalm, world.random.happens(permille: 20) { goBack(place, &world) }
         if deletes, !world.isCalm, world.random.happens(permille: 30) {
             let offset = Offset(Int64(world.random.below(Int(positions[place].offset.number) + 1)))
-            _ = world.ask(.deleteRecords(world.allPartitions[place].place, before: offset))
+            let partition = world.allPartitions[place]
+            partition.requestedStart = max(partition.requestedStart, offset)
+            _ = world.ask(.deleteRecords(partition.place, before: offset))
         }
         diskReadsBefore = world.diskReads
         let isFromFollower = !world.isCalm && world.random.happens(permille: nearPermille)
@@ -121,6 +123,7 @@ struct PartitionReader: StreamsClient {
         // other partitions may get records that are not in memory. The consumer then fetches again.
         let isRemote = requested.contains { [partitions = world.allPartitions] in
             $0.offset < partitions[$0.index].remote.localStart
+                || partitions[$0.index].isLossAccepted
         }
         if isResponseEmpty, world.diskReads == diskReadsBefore, !isRemote {
             try log.checkNothing(upTo: ends.end(for: isolation), for: positions[place].offset)

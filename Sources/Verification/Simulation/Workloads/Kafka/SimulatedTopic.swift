@@ -49,7 +49,7 @@ enum SimulatedTopic {
             label.integer(source)
             label.integer(number)
             guard world.keys > 0 else {
-                builder.add(key: nil, value: label.slice, timestamp: 1_000)
+                builder.add(key: nil, value: label.slice, timestamp: world.nextTimestamp())
                 continue
             }
             let key = ByteSlice("key \(world.random.below(world.keys))")
@@ -57,7 +57,7 @@ enum SimulatedTopic {
             builder.add(
                 key: key,
                 value: isTombstone ? nil : label.slice,
-                timestamp: 1_000,
+                timestamp: world.nextTimestamp(),
                 headers: isTombstone ? [(ByteSlice("label"), label.slice)] : []
             )
         }

@@ -18,7 +18,11 @@ final class StreamWorkload: SimulationComponent, Workload {
         self.network = network
         self.monitor = monitor
         let own = context.options.streams
-        world = StreamsWorld(seed: context.options.seed, keys: own.keys)
+        world = StreamsWorld(
+            seed: context.options.seed,
+            keys: own.keys,
+            timestampSpread: own.timestampSpread
+        )
         for _ in 0..<own.producers {
             let inflight = world.random.pick([1, 5, 5])
             applications.append(IdempotentProducer(inflightMax: inflight, batches: own.batches))
@@ -63,7 +67,7 @@ final class StreamWorkload: SimulationComponent, Workload {
     }
 
     private func updateWorld() {
-        world.now = now
+        (world.now, world.wallMilliseconds) = (now, context.wallMilliseconds)
         world.isCalm = !isFaulty
         world.deaths = monitor.crashCount
         world.diskReads = monitor.diskReadCount

@@ -22,6 +22,7 @@ protocol StreamsClient {
 /// What all applications share: time, randomness, their outgoing calls and the checkers.
 struct StreamsWorld {
     var now: UInt64 = 0
+    var wallMilliseconds: Int64 = 0
     var random: SeededGenerator
     /// Whether the faults have ended, so that applications finish their work.
     var isCalm = false
@@ -47,8 +48,10 @@ struct StreamsWorld {
     private var identities: Set<[Int64]> = []
     private var calls: [StreamsCall] = []
     private var lastNumber: UInt64 = 0
+    private let timestampSpread: Int?
 
-    init(seed: UInt64, keys: Int) {
+    init(seed: UInt64, keys: Int, timestampSpread: Int? = nil) {
+        self.timestampSpread = timestampSpread
         self.keys = keys
         random = SeededGenerator(seed: seed, subsystem: "streams' clients")
     }
@@ -63,6 +66,11 @@ struct StreamsWorld {
     mutating func newNumber() -> UInt64 {
         lastNumber += 1
         return lastNumber
+    }
+
+    mutating func nextTimestamp() -> Int64 {
+        guard let timestampSpread else { return 1_000 }
+        return wallMilliseconds - Int64(random.below(timestampSpread))
     }
 
     /// Queues a call and returns its number.

@@ -88,12 +88,15 @@ final class ProvisioningWorkload: SimulationComponent, Workload {
 
     private var topics: [CreateTopicsRequest.Topic] {
         let streams = options.streams
-        var settings = [("retention.ms", "-1")] + options.tieredTopicSettings
+        var settings = [("retention.ms", "\(streams.retentionMilliseconds ?? -1)")]
+        settings += options.tieredTopicSettings
+        // Only closed segments are compacted, expire or are uploaded.
+        if streams.keys > 0 || streams.retentionMilliseconds != nil || streams.salvages {
+            settings.append(("segment.ms", "100"))
+        }
         if streams.keys > 0 {
             settings += [
                 ("cleanup.policy", "compact,delete"),
-                // Only closed segments are compacted.
-                ("segment.ms", "100"),
                 (
                     "min.cleanable.dirty.ratio",
                     "\(Double(streams.compaction.dirtyPerMille) / 1_000)"
