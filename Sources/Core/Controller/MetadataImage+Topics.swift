@@ -57,10 +57,10 @@ extension MetadataImage {
     mutating func updatePlacedGroups(_ update: (inout ReplicatedGroup) -> Void) {
         for former in topics {
             var topic = former
-            for place in topic.partitions.indices { update(&topic.partitions[place]) }
+            for position in topic.partitions.indices { update(&topic.partitions[position]) }
             if topic != former { put(topic) }
         }
-        for place in coordinators.indices { update(&coordinators[place]) }
+        for position in coordinators.indices { update(&coordinators[position]) }
         for former in keyspaceTable.placedGroups {
             var group = former
             update(&group)

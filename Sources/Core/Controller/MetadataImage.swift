@@ -146,7 +146,7 @@ public struct MetadataImage: Sendable, Equatable {
         _ complete: (inout NodeRecord) throws(Failure) -> Void
     ) throws(Failure) -> MetadataImage {
         var image = self
-        for place in nodes.indices { try complete(&image.nodes[place]) }
+        for index in nodes.indices { try complete(&image.nodes[index]) }
         return image
     }
 

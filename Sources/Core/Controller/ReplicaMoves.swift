@@ -136,10 +136,10 @@ extension Controller {
             image.update(group) { $0.concludeMove() }
             return .groupsMoved([group])
         }
-        guard let place = image.coordinators.firstIndex(where: { $0.group == group }),
-            image.coordinators[place].moves.current == change
+        guard let index = image.coordinators.firstIndex(where: { $0.group == group }),
+            image.coordinators[index].moves.current == change
         else { return .unchanged }
-        image.coordinators[place].concludeMove()
-        return .coordinators([image.coordinators[place]])
+        image.coordinators[index].concludeMove()
+        return .coordinators([image.coordinators[index]])
     }
 }

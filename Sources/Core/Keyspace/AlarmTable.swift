@@ -22,16 +22,16 @@ public struct AlarmTable: Sendable, Equatable {
     public func contains(_ member: AlarmMember) -> Bool { members.contains(member) }
 
     mutating func insert(_ member: AlarmMember) {
-        let place = members.firstIndex { Self.order($0) >= Self.order(member) }
-        if let place, members[place] == member { return }
-        members.insert(member, at: place ?? members.endIndex)
+        let index = members.firstIndex { Self.order($0) >= Self.order(member) }
+        if let index, members[index] == member { return }
+        members.insert(member, at: index ?? members.endIndex)
         note()
     }
 
     /// Removes an alarm and returns whether it was active.
     mutating func remove(_ member: AlarmMember) -> Bool {
-        guard let place = members.firstIndex(of: member) else { return false }
-        members.remove(at: place)
+        guard let index = members.firstIndex(of: member) else { return false }
+        members.remove(at: index)
         note()
         return true
     }

@@ -71,8 +71,8 @@ public struct KeyspaceCounters: Sendable, Equatable {
         leasesGranted += 1
         let seconds = UInt64(max(1, seconds))
         // 1 is in the first bucket, 2 in the second, 3 and 4 in the third.
-        let place = UInt64.bitWidth - (seconds - 1).leadingZeroBitCount
-        leaseSeconds[min(place, leaseSeconds.count - 1)] += 1
+        let bucket = UInt64.bitWidth - (seconds - 1).leadingZeroBitCount
+        leaseSeconds[min(bucket, leaseSeconds.count - 1)] += 1
         leaseSecondsSum &+= seconds
     }
 }

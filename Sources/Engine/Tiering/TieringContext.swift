@@ -252,11 +252,11 @@ final class TieringContext {
                 let (topic, index) = shard.metadata?.partition(of: group)
             else { return then(result) }
             let end = block?.endOffset ?? segment.endOffset
-            let place = "offset \(end) of partition \(index) of topic \(topic.name)"
+            let location = "offset \(end) of partition \(index) of topic \(topic.name)"
             then(
                 .failure(
                     .damaged(
-                        "\(reason) (the damage ends before \(place))",
+                        "\(reason) (the damage ends before \(location))",
                         records: records(of: segment, in: group)
                     )
                 )

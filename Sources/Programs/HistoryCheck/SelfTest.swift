@@ -37,10 +37,10 @@ enum SelfTest {
             history.operations[$0].response != nil
         }
         guard answered.count > 1 else { return history }
-        let place = answered[answered.count / 2]
-        guard let response = history.operations[place].response else { return history }
-        history.operations[place].invoked = last + 1
-        history.operations[place].outcome = .succeeded(response, at: last + 2)
+        let index = answered[answered.count / 2]
+        guard let response = history.operations[index].response else { return history }
+        history.operations[index].invoked = last + 1
+        history.operations[index].outcome = .succeeded(response, at: last + 2)
         return history
     }
 }

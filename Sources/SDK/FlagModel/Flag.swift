@@ -38,8 +38,8 @@ struct Flag: Sendable {
             return
         }
         let compiled = try compiler.compile(rule, at: path["targeting"])
-        for (name, place) in compiled.outcomes.sortedByName where variants[name] == nil {
-            throw place.fault("\(path) has no variant \(name.quoted)")
+        for (name, location) in compiled.outcomes.sortedByName where variants[name] == nil {
+            throw location.fault("\(path) has no variant \(name.quoted)")
         }
         targeting = compiled.rule
     }

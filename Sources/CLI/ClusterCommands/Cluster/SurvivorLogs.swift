@@ -25,14 +25,14 @@ struct SurvivorLogs {
             return
         }
         // Survivors may be cut off from each other.
-        for (place, answer) in answers.enumerated() where answer.report == nil {
+        for (index, answer) in answers.enumerated() where answer.report == nil {
             guard let endpoint = reachable.first(where: { $0.id == answer.id })?.endpoint else {
                 continue
             }
             let direct = try? await target.withClient(at: [endpoint]) {
                 try await $0.reports([.groups])
             }
-            answers[place] = direct?.first { $0.id == answer.id } ?? answer
+            answers[index] = direct?.first { $0.id == answer.id } ?? answer
         }
         members = LogComparison.all(in: answers)
         for member in members where !member.lags.isEmpty {

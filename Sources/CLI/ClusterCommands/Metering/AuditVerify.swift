@@ -61,21 +61,21 @@ extension Audit {
         private func verify(_ reader: SystemTopicReader) async throws -> AuditVerifier? {
             var verifier = AuditVerifier(saved: savedHead)
             let start = try await reader.start()
-            var place = "offset \(start)"
+            var location = "offset \(start)"
             do {
                 try await reader.read(from: start) { offset, value in
-                    place = "offset \(offset)"
+                    location = "offset \(offset)"
                     try verifier.add(value)
                     if let first = verifier.firstSequence, first != start {
                         throw AuditFault.outOfSequence(expected: start, found: first)
                     }
                     return true
                 }
-                place = "its end"
+                location = "its end"
                 try verifier.finish(logStart: start)
             } catch let fault as AuditFault {
                 guard try await reader.start() == start else { return nil }
-                throw failure(fault, at: place)
+                throw failure(fault, at: location)
             }
             return verifier
         }
@@ -130,7 +130,7 @@ extension Audit {
             )
         }
 
-        private func failure(_ fault: AuditFault, at place: String) -> CommandFailure {
+        private func failure(_ fault: AuditFault, at location: String) -> CommandFailure {
             let cause =
                 switch fault {
                 case .malformed: "this is not an audit record as the cluster writes them"
@@ -147,7 +147,7 @@ extension Audit {
                     "the log was truncated: it ends before record \(head.sequence), the given head"
                 }
             return CommandFailure(
-                failure: "the audit log fails verification at \(place)",
+                failure: "the audit log fails verification at \(location)",
                 cause: cause,
                 fix: file == nil
                     ? "compare it with an earlier export, and preserve the nodes' data directories"

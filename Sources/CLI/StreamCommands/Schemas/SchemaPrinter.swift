@@ -23,9 +23,9 @@ struct SchemaPrinter {
         as format: RecordFormat,
         into bytes: inout [UInt8]
     ) async throws {
-        let place = (partition, record.offset.number)
-        let key = try await decode(record.key, "key", at: place)
-        let value = try await decode(record.value, "value", at: place)
+        let position = (partition, record.offset.number)
+        let key = try await decode(record.key, "key", at: position)
+        let value = try await decode(record.value, "value", at: position)
         switch format {
         case .template, .table:
             var decoded = record
@@ -49,7 +49,7 @@ struct SchemaPrinter {
     private mutating func decode(
         _ bytes: ByteSlice?,
         _ name: String,
-        at place: (partition: Int32, offset: Int64)
+        at position: (partition: Int32, offset: Int64)
     ) async throws -> (id: Int32, json: JSONValue)? {
         switch try await decoder.decode(bytes?.array ?? []) {
         case .decoded(let id, let json): return (id, json)
@@ -59,7 +59,7 @@ struct SchemaPrinter {
                 return nil
             }
             Output.warn(
-                "cannot decode the \(name) at offset \(place.offset) of partition \(place.partition) "
+                "cannot decode the \(name) at offset \(position.offset) of partition \(position.partition) "
                     + "with schema \(id): \(reason); such \(name)s are printed unchanged"
             )
             return nil

@@ -114,8 +114,8 @@ enum RecordFormat: Equatable {
         case .key: bytes += record.key?.array ?? []
         case .value: bytes += record.value?.array ?? []
         case .headers:
-            for (place, header) in record.headers.enumerated() {
-                if place > 0 { bytes.append(UInt8(ascii: ",")) }
+            for (index, header) in record.headers.enumerated() {
+                if index > 0 { bytes.append(UInt8(ascii: ",")) }
                 bytes += header.name.array
                 bytes.append(UInt8(ascii: "="))
                 bytes += header.value?.array ?? []

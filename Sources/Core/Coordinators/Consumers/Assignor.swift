@@ -65,8 +65,8 @@ struct UniformAssignment {
     init(_ claimants: [ConsumerMember], _ topics: [CatalogTopic]) {
         self.claimants = claimants
         let wanted = claimants.map { Set($0.subscription) }
-        let idsWanted = claimants.indices.map { place in
-            Set(topics.filter { wanted[place].contains($0.name) }.map(\.id))
+        let idsWanted = claimants.indices.map { index in
+            Set(topics.filter { wanted[index].contains($0.name) }.map(\.id))
         }
         self.idsWanted = idsWanted
         isAlike = idsWanted.dropFirst().allSatisfy { $0 == idsWanted.first }
@@ -93,9 +93,9 @@ struct UniformAssignment {
         var unclaimed = Set(all)
         let share = all.count / claimants.count
         var rest = all.count % claimants.count
-        for (place, member) in claimants.enumerated() {
+        for (index, member) in claimants.enumerated() {
             var kept = member.target.filter {
-                unclaimed.contains($0) && idsWanted[place].contains($0.topic)
+                unclaimed.contains($0) && idsWanted[index].contains($0.topic)
             }
             if isAlike, kept.count > share {
                 let takesOneMore = rest > 0
@@ -103,7 +103,7 @@ struct UniformAssignment {
                 kept = Array(kept.prefix(share + (takesOneMore ? 1 : 0)))
             }
             for partition in kept { unclaimed.remove(partition) }
-            targets[place] = kept
+            targets[index] = kept
         }
         return unclaimed.sorted()
     }
@@ -140,8 +140,8 @@ struct UniformAssignment {
         }
         for rich in order {
             var kept: [TopicPartition] = []
-            for (place, partition) in targets[rich].enumerated() {
-                let count = kept.count + targets[rich].count - place
+            for (index, partition) in targets[rich].enumerated() {
+                let count = kept.count + targets[rich].count - index
                 var least = poorest[partition.topic]
                 if least.map({ targets[$0.taker].count != $0.count }) ?? true {
                     least = self.least(of: partition.topic).map { ($0, targets[$0].count) }

@@ -127,12 +127,12 @@ extension ClassicGroup {
         var votes = candidates.map { _ in 0 }
         for member in ordered {
             let favourite = member.protocols.first { candidates.contains($0.name) }
-            if let favourite, let place = candidates.firstIndex(of: favourite.name) {
-                votes[place] += 1
+            if let favourite, let index = candidates.firstIndex(of: favourite.name) {
+                votes[index] += 1
             }
         }
-        guard let most = votes.max(), let place = votes.firstIndex(of: most) else { return nil }
-        return candidates[place]
+        guard let most = votes.max(), let index = votes.firstIndex(of: most) else { return nil }
+        return candidates[index]
     }
 
     /// Removes a member and fails its pending request, without starting a rebalance.

@@ -65,8 +65,8 @@ public struct CoordinatorAssembler: Sendable {
         from reader: inout ByteReader
     ) throws(DecodeError) {
         while !reader.isAtEnd {
-            let (place, offset) = try reader.offset()
-            assembled.groups[group]?.offsets.set(place, to: offset)
+            let (topicPartition, offset) = try reader.offset()
+            assembled.groups[group]?.offsets.set(topicPartition, to: offset)
         }
     }
 
@@ -80,8 +80,11 @@ public struct CoordinatorAssembler: Sendable {
             stamp: TransactionStamp(try reader.integer())
         )
         while !reader.isAtEnd {
-            let (place, offset) = try reader.offset()
-            assembled.groups[group]?.pending[producer, default: none].offsets.set(place, to: offset)
+            let (topicPartition, offset) = try reader.offset()
+            assembled.groups[group]?.pending[producer, default: none].offsets.set(
+                topicPartition,
+                to: offset
+            )
         }
     }
 

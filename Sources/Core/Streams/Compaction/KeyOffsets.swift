@@ -30,8 +30,8 @@ struct KeyFingerprint: Sendable, Hashable {
         let isShort = key.count <= Self.ownBytesMax
         let bytes = isShort ? key : SHA256.of(key)[0..<Self.ownBytesMax]
         bytes.withUnsafeBytes { bytes in
-            for (place, byte) in bytes.enumerated() {
-                if place < 8 {
+            for (index, byte) in bytes.enumerated() {
+                if index < 8 {
                     high = high << 8 | UInt64(byte)
                 } else {
                     low = low << 8 | UInt64(byte)

@@ -180,9 +180,11 @@ extension [TopicPartition] {
     /// Groups sorted partitions by topic.
     fileprivate var grouped: [(topic: ByteSlice, partitions: [Int32])] {
         var grouped: [(topic: ByteSlice, partitions: [Int32])] = []
-        for place in self {
-            if grouped.last?.topic != place.topic { grouped.append((place.topic, [])) }
-            grouped[grouped.count - 1].partitions.append(place.partition)
+        for topicPartition in self {
+            if grouped.last?.topic != topicPartition.topic {
+                grouped.append((topicPartition.topic, []))
+            }
+            grouped[grouped.count - 1].partitions.append(topicPartition.partition)
         }
         return grouped
     }

@@ -205,17 +205,17 @@ extension DescribeTransactionsResponse.Transaction {
         transactionStartTimeMs = record.startedAt
         producerID = record.producer.number
         producerEpoch = record.epoch.number
-        for place in record.partitions {
-            guard let name = caller.topicName(ofCoordinatorKey: place.topic),
+        for topicPartition in record.partitions {
+            guard let name = caller.topicName(ofCoordinatorKey: topicPartition.topic),
                 caller.allows(.describe, .topic(name))
             else { continue }
             if topics.last?.name == name {
-                topics[topics.count - 1].partitions.append(place.partition)
+                topics[topics.count - 1].partitions.append(topicPartition.partition)
             } else {
                 topics.append(
                     DescribeTransactionsResponse.Topic(
                         name: name,
-                        partitions: [place.partition]
+                        partitions: [topicPartition.partition]
                     )
                 )
             }

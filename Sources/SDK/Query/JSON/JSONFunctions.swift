@@ -33,17 +33,17 @@ final class JSONFunctions {
     /// Parses an argument, and throws unless it is JSON.
     func document(_ text: ByteSlice) throws -> JSONDocument {
         if let document = try parse(text) { return document }
-        let place = session.lastValueOrigin.map { " near \($0)" } ?? ""
+        let location = session.lastValueOrigin.map { " near \($0)" } ?? ""
         guard let id = text.schemaID else {
             throw QueryError(
                 .failed,
-                "malformed JSON" + place,
+                "malformed JSON" + location,
                 hint: "skip such values with: WHERE json_valid(value) AND ..."
             )
         }
         throw QueryError(
             .failed,
-            "malformed JSON\(place): it names schema \(id), which is unknown or does not match it",
+            "malformed JSON\(location): it names schema \(id), which is unknown or does not match it",
             hint: "import the schema with 'martlet schema import', or skip such values with: "
                 + "WHERE json_valid(value) AND ..."
         )

@@ -56,8 +56,8 @@ struct LoadRequests {
 
     private mutating func write(_ number: UInt64, endingAt end: Int) {
         var rest = number
-        for place in (end - digits..<end).reversed() {
-            message[place] = UInt8(ascii: "0") + UInt8(rest % 10)
+        for index in (end - digits..<end).reversed() {
+            message[index] = UInt8(ascii: "0") + UInt8(rest % 10)
             rest /= 10
         }
     }

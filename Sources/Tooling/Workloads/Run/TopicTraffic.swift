@@ -131,8 +131,11 @@ struct TopicTraffic: Sendable {
     private func count(_ batch: ConsumerBatch, in group: Group) {
         let firsts = group.counted.withLock { counted in
             defer {
-                for (place, next) in batch.nextOffsets {
-                    counted[place.partition] = max(counted[place.partition] ?? 0, next)
+                for (topicPartition, next) in batch.nextOffsets {
+                    counted[topicPartition.partition] = max(
+                        counted[topicPartition.partition] ?? 0,
+                        next
+                    )
                 }
             }
             return counted

@@ -44,8 +44,8 @@ struct CSVTable {
         while let row = try rows.next() {
             if footerRows > 0, try ahead.next() == nil { break }
             try check(row)
-            for (place, index) in indexes.enumerated() {
-                try numbers[place].add(row.cells[index].trimmed, line: row.line)
+            for (position, index) in indexes.enumerated() {
+                try numbers[position].add(row.cells[index].trimmed, line: row.line)
             }
             rowsLeft += 1
             last = row

@@ -119,7 +119,9 @@ extension StreamsAdmin {
         to offsets: [TopicPartition: Int64]
     ) async throws {
         try MartletError.validate(name: group, of: "group")
-        for place in offsets.keys { try MartletError.validate(name: place.topic, of: "topic") }
+        for topicPartition in offsets.keys {
+            try MartletError.validate(name: topicPartition.topic, of: "topic")
+        }
         let committed = offsets.map {
             CommittedOffset(topic: $0.key.topic, partition: $0.key.partition, offset: $0.value)
         }
@@ -139,7 +141,9 @@ extension StreamsAdmin {
         in partitions: Set<TopicPartition>
     ) async throws {
         try MartletError.validate(name: group, of: "group")
-        for place in partitions { try MartletError.validate(name: place.topic, of: "topic") }
+        for topicPartition in partitions {
+            try MartletError.validate(name: topicPartition.topic, of: "topic")
+        }
         let topics = Dictionary(grouping: partitions.sorted(), by: \.topic).map { topic, places in
             OffsetDeleteRequest.Topic(
                 name: ByteSlice(topic),

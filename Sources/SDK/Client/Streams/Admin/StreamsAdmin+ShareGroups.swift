@@ -83,7 +83,9 @@ extension StreamsAdmin {
         to offsets: [TopicPartition: Int64]
     ) async throws {
         try MartletError.validate(name: group, of: "group")
-        for place in offsets.keys { try MartletError.validate(name: place.topic, of: "topic") }
+        for topicPartition in offsets.keys {
+            try MartletError.validate(name: topicPartition.topic, of: "topic")
+        }
         let starts = offsets.map {
             CommittedOffset(topic: $0.key.topic, partition: $0.key.partition, offset: $0.value)
         }

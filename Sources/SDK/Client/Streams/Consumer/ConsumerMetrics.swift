@@ -37,9 +37,12 @@ struct ConsumerMetrics: Sendable {
                 gauges.removeValue(forKey: partition)?.destroy()
             }
             for (partition, lag) in lags {
-                let place = [("topic", partition.topic), ("partition", "\(partition.partition)")]
+                let partitionLabels = [
+                    ("topic", partition.topic), ("partition", "\(partition.partition)"),
+                ]
                 let gauge =
-                    gauges[partition] ?? context.telemetry.gauge("consumer.lag", dimensions + place)
+                    gauges[partition]
+                    ?? context.telemetry.gauge("consumer.lag", dimensions + partitionLabels)
                 gauges[partition] = gauge
                 gauge.record(lag)
             }

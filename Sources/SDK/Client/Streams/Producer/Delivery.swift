@@ -31,11 +31,11 @@ public struct Delivery: Sendable {
         var (batch, index) = (batch, index)
         while true {
             switch try await batch.wait() {
-            case .written(let place, let base):
+            case .written(let topicPartition, let base):
                 let offset = base < 0 ? -1 : base &+ Int64(index)
                 return RecordMetadata(
-                    topic: place.topic,
-                    partition: place.partition,
+                    topic: topicPartition.topic,
+                    partition: topicPartition.partition,
                     offset: offset
                 )
             case .failed(let error): throw error

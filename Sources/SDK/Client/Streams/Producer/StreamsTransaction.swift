@@ -74,7 +74,9 @@ public struct StreamsTransaction: Sendable {
         }
         do {
             try MartletError.validate(name: group.groupID, of: "group")
-            for place in offsets.keys { try MartletError.validate(name: place.topic, of: "topic") }
+            for topicPartition in offsets.keys {
+                try MartletError.validate(name: topicPartition.topic, of: "topic")
+            }
             try await coordinator.commit(offsets, for: group, as: identity, isVersion2: isVersion2)
             {
                 engine.isOpen(transaction: number)

@@ -34,8 +34,8 @@ struct ShareFetchResult: Sendable {
         for batch in fetched.batches {
             try batch.decodeRecords(at: first..<last + 1, into: &decoded, codecs: .system)
         }
-        let place = TopicPartition(topic: topic, partition: partition.index)
-        let storage = ConsumerRecord.Storage(partition: place, records: decoded)
+        let topicPartition = TopicPartition(topic: topic, partition: partition.index)
+        let storage = ConsumerRecord.Storage(partition: topicPartition, records: decoded)
         var index = 0
         for range in ranges {
             var expected = range.firstOffset

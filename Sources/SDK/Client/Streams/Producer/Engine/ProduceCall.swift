@@ -95,13 +95,13 @@ enum AttemptOutcome {
         self = error.isRetryable ? .transient(error) : .rejected(error)
     }
 
-    init(_ answer: ProduceResponse.Partition, for place: TopicPartition) {
+    init(_ answer: ProduceResponse.Partition, for topicPartition: TopicPartition) {
         let code = answer.errorCode
         guard code != KafkaErrorCode.none, code != .duplicateSequenceNumber else {
             self = .written(baseOffset: code == KafkaErrorCode.none ? answer.baseOffset : -1)
             return
         }
-        let subject = "partition \(place.partition) of '\(place.topic)'"
+        let subject = "partition \(topicPartition.partition) of '\(topicPartition.topic)'"
         var error = MartletError(
             kafka: .refused(code, answer.errorMessage ?? "\(subject): \(code)")
         )

@@ -73,8 +73,8 @@ struct TopicTable {
         }
         let isReplaced = topics[index].id != described.topicID
         for partition in topics[index].queues.count..<max(count, topics[index].queues.count) {
-            let place = TopicPartition(topic: name, partition: Int32(partition))
-            topics[index].queues.append(PartitionQueue(place))
+            let topicPartition = TopicPartition(topic: name, partition: Int32(partition))
+            topics[index].queues.append(PartitionQueue(topicPartition))
         }
         if isReplaced {
             topics[index].batchBytes = batchBytes
