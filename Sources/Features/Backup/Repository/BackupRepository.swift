@@ -87,7 +87,7 @@ public struct BackupRepository: Sendable {
         try await store.forEachObject(prefix: Self.data) { listed[$0.key] = $0 }
         for id in ids {
             guard let objects = try await manifestIfPresent(id)?.objects else { continue }
-            let found = objects.compactMap { name, object in
+            let found = objects.sorted { $0.key < $1.key }.compactMap { name, object in
                 listed[Self.data + name].flatMap {
                     $0.size == object.size ? ($0, object.sha256) : nil
                 }

@@ -73,7 +73,7 @@ actor ObjectDigests {
 
     private func read(_ object: ObjectInfo, in store: any ObjectStore) async {
         let version = Version(object, in: store)
-        results[version] = await Task.detached { try await store.digest(of: object) }.result
+        results[version] = await Task { @concurrent in try await store.digest(of: object) }.result
         queued.remove(version)
     }
 }
