@@ -200,6 +200,31 @@ import Testing
         #expect(node.keyspace?.keyCount == pairs.count - 1)
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func aLargeRevisionIsReadAsItIsSent(fragment: Bool, isLost: Bool) throws {
+        node.shard.keyspace(.defaultKeyspace)?.watches.pace.loadedBytesMax = 1 << 20
+        let stream = client.open(.watch)
+        let create = WatchCreateRequest(key: "k/", rangeEnd: "k0", prevKv: true, fragment: fragment)
+        try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
+        if isLost { lose(pairs[36]) }
+        _ = try client.call(.deleteRange, DeleteRangeRequest(key: "k/", rangeEnd: "k0"))
+        let parts = try client.take(stream, as: WatchResponse.self).dropFirst()
+        #expect(parts.map(\.fragment) == (fragment ? [true] : []) + (isLost ? [] : [false]))
+        #expect(client.reply(stream).status == (isLost ? .unavailable : nil))
+        #expect(isLost || parts.flatMap(\.events).compactMap(\.prevKv) == pairs)
+    }
+
+    @Test func aJSONRangeThatFailsMidwayIsCutOff() throws {
+        let value = ByteSlice([UInt8](repeating: 1, count: 1_000_000))
+        let _: PutResponse = try client.call(.put, PutRequest(key: "a", value: value))
+        lose(pairs[36])
+        let body = #"{"key":"AA==","range_end":"AA=="}"#
+        let head = "POST /v3/kv/range HTTP/1.1\r\nHost: h\r\nContent-Length: \(body.count)\r\n\r\n"
+        let answer = try RawClient(node).ask(head + body)
+        #expect(answer.prefix(12) == "HTTP/1.1 200")
+        #expect(Array(answer.utf8.suffix(5)) != Array("0\r\n\r\n".utf8))
+    }
+
     @Test func aWatchGetsItsHistoryAndPreviousValues() throws {
         let stream = client.open(.watch)
         let create = WatchCreateRequest(
