@@ -283,6 +283,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if engine.context.tick.number.isMultiple(of: loadRetryTicks) { watches.retryFailedLoads() }
         if needsFiles(replica) { proposeLayout(in: replica) }
         values.tick(replica)
+        if service.extendsRetention(of: watches.retained) {
+            retainedUntil = engine.context.requestDeadline
+        }
         if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
         clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
         account?.tick(keyspace)
