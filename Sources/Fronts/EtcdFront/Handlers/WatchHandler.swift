@@ -30,6 +30,9 @@ final class WatchHandler: CallHandler {
         /// The responses that the hub produced before it knew that the stream must pause, oldest first.
         var held: Deque<Held> = []
 
+        /// Whether the values for the next part of the oldest are being read.
+        var isReading = false
+
         /// The watches whose responses may be split.
         var fragmenting: Set<Int64> = []
 
@@ -77,7 +80,7 @@ final class WatchHandler: CallHandler {
     }
 
     func resume(_ call: Call) {
-        while !calls.hasJob(call), calls.isWritable(call) {
+        while streams[call.id]?.isReading == false, calls.isWritable(call) {
             guard let held = streams[call.id]?.held.first else {
                 return setWritable(call, true)
             }
@@ -335,9 +338,11 @@ final class WatchHandler: CallHandler {
             case .failure(let status): return calls.end(call, status)
             }
         }
+        streams[call.id]?.isReading = true
         calls.offload(call, to: .readers, as: .continuation) {
             large.nextPart()
         } then: { [unowned self] part in
+            streams[call.id]?.isReading = false
             // Other calls may have taken the room meanwhile; the part is then read again.
             guard calls.isWritable(call), !deferIfBehind(part.fields, to: call) else { return }
             transmit(part, of: large, to: call)
@@ -382,7 +387,7 @@ extension WatchHandler: MovableCallHandler {
     func handOver(_ call: Call) -> CallHandoff? {
         guard let stream = streams[call.id], let machine = calls.machine(call) else { return nil }
         // The next replica could not continue in the middle of a revision.
-        guard stream.held.first?.large?.hasBegun != true, !calls.hasJob(call) else { return nil }
+        guard stream.held.first?.large?.hasBegun != true, !stream.isReading else { return nil }
         var state = machine.watches.state(of: call.watchStream)
         var firstUnsent: [Int64: Int64] = [:]
         for response in stream.held.map(\.response) {
