@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness import rpc
+from harness import rpc, wait_until
 from harness.gateway import b64, fetch
 
 COUNT, VALUE = 34, "v" * 1_000_000
@@ -14,11 +14,12 @@ COUNT, VALUE = 34, "v" * 1_000_000
 def emptied(make_module_cluster):
     """A small node, and the revision that deleted its keys."""
     cluster = make_module_cluster(1, start=False)
-    cluster.nodes[0].flags += ["--memory", "256MiB"]
+    cluster.nodes[0].flags += ["--memory", "256MiB", "--value-cache-bytes", "4MiB"]
     cluster.start()
     with cluster.etcd() as client:
         for index in range(COUNT):
             client.put(b"p/%d" % index, VALUE.encode())
+        wait_until(lambda: cluster.nodes[0].metric("martlet_value_cache_bytes") < 8 << 20, "eviction")
         deletion = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"p/", range_end=b"p0"))
     return cluster, deletion.header.revision
 
