@@ -6,40 +6,46 @@ import pytest
 
 from harness import rpc, wait_until
 from harness.gateway import b64, fetch
+from harness.values import value_files, wait_for_eviction
 
 COUNT, VALUE = 34, "v" * 1_000_000
 
 
-@pytest.fixture(scope="module")
-def emptied(make_module_cluster):
-    """A small node, and the revision that deleted its keys."""
-    cluster = make_module_cluster(1, start=False)
-    cluster.nodes[0].flags += ["--memory", "256MiB", "--value-cache-bytes", "4MiB"]
+@pytest.fixture(scope="module", params=[1, pytest.param(4, marks=pytest.mark.long)])
+def emptied(request, make_module_cluster):
+    """A small node, which forwards if it has peers, and the revision that emptied the keyspace."""
+    cluster = make_module_cluster(request.param, start=False)
+    for node in cluster.nodes:
+        node.flags += ["--memory", "256MiB", "--value-cache-bytes", "4MiB"]
     cluster.start()
-    with cluster.etcd() as client:
+    create = ["keyspace", "create", "large", *(["--replicas", "3"] if request.param > 1 else [])]
+    wait_until(lambda: cluster.cli(*create, check=False).returncode == 0, "the keyspace")
+    with cluster.etcd(keyspace="large") as client:
         for index in range(COUNT):
             client.put(b"p/%d" % index, VALUE.encode())
-        wait_until(lambda: cluster.nodes[0].metric("martlet_value_cache_bytes") < 8 << 20, "eviction")
+        wait_until(lambda: len(list(filter(value_files, cluster.nodes))) == min(request.param, 3), "files")
+        for holder in filter(value_files, cluster.nodes):
+            wait_for_eviction(holder)
         deletion = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"p/", range_end=b"p0"))
-    return cluster, deletion.header.revision
+    return min(cluster.nodes, key=lambda node: len(value_files(node))), deletion.header.revision
 
 
 def test_a_json_range_is_streamed(emptied):
-    cluster, revision = emptied
+    node, revision = emptied
     request = {"key": b64("p/"), "range_end": b64("p0"), "revision": revision - 1}
-    status, text = fetch(cluster.nodes[0], "/v3/kv/range", request)
+    status, text = fetch(node, "/v3/kv/range", request, {"Martlet-Keyspace": "large"})
     assert status == 200
     assert [pair["value"] for pair in json.loads(text)["kvs"]].count(b64(VALUE)) == COUNT
 
 
 @pytest.mark.parametrize("fragment", [False, True])
 def test_a_watch_passes_a_prefix_deletion(emptied, fragment):
-    cluster, revision = emptied
+    node, revision = emptied
     create = rpc.WatchCreateRequest(key=b"p/", range_end=b"p0", start_revision=revision, prev_kv=True)
     # The client's schema predates field 8, `fragment`.
     create.MergeFromString(bytes([8 << 3, fragment]))
     values = []
-    with cluster.etcd() as client:
+    with node.cluster.etcd(node, "large") as client:
         for response in client.watch.Watch(iter([rpc.WatchRequest(create_request=create)])):
             values += [event.prev_kv.value for event in response.events]
             if response.canceled or len(values) >= COUNT:

@@ -49,7 +49,7 @@ final class CallResolver {
         self.identifier = identifier
     }
 
-    /// Throws if the node takes no such call now, from a connection that runs so many recipes.
+    /// Throws if the node cannot take the call beside its connection's open `calls`, of which some are `recipes`.
     func checkAvailability(
         of method: EtcdMethod,
         beside calls: Int,
