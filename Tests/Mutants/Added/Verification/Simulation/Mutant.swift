@@ -124,7 +124,45 @@ extension Mutant {
         if compaction != nil { options.streams.addKeys(seed: seed) }
         provoke(&options)
         provoke(ofFronts: &options)
+        shorten(&options)
         return options
+    }
+
+    /// Makes the runs cheap for the mutants that need many seeds, and their faults dense.
+    private func shorten(_ options: inout SimulationOptions) {
+        switch self {
+        case .journal(.damageForgottenAtRoll):
+            // One group's snapshots release journal files while the other is still being repaired.
+            options.shrink(toSeconds: 6, faultPause: 100_000_000)
+            options.faults += [.kill, .partitions]
+            (options.clientPause, options.recordPause) = (20_000_000, 20_000_000)
+        case .groups(.expiryIsProposedOnce):
+            options.shrink(toSeconds: 6, faultPause: 50_000_000)
+            (options.clients, options.clientPause) = (3, 20_000_000)
+        case .groups(.speaksBeforeItIsKnown):
+            options.shrink(toSeconds: 3, faultPause: 50_000_000)
+            (options.clients, options.clientPause) = (4, 10_000_000)
+        case .groups(.newLeaderServesAtOnce):
+            options.shrink(toSeconds: 4, faultPause: 50_000_000)
+            options.faults = [.transfers, .kill, .quickRestart, .everybodyDies, .slowDisk]
+            options.network = .calm
+            (options.streams.readers, options.streams.clientPause) = (3, 5_000_000)
+            (options.shard.raft.applyBytesMax, options.diskLatency) = (1, 3_000_000)
+        case .groups(.decisionsOutliveTheirTerm), .coordinator(.heartbeatsDoNotWaitForTheLog):
+            options.shrink(toSeconds: 15, faultPause: 100_000_000)
+            options.faults.append(.transfers)
+            (options.streams.producers, options.streams.readers) = (0, 0)
+            (options.streams.partitions, options.streams.partitionsMax) = (3, 3)
+        case .groups(.flushIsMarkedAsSnapshot):
+            options.shrink(toSeconds: 5, faultPause: 400_000_000)
+            (options.faults, options.network) = ([.kill, .quickRestart], .calm)
+            (options.streams.keys, options.streams.segments.restBytesMax) = (0, 0)
+        case .kafka(.transactionalBatchIsNotVerified):
+            options.shrink(toSeconds: 2, faultPause: 400_000_000)
+            (options.streams.members, options.streams.consumers) = (0, 0)
+            options.streams.clientPause = 50_000_000
+        default: return
+        }
     }
 
     /// A short run with value files, and only the faults that expose the mutant.
@@ -267,8 +305,11 @@ extension Mutant {
             options.streams.requiresLogin = true
             options.level = .newest
         case .kafka(.uploadIsNotVerified):
-            options.streams.isTiered = true
-            options.level = .newest
+            options = SimulationOptions(tieringSeed: options.seed)
+            options.concentrate(on: [])
+        case .partition(.timesFindBatches):
+            options.concentrate(on: [])
+            options.streams.timestampSpread = 50
         case .kafka(.acknowledgementIsConfirmedEarly), .kafka(.failedDeadLetterIsArchived):
             options = SimulationOptions(queuesSeed: options.seed)
         case .kafka(.fetchSkipsConfirmation): options.streams.nearPermille = 300
@@ -407,7 +448,7 @@ extension Mutant {
     /// not, so the process would end instead of a run.
     private var canShow: Bool {
         switch self {
-        case .partition(.openTransactionsExpire), .partition(.timesFindBatches),
+        case .partition(.openTransactionsExpire),
             .partition(.lateBatchesOpenTransactions), .coordinator(.replacedWaiterIsForgotten),
             .compaction(.tombstonesStay), .compaction(.roomIsForgotten),
             .compaction(.endIsIgnored), .compaction(.lastRecordGoes):
@@ -484,6 +525,17 @@ extension SimulationOptions {
         network = .calm
         faultSeconds = 5
         clientPause = 10_000_000
+    }
+
+    /// Three nodes with one shard each, quick elections and one slow keyspace client.
+    fileprivate mutating func shrink(toSeconds seconds: UInt64, faultPause: UInt64) {
+        (nodes, founders, shardsMax, keyspaces, keyspacePause) = (3, 3, 1, 1, 0)
+        (faultSeconds, self.faultPause) = (seconds, faultPause)
+        (clients, watchers, clientPause) = (1, 1, 200_000_000)
+        (streams.replicas, streams.movePause) = (3, 0)
+        shard.tickNanoseconds = 50_000_000
+        (shard.raft.electionTicks, shard.raft.heartbeatTicks) = (5, 1)
+        journalFileBytes = min(journalFileBytes, 16_384)
     }
 
     /// Replicas catch up slowly, while impatient clients try every node.
