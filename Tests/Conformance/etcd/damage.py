@@ -256,7 +256,10 @@ def _at_rest(checks):
         # A routine snapshot may replace the file before the scrubber reaches it.
         for _ in range(3):
             snapshot = max(node.folder.rglob("groups/2/**/*.snap"))
-            rotten = flip_snapshots(snapshot)
+            try:
+                rotten = flip_snapshots(snapshot)
+            except FileNotFoundError:
+                continue
             is_replaced = wait_until(lambda: not starts_with(snapshot, rotten), 60)
             is_counted = wait_until(lambda: node.metric("martlet_scrub_damages_total") > found, 5)
             if is_counted or not is_replaced:
