@@ -18,7 +18,7 @@ import warnings
 from collections import defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 
 import grpc
 import pytest
@@ -27,7 +27,7 @@ from kafka.protocol.consumer import FetchRequest
 
 from harness import MARTLET, ROOT, EtcdClient, RawKafka, create_topic, find_paths, produce, run, wait_until
 from harness.file_faults import FileFaults
-from harness.raw_produce import produce_once
+from harness.raw_produce import produce_frame, produce_once
 from harness.system import environment
 from harness.tiering import TIERED, local_start
 from harness.values import TINY_CACHE, compact, value_files, wait_for_eviction
@@ -40,6 +40,11 @@ FRACTION = float(os.environ.get("FILE_FAULTS_FRACTION", "1"))
 # How long an operation may take to finish after a fault, before the node is restarted regardless.
 GRACE_SECONDS = 1.5
 SCHEDULE = ["--backup-interval", "1s", "--backup-keep", "1"]
+# Groups 1024 to 1039 are the coordinators, which are empty and alike. The first and last stand for all.
+INNER_COORDINATORS = {str(group) for group in range(1025, 1039)}
+
+# Checksums in Python would otherwise cost more than the rest of an attempt.
+cached_frame = cache(produce_frame)
 
 
 def large(number):
@@ -63,18 +68,19 @@ class Expected:
 
 
 class Site:
-    """An encrypted node and its store, which `reset` returns to the state that `fill` has saved."""
+    """An encrypted node and its store, which `reset` returns to a saved state."""
 
     def __init__(self, cluster):
         self.cluster, self.node = cluster, cluster.nodes[0]
-        self.state, self.saved = self.node.folder / "state", self.node.folder / "saved"
+        self.state = self.node.folder / "state"
         self.node.data, self.store = self.state / "data", self.state / "store"
         self.store.mkdir(parents=True)
         self.key = self.state / "old.key"
         for name in ("old.key", "new.key"):
             (self.state / name).write_text(os.urandom(32).hex())
         self.faults = FileFaults(self.node.folder, self.state)
-        self.expected, self.initial = Expected(), None
+        self.expected, self.saved, self.initial = Expected(), None, None
+        self.saved_states = {}
         self.is_armed = False
 
     def fill(self):
@@ -93,15 +99,23 @@ class Site:
         self.expected.topics["compacted"] = [value for _, value in pairs]
         for number in range(200):
             self.append(("kept", "doomed")[number % 2], large(number))
-            if len(find_paths(self.node.data, "records-*")) >= 2:
+            if len(self.record_files()) >= 2:
                 break
-        assert find_paths(self.node.data, "records-*"), "the journal has released no file"
-        self.node.kill()
-        run("cp", "-a", self.state, self.saved)
-        self.initial = deepcopy(self.expected)
+        assert self.record_files(), "the journal has released no file"
 
-    def reset(self):
+    def save(self, prepare):
+        prepare(self)
         self.node.kill()
+        run("cp", "-a", self.state, copy := self.node.folder / prepare.__name__)
+        self.saved_states[prepare] = (copy, deepcopy(self.expected))
+
+    def reset(self, prepare=fill):
+        """Returns to the state after `fill` and `prepare`, which runs only the first time."""
+        if prepare not in self.saved_states:
+            self.reset()
+            self.save(prepare)
+        self.node.kill()
+        self.saved, self.initial = self.saved_states[prepare]
         for name in filter(self.has_changed, ("data", "store")):
             run("rm", "-rf", self.state / name)
             run("cp", "-a", self.saved / name, self.state / name)
@@ -111,6 +125,9 @@ class Site:
 
     def has_changed(self, folder):
         return fingerprint(self.state / folder) != fingerprint(self.saved / folder)
+
+    def record_files(self):
+        return set(self.node.data.glob("shard-0/journal/records-*"))
 
     def launch(self, *flags):
         self.node.env = self.faults.env | {"MARTLET_SHARDS": "1"}
@@ -146,6 +163,14 @@ class Site:
             return condition()
 
         wait_until(is_over, what, 120, ignore=OSError, interval=0.03)
+
+    def wait_for_fault(self):
+        """A planned call of the background work, such as the scrubber, can come after the operation."""
+        deadline = time.monotonic() + GRACE_SECONDS
+        while not self.may_fail and self.node.is_running and time.monotonic() < deadline:
+            time.sleep(0.1)
+            if self.may_fail:
+                self.wait_for(lambda: False, "the node to act on the fault")
 
     def command(self, *words, needs_node=False):
         """Runs `martlet` under the faults. Returns its output, or None if a fault has made it fail."""
@@ -186,7 +211,7 @@ class Site:
     def append(self, topic, value):
         def attempt():
             with RawKafka("127.0.0.1", self.node.ports["kafka"]) as connection:
-                code = produce_once(connection, topic, value)
+                code = produce_once(connection, topic, value, cached_frame)
             if code and self.may_fail:
                 raise ConnectionError(f"error {code}")
             return code == 0
@@ -290,13 +315,13 @@ def start(site):
 
 def flush(site):
     site.start()
-    before = set(find_paths(site.node.data, "records-*"))
+    before = site.record_files()
     yield
     site.put(b"flushed")
     for number in range(200):
         site.append("kept", large(number))
         site.append("small", b"more-%d" % number)
-        if set(find_paths(site.node.data, "records-*")) - before:
+        if site.record_files() - before:
             return
     assert site.may_fail, "the journal has released no file"
 
@@ -314,7 +339,7 @@ def compaction(site):
 def deletion(site):
     site.start()
     del site.expected.topics["doomed"]
-    files = find_paths(site.node.data, "records-*")
+    files = site.record_files()
     before = sum(path.stat().st_blocks for path in files)
     yield
     site.ask("topic", "delete", "doomed", "--yes")
@@ -335,18 +360,27 @@ def put_values(site, numbers):
         site.put(b"value-%03d" % number)
 
 
-def start_with_value_files(site):
+def values_in_memory(site):
     site.start()
     put_values(site, range(30))
+
+
+def values_at_a_clean_stop(site):
+    values_in_memory(site)
     site.node.stop()
+
+
+def start_with_value_files(site):
     site.start(*TINY_CACHE)
     wait_for_eviction(site.node)
 
 
+def values_in_files(site):
+    values_at_a_clean_stop(site)
+    start_with_value_files(site)
+
+
 def value_migration(site):
-    site.start()
-    put_values(site, range(30))
-    site.node.kill()
     yield
     if site.start(*TINY_CACHE):
         site.wait_for(lambda: site.node.metric("martlet_value_file_bytes"), "the migration")
@@ -361,8 +395,6 @@ def value_flush(site):
 
 
 def value_reads(site):
-    start_with_value_files(site)
-    site.node.kill()
     yield
     if site.start(*TINY_CACHE):
         with EtcdClient(site.node.etcd) as client:
@@ -378,7 +410,7 @@ def value_cleaning(site):
     yield
     with EtcdClient(site.node.etcd) as client:
         compact(client)
-    site.wait_for(lambda: before - value_files(site.node), "a file to be cleaned")
+    site.wait_for(lambda: not all(path.exists() for path in before), "a file to be cleaned")
 
 
 def key_rotation(site):
@@ -443,12 +475,21 @@ OPERATIONS = [
     first_start, start, flush, compaction, deletion, retention, key_rotation, tiering, backup,
     backup_deletion, backup_expiry, restore, value_migration, value_flush, value_reads, value_cleaning,
 ]  # fmt: skip
+PREPARATIONS = {
+    value_migration: values_in_memory,
+    value_flush: values_at_a_clean_stop,
+    value_reads: values_in_files,
+    value_cleaning: values_at_a_clean_stop,
+}
 SAMPLE = random.Random(SEED).sample(OPERATIONS, 4)
 
 
-def attempt(site, operation, arm):
-    """Runs an operation under the plan that `arm` sets, checks the result, and returns the calls counted."""
-    site.reset()
+def attempt(site, operation, arm, needs_fault=False):
+    """Runs an operation under the plan that `arm` sets, checks the result, and returns the calls counted.
+
+    If it `needs_fault`, it waits a little for one, and a run without any is not checked.
+    """
+    site.reset(PREPARATIONS.get(operation, Site.fill))
     steps = operation(site)
     next(steps)
     arm(site.faults)
@@ -456,13 +497,16 @@ def attempt(site, operation, arm):
     try:
         try:
             next(steps, None)
+            if needs_fault:
+                site.wait_for_fault()
         except (OSError, grpc.RpcError):
             if not site.may_fail:
                 raise
         finally:
             site.faults.stop()
             site.is_armed = False
-        site.check()
+        if site.faults.injected or not needs_fault:
+            site.check()
     except Exception as error:
         error.add_note(f"{operation.__name__}, after {site.faults.injected[-3:]}")
         raise
@@ -472,7 +516,7 @@ def attempt(site, operation, arm):
 @pytest.fixture(scope="module")
 def site(make_module_cluster):
     site = Site(make_module_cluster(1, start=False))
-    site.fill()
+    site.save(Site.fill)
     return site
 
 
@@ -504,7 +548,8 @@ def distinct_calls(site, trace, repeats):
             paths = [call.path for call in calls]
             numbers.add(len(calls))
             if not first.path.startswith(store):
-                numbers.update(paths.index(path) + 1 for path in set(paths))
+                files = {path for path in paths if INNER_COORDINATORS.isdisjoint(path.split("/"))}
+                numbers.update(paths.index(path) + 1 for path in files)
             elif first.call in ("open", "open64"):
                 numbers.update(range(1, len(calls)))
         yield from ((number, calls[number - 1]) for number in sorted(numbers))
@@ -521,7 +566,7 @@ def test_every_call(site, operation, fault):
         plan.fail_call(number, fault, persistent=fault == "ESTALE", origin=call.origin)
 
     def is_reached(number, call):
-        attempt(site, operation, partial(fail, number, call))
+        attempt(site, operation, partial(fail, number, call), needs_fault=True)
         return bool(site.faults.injected)
 
     attempt(site, operation, lambda plan: plan.trace(fault))

@@ -14,6 +14,7 @@ import shutil
 import time
 import uuid
 from contextlib import closing
+from functools import partial
 
 import pytest
 
@@ -30,11 +31,15 @@ SCHEDULE = ["--backup-interval=1s", "--backup-keep=1"]
 SETTLE_SECONDS = 2
 
 
+def starts_a_job(method, path):
+    return method == "PUT" and "/running/" in path
+
+
 class Site:
     """An encrypted node with a tiered topic and backups, which reaches S3 and Vault through proxies.
 
     An operation is a generator: it prepares, yields for the faults to begin, and then raises
-    AssertionError if it fails.
+    AssertionError if it fails. It may yield a function that selects the requests to S3 that are its own.
     """
 
     def __init__(self, make_cluster, s3, vault, vault_proxy):
@@ -82,9 +87,13 @@ class Site:
         done = run(MARTLET, "backup", "delete", self.backups.pop(0)[0], "--yes", "-o", "json", *store)
         assert json.loads(done.stdout)["freed_bytes"] > 0
 
-    def listed(self, scheduled):
+    def manual_backups(self):
         done = run(MARTLET, "backup", "list", "-o", "json", *self.direct_store)
-        return {each["id"] for each in json.loads(done.stdout) if each["scheduled"] == scheduled}
+        return {each["id"] for each in json.loads(done.stdout) if not each["scheduled"]}
+
+    def scheduled_backups(self):
+        stored = {key.rsplit("/", 1)[1] for key in self.s3.objects(f"{self.prefix}/backups/manifests/")}
+        return stored - {backup for backup, _ in self.backups}
 
     def values(self, topic):
         return [message.value() for message in consume(self.cluster, topic)]
@@ -153,14 +162,22 @@ class Site:
             self.node.flags += SCHEDULE
             self.node.restart()
         self.write("orders")
-        completed = self.node.metric("martlet_backups_completed_total")
-        wait_until(lambda: self.node.metric("martlet_backups_completed_total") > completed + 1, "a backup")
+        completed = partial(self.node.metric, "martlet_backups_completed_total")
+        before = completed()
+        wait_until(lambda: completed() > before + 1, "a backup", interval=0.5)
         self.back_up()
-        failures = self.node.metric("martlet_backups_failed_total")
-        yield
-        for _ in range(2):
-            old = self.listed(scheduled=True)
-            self.wait(lambda old=old: not self.listed(scheduled=True) & old, "the expiry")
+        failures, old = self.node.metric("martlet_backups_failed_total"), self.scheduled_backups()
+        rounds = set()
+
+        def is_in_the_next_round(method, path):
+            """A round is a backup, an expiry and the polls after it. Its requests come in a fixed order."""
+            if starts_a_job(method, path):
+                rounds.add(path)
+            return len(rounds) == 1 and "backups" in path
+
+        yield is_in_the_next_round
+        wait_until(lambda: len(rounds) > 1, "a round of the schedule", 120)
+        assert old and not self.scheduled_backups() & old
         assert self.node.metric("martlet_backups_failed_total") == failures
 
     def restore(self):
@@ -176,13 +193,18 @@ class Site:
     def attempt(self, operation, server, plan):
         """Runs an operation under `plan`, checks that nothing is lost, and returns its error."""
         steps, error = operation(self), None
-        next(steps)
-        self.plan = self.proxies[server].mode = plan
+        is_own = next(steps) or (lambda *_: True)
+        self.plan = plan
+        if server == "vault":
+            self.proxies["vault"].mode = plan
+        self.proxies["s3"].mode = lambda *each: plan(*each) if is_own(*each) and server == "s3" else "pass"
         try:
             next(steps, None)
         except AssertionError as failure:
             error = failure
-        self.plan, self.proxies[server].mode = None, "pass"
+        self.plan, self.proxies["vault"].mode = None, "pass"
+        # A schedule that ran during the check would take most of the CPU.
+        self.proxies["s3"].mode = lambda *each: "stall" if starts_a_job(*each) else "pass"
         for method, path in plan.failed:
             # A lease that stays behind would prevent all further collections.
             if method == "DELETE" and "/leases/" in path:
@@ -191,6 +213,8 @@ class Site:
             self.check()
         except AssertionError as loss:
             raise AssertionError(f"after {plan.fault.mode} for {plan.failed}: {loss}") from loss
+        finally:
+            self.proxies["s3"].mode = "pass"
         return error
 
     def check(self):
@@ -201,7 +225,7 @@ class Site:
         for backup, _ in self.backups:
             run(MARTLET, "backup", "verify", backup, *self.direct_key, *self.direct_store)
         del self.backups[:-3]
-        for surplus in self.listed(scheduled=False) - {backup for backup, _ in self.backups}:
+        for surplus in self.manual_backups() - {backup for backup, _ in self.backups}:
             run(MARTLET, "backup", "delete", surplus, "--yes", *self.direct_store)
 
     def check_after_a_restart(self):

@@ -22,9 +22,9 @@ def produce_frame(topic, value, acks, codec=0):
     return struct.pack(">i", len(frame)) + frame
 
 
-def produce_once(connection, topic, value):
+def produce_once(connection, topic, value, encode=produce_frame):
     """Return the partition's error code."""
-    connection.socket.sendall(produce_frame(topic, value, acks=-1))
+    connection.socket.sendall(encode(topic, value, acks=-1))
     return struct.unpack_from(">h", connection.read_frame(), 18 + len(topic))[0]
 
 
