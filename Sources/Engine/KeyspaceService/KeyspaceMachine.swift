@@ -401,7 +401,10 @@ extension KeyspaceMachine {
         )
         let (slot, index) = (replica.slot, committed.index)
         service.cache.counters.offloadedCommands += 1
-        host.offload(to: host.values.appliers, job.run) { service, result in
+        let isBulk = hasWaiter && responseMemory.needsBulkThread
+        host.offload(to: isBulk ? host.values.bulk : host.values.appliers, job.run) {
+            service,
+            result in
             service.deliver(to: slot) { $0.pause.didRun(index, result, in: $1) }
         }
     }

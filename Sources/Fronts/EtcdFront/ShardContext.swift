@@ -284,7 +284,11 @@ extension ShardContext {
     }
 
     private func threads(of pool: JobPool) -> any Workers {
-        pool == .readers ? environment.readers : environment.workers
+        switch pool {
+        case .workers: environment.workers
+        case .readers: environment.readers
+        case .bulk: shard.keyspaces.host?.values.bulk ?? environment.readers
+        }
     }
 
     private func suspend<Value: Sendable>(_ completion: @escaping (Value) -> Void) -> SlotID {

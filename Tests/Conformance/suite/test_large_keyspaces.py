@@ -43,6 +43,10 @@ def test_values_beyond_the_memory_for_keys(make_cluster):
     assert node.metric("martlet_value_reads_total") == 0
     assert_stored(client, numbers)
     assert node.metric("martlet_value_reads_total") > 0
+    with pytest.raises(grpc.RpcError, match="was not executed"):
+        client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key(0), range_end=key(16_000), prev_kv=True))
+    deleted = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key(0), range_end=key(5_000), prev_kv=True))
+    assert [each.value for each in deleted.prev_kvs] == [value(number) for number in range(5_000)]
 
 
 def test_requests_on_evicted_values(make_cluster):

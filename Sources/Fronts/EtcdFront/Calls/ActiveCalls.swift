@@ -394,7 +394,7 @@ final class ActiveCalls {
         if standing == .fresh, gate(of: pool).isFull(for: call.holder) {
             return fail(call, ErrorMapping.tooManyRequests)
         }
-        if pool == .readers { entries[call.id]?.readsFiles = true }
+        if pool != .workers { entries[call.id]?.readsFiles = true }
         gate(of: pool).submit(for: call.holder) { [unowned self] in
             guard isActive(call) else { return false }
             precondition(!jobs.contains(call.id), "\(call.method) already has a job")
@@ -415,7 +415,7 @@ final class ActiveCalls {
         }
     }
 
-    private func gate(of pool: JobPool) -> JobGate { pool == .readers ? readerGate : workerGate }
+    private func gate(of pool: JobPool) -> JobGate { pool == .workers ? workerGate : readerGate }
 
     /// Charges the responses that carry a keyspace's data to the caller's read quota.
     private func meter(_ call: Call, _ byteCount: @autoclosure () -> Int) {

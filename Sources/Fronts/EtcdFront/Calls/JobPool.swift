@@ -5,5 +5,8 @@ enum JobPool: Sendable {
     case workers
     case readers
 
+    /// See `ValueEnvironment.bulk`.
+    case bulk
+
     init(reading keyspace: Keyspace) { self = keyspace.evictedByteCount > 0 ? .readers : .workers }
 }

@@ -13,7 +13,7 @@ struct ResponseCheck: Sendable {
 
     /// Nil if the response needs no reservation; `limit` is the caller's own.
     init?(_ request: TxnRequest, by login: Login, in machine: KeyspaceMachine?, limit: Int) {
-        guard let machine, machine.inspect({ $0.evictedByteCount }) > 0 else { return nil }
+        guard let machine, machine.inspect({ $0.valueLayout != nil }) else { return nil }
         let byteCount = machine.inspect {
             try? $0.returnedBytesMax(of: request, stepsMax: Limits.keysReadOnLoopMax)
         }

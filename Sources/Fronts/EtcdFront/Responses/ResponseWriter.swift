@@ -54,7 +54,8 @@ final class ResponseWriter {
             return calls.fail(call, status)
         }
         if call.isDirect { return calls.reply(call, response) }
-        calls.offload(call, as: .continuation) {
+        let isBulk = calls.machine(call)?.responseMemory.needsBulkThread == true
+        calls.offload(call, to: isBulk ? .bulk : .workers, as: .continuation) {
             .success(response.encoded)
         } then: { [unowned self] in
             begin(call, encoded: $0)
@@ -89,7 +90,8 @@ final class ResponseWriter {
             guard error == .value(.evicted) else { return calls.fail(call, error) }
         }
         let keyspace = readable(machine, isWhole: true, isShort: !isSlow)
-        reply(call, on: JobPool(reading: keyspace)) {
+        let isBulk = machine.responseMemory.needsBulkThread
+        reply(call, on: isBulk ? .bulk : JobPool(reading: keyspace)) {
             Self.attempt { () throws(KeyspaceError) in try read(keyspace) }
         }
     }
