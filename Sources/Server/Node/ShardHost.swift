@@ -57,6 +57,8 @@ final class ShardHost: Sendable {
     private let applyWorkers = WorkerPool(name: "apply", isBackground: false, threadCount: 4)
     private let readWorkers = WorkerPool(name: "read", isBackground: false, threadCount: 4)
 
+    private let bulkWorker = WorkerPool(name: "bulk", isBackground: false, threadCount: 1)
+
     init(
         _ configuration: NodeConfiguration,
         founders: [NodeID]?,
@@ -158,7 +160,11 @@ final class ShardHost: Sendable {
                 random: SystemRandomSource(),
                 workers: workers,
                 codecWorkers: codecWorkers,
-                values: ValueEnvironment(readers: readWorkers, appliers: applyWorkers) {
+                values: ValueEnvironment(
+                    readers: readWorkers,
+                    appliers: applyWorkers,
+                    bulk: bulkWorker
+                ) {
                     FileValueSource($1, of: $0, root: path, shard: id, cipher: cipher)
                 },
                 observer: ServerObserver(
@@ -220,6 +226,7 @@ final class ShardHost: Sendable {
         reportWorkers.stop()
         applyWorkers.stop()
         readWorkers.stop()
+        bulkWorker.stop()
         if freesShards { for shard in shards { shard.freeWhenLoopEnds() } }
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()
