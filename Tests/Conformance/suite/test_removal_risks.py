@@ -30,7 +30,8 @@ def members(cluster, node=None):
 def risks(cluster, name):
     def final_plan():
         output = cluster.cli("cluster", "remove", name, "--dry-run", "-o", "json").stdout
-        return "not verified yet" not in output and json.loads(output)["plan"]
+        is_pending = "not verified yet" in output or "not read in time" in output
+        return not is_pending and json.loads(output)["plan"]
 
     plan = wait_until(final_plan, "a quorum and the comparison", ignore=AssertionError)
     return {risk["name"]: risk["kind"] for risk in plan["risks"]}

@@ -69,7 +69,6 @@ struct KeyspaceRestorer: Sendable {
                 }
                 throw error
             }
-            warnOfRepeatedRevisions(in: image)
             restorer.report.changeAccess(changes.map { "\(item): \($0)" })
             restorer.report.complete(item)
             if isReplacement { restorer.report.replace(item) }
@@ -141,18 +140,6 @@ struct KeyspaceRestorer: Sendable {
             RevisionRanges(of: tenant.name, in: $0).reserving(revision, plus: rise)
         }
         return bump
-    }
-
-    /// Only the operator knows whether the other cluster went on, and whether its clients will come here.
-    private func warnOfRepeatedRevisions(in image: MetadataImage) {
-        guard restorer.request.bumpRevision == nil, !isReplacement, restorer.hasClients(keyspace),
-            !restorer.rewinds(keyspace, of: tenant, in: image)
-        else { return }
-        restorer.job.note(
-            "revisions continue from the backup, and repeat any that its cluster issued later; if "
-                + "clients have seen those, restore with --bump-revision N --mark-compacted"
-                + (restorer.isDryRun ? "" : " --replace before they connect")
-        )
     }
 
     /// Drops only a keyspace that this restore has created, and that still rejects clients.

@@ -93,20 +93,19 @@ struct Restorer: Sendable {
 
     /// Whether a keyspace returns under its own name to a cluster whose clients saw its later revisions:
     /// the one that took the backup, or one that has restored the keyspace before.
+    ///
+    /// The services of system keyspaces fence their own identifiers.
     func rewinds(
         _ keyspace: BackupCatalog.Keyspace,
         of tenant: BackupCatalog.Tenant,
         in image: MetadataImage
     ) -> Bool {
-        guard hasClients(keyspace) else { return false }
+        guard !request.isRenaming, SystemKeyspaceName(rawValue: keyspace.name) == nil else {
+            return false
+        }
         return isOwnBackup(in: image)
             || image.level ?? .first >= .integrity
                 && image.marking(restored: tenant.item(keyspace)).isEmpty
-    }
-
-    /// Whether clients may remember the keyspace's revisions; system services fence their own identifiers.
-    func hasClients(_ keyspace: BackupCatalog.Keyspace) -> Bool {
-        !request.isRenaming && SystemKeyspaceName(rawValue: keyspace.name) == nil
     }
 
     /// Records for `rewinds` that a keyspace of another cluster now issues revisions here.
