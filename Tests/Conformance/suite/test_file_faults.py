@@ -142,7 +142,7 @@ class Site:
         def has_settled():
             return not self.node.is_running or self.node.get("/readyz")[0] == 200
 
-        wait_until(has_settled, "the node to be ready", 120, ignore=OSError, interval=0.02)
+        wait_until(has_settled, "the node to be ready", 120, ignore=OSError, interval=0.05)
         assert self.node.is_running or self.may_fail, self.node.log
         return self.node.is_running
 
@@ -162,7 +162,7 @@ class Site:
                 return True
             return condition()
 
-        wait_until(is_over, what, 120, ignore=OSError, interval=0.03)
+        wait_until(is_over, what, 120, ignore=OSError, interval=0.1)
 
     def wait_for_fault(self):
         """A planned call of the background work, such as the scrubber, can come after the operation."""
@@ -530,6 +530,17 @@ def test_a_sample_of_calls(site, operation):
     attempt(site, operation, lambda plan: plan.fail_call(number, *ERRORS))
 
 
+def traced_calls(site, operation, fault):
+    """Some calls have several stacks, depending on timing. Each run adds the origins that are new."""
+    trace = []
+    for _ in range(3):
+        attempt(site, operation, lambda plan: plan.trace(fault))
+        known = {call.origin for call in trace}
+        trace += [call for call in site.faults.injected if call.origin not in known]
+    assert trace
+    return trace
+
+
 def distinct_calls(site, trace, repeats):
     """Yields the first call of each origin, with its number among that origin's calls.
 
@@ -569,8 +580,7 @@ def test_every_call(site, operation, fault):
         attempt(site, operation, partial(fail, number, call), needs_fault=True)
         return bool(site.faults.injected)
 
-    attempt(site, operation, lambda plan: plan.trace(fault))
-    assert (trace := site.faults.injected)
+    trace = traced_calls(site, operation, fault)
     distinct = list(distinct_calls(site, trace, repeats=fault == "EIO"))
     seed = f"{SEED} {operation.__name__} {fault}"
     chosen = [(n, c) for n, c in distinct if random.Random(f"{seed} {c.origin} {n}").random() < FRACTION]

@@ -300,6 +300,22 @@ def test_every_fault(site, operation, server):
     site.check_after_a_restart()
 
 
+@pytest.mark.long
+def test_a_backup_expires_although_its_manifest_was_once_not_found(site):
+    written = set()
+
+    def reads_a_new_manifest(method, path):
+        if method == "PUT" and "/manifests/" in path:
+            written.add(path)
+        return method == "GET" and path in written
+
+    fault = FINAL["s3"]["NoSuchKey"]._replace(applies=reads_a_new_manifest)
+    site.attempt(Site.expiry, "s3", plan := Plan(fault, 1))
+    ((_, path),) = plan.failed
+    wait_until(lambda: path.rsplit("/", 1)[1] not in site.scheduled_backups(), "the expiry", interval=1)
+    site.check_after_a_restart()
+
+
 @pytest.mark.parametrize("has_index", [True, pytest.param(False, marks=pytest.mark.long)])
 @pytest.mark.parametrize("kept", [pytest.param(0, marks=pytest.mark.long), 1], ids=["empty", "short"])
 def test_a_store_whose_listings_are_all_wrong_keeps_its_backups(site, kept, has_index):
