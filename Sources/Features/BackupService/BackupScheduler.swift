@@ -23,7 +23,7 @@ struct BackupScheduler {
     private let interval: Duration
     private let keptCount: Int
 
-    /// The backups in the store, each read once; nil for those that are unreadable or not this cluster's.
+    /// A cache of the backups in the store; nil for those that are unreadable or not this cluster's.
     private var known: [String: BackupSummary?] = [:]
 
     init(_ jobs: BackupJobs, interval: Duration, keptCount: Int) {
@@ -82,6 +82,8 @@ struct BackupScheduler {
     }
 
     private mutating func expireBackups(of owner: BackupOwner) async throws {
+        // A backup that could not be read before would otherwise never expire.
+        known = known.filter { $0.value != nil }
         let own = try await summaries(of: owner)
         // A manifest whose write timed out can appear after its data has been collected.
         let scheduled = own.filter(\.isScheduled).map(\.id)
