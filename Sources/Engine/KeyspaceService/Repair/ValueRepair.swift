@@ -71,15 +71,15 @@ public final class ValueRepair {
 
     /// The values that no peer has, and that a rewrite has recorded as missing, as no I/O error does.
     func lostValues(of group: GroupID) -> Set<ValueHandle> {
-        var handles = Set<ValueHandle>()
+        var lostHandles = Set<ValueHandle>()
         for file in suspects where file.replica.id == group {
             let recorded = recordedMissing(in: file)
             for value in file.damaged where value.isLost && recorded.contains(value.handle.position)
             {
-                handles.insert(value.handle)
+                lostHandles.insert(value.handle)
             }
         }
-        return handles
+        return lostHandles
     }
 
     /// The group's manifest was loaded, saved or received.

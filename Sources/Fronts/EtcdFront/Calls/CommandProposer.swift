@@ -39,10 +39,13 @@ struct CommandProposer {
 
     /// Proposes a request that is already decoded or that the server has built for the client.
     func propose(_ call: Call, _ kind: CommandKind, _ request: some WireMessage, growth: Int = 0) {
-        guard let payload = request.encoded.withUnsafeBytes({ prepare(call, kind, $0) }),
-            admits(call, growth: growth)
+        guard let payload = prepare(call, kind, body: request.encoded), admits(call, growth: growth)
         else { return }
         submit(call, payload)
+    }
+
+    private func prepare(_ call: Call, _ kind: CommandKind, body: ByteSlice) -> ByteSlice? {
+        body.withUnsafeBytes { prepare(call, kind, $0) }
     }
 
     /// Returns the message behind a command header, or fails the call and returns nil.
@@ -117,9 +120,8 @@ struct CommandProposer {
         calls.offload(call, to: .readers, check) { [unowned calls] value in
             withExtendedLifetime(lease) {}
             // Other proposals may have taken the payload's sequence number.
-            let renewed = CommandHeader.body(of: payload).withUnsafeBytes {
-                CommandProposer(calls).prepare(call, kind, $0)
-            }
+            let body = CommandHeader.body(of: payload)
+            let renewed = CommandProposer(calls).prepare(call, kind, body: body)
             if let renewed { proceed(renewed, value) }
         }
     }

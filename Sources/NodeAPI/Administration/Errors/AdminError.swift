@@ -43,10 +43,8 @@ public struct AdminError: Error {
                 "invalid topic name '\(name)': use 1 to 249 characters from a-z A-Z 0-9 . _ - (not '.' or '..')"
             )
         case .topicExists(let name):
-            self.init(
-                .topicAlreadyExists,
-                "topic '\(TenantName.localName(of: name))' already exists"
-            )
+            let local = TenantName.localName(of: name)
+            self.init(.topicAlreadyExists, "topic '\(local)' already exists")
         case .topicNotFound(let name):
             self.init(.unknownTopicOrPartition, "topic '\(name)' does not exist")
         case .tooManyTopics(let limit):
