@@ -96,7 +96,7 @@ public struct RemovalRisk: Sendable, Equatable {
 
 public struct PlanRemovalRequest: Sendable, Equatable {
     public var id: UInt64
-    /// Another member joins first. Otherwise the call fails like RemoveNode if the rest have no quorum.
+    /// Another member joins first; otherwise the call fails like RemoveNode if the rest have no quorum.
     public var isReplacement: Bool
 
     public init(id: UInt64 = 0, isReplacement: Bool = false) {
