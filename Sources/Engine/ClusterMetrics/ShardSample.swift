@@ -112,16 +112,16 @@ public struct ShardSample: Sendable {
 
     public init() {}
 
-    /// Samples a bounded number of replicas, and returns the slot to continue from, or nil after the last.
-    public mutating func addReplicas(of shard: Shard, from slot: Int) -> Int? {
+    /// Samples a bounded number of replicas, and returns the position to continue from, or nil after the last.
+    public mutating func addReplicas(of shard: Shard, from start: Int) -> Int? {
         let table = shard.engine.replicas
-        let end = min(table.slotCount, slot + Limits.replicasSampledPerStep)
+        let end = min(table.positionCount, start + Limits.replicasSampledPerStep)
         replicas.append(
-            (min(slot, end)..<end).compactMap { slot in
-                table[slot: slot].map { ReplicaSample($0, of: shard) }
+            (min(start, end)..<end).compactMap { position in
+                table[position: position].map { ReplicaSample($0, of: shard) }
             }
         )
-        guard end == table.slotCount else { return end }
+        guard end == table.positionCount else { return end }
         coordinators = (shard.metadata?.coordinators ?? []).compactMap {
             shard.servingTerm($0.group) == nil ? nil : shard.coordinator($0.group)
         }

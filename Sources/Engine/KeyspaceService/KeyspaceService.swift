@@ -72,7 +72,7 @@ public final class KeyspaceService {
     private static let ticksBetweenSurveys: UInt64 = 40
 
     /// The progress of the round in which every keyspace's history is checked once.
-    private var historyRound = (beganAt: Tick.zero, nextSlot: 0)
+    private var historyRound = (beganAt: Tick.zero, nextPosition: 0)
 
     public init(
         _ engine: ReplicationEngine,
@@ -131,17 +131,17 @@ public final class KeyspaceService {
     /// Call it at each tick once the node knows that all nodes support `expireHistory`, or do not.
     public func tickHistory() {
         guard let retention = settings.historyRetention else { return }
-        let (tick, count) = (engine.context.tick, engine.replicas.slotCount)
+        let (tick, count) = (engine.context.tick, engine.replicas.positionCount)
         let policy = HistoryPolicy(
             retention,
             tickNanoseconds: engine.context.settings.tickNanoseconds
         )
         let passed = Int(tick.number - historyRound.beganAt.number)
-        while historyRound.nextSlot < min(count, count * passed / policy.roundTicks) {
-            if let replica = engine.replicas[slot: historyRound.nextSlot] {
+        while historyRound.nextPosition < min(count, count * passed / policy.roundTicks) {
+            if let replica = engine.replicas[position: historyRound.nextPosition] {
                 machines[replica]?.expireHistory(policy, in: replica)
             }
-            historyRound.nextSlot += 1
+            historyRound.nextPosition += 1
         }
         if passed >= policy.roundTicks { historyRound = (tick, 0) }
     }

@@ -17,7 +17,7 @@ final class PartitionTable {
         return (machine, replica)
     }
 
-    /// All partitions, in the order of opening.
+    /// All partitions, in the order of the replica table.
     var all: some Sequence<Entry> {
         replicas.lazy.compactMap { replica in self.machines[replica].map { ($0, replica) } }
     }

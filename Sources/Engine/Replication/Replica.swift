@@ -6,9 +6,9 @@ public final class Replica {
     public let id: GroupID
     public let machine: any ReplicatedStateMachine
 
-    /// The replica's position in its table.
+    /// The replica's handle in its table.
     ///
-    /// Slots are never reused.
+    /// Slots increase in the order of opening and are never reused. They are not array indexes.
     public let slot: Int
 
     /// A caller that gives Raft work to do must then touch the replica.

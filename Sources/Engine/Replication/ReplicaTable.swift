@@ -2,19 +2,24 @@ public import MartletModel
 
 /// A shard's replicas, and which of them need a step or ticks.
 ///
-/// Iteration is in the order of opening. A replica is *touched* when it needs a step in the next turn, and
+/// Iteration is by position, and a new replica takes the position of a closed one if there is any.
+/// A replica is *touched* when it needs a step in the next turn, and
 /// *awake* until its Raft is quiescent and nothing waits for time to pass. Touching a replica wakes it.
 public final class ReplicaTable: Sequence {
     private var slots: [Replica?] = []
-    private var index = SlotIndex()
+    private var allocator = SlotAllocator()
+    private var index = GroupIndex()
     private var touched: [Replica] = []
     private var stepping: [Replica] = []
     private var awake: [Replica] = []
 
     public var count: Int { index.count }
 
-    /// One more than the highest slot that was ever used.
-    public var slotCount: Int { slots.count }
+    /// The largest number of replicas that were open at once.
+    public var positionCount: Int { slots.count }
+
+    /// The slot of the next replica to be inserted.
+    var nextSlot: Int { allocator.next }
 
     public var awakeCount: Int { awake.count { !$0.isClosed } }
 
@@ -25,7 +30,12 @@ public final class ReplicaTable: Sequence {
     public subscript(id: GroupID) -> Replica? { index[id].flatMap { slots[$0] } }
 
     /// Nil if the slot's replica was closed.
-    public subscript(slot slot: Int) -> Replica? { slots[slot] }
+    public subscript(slot slot: Int) -> Replica? {
+        slots[SlotAllocator.position(of: slot)].flatMap { $0.slot == slot ? $0 : nil }
+    }
+
+    /// For a pass over `0..<positionCount` that takes several turns; an open replica keeps its position.
+    public subscript(position position: Int) -> Replica? { slots[position] }
 
     public func makeIterator() -> Iterator { Iterator(table: self) }
 
@@ -54,16 +64,19 @@ public final class ReplicaTable: Sequence {
 
     func insert(_ replica: Replica) {
         precondition(index[replica.id] == nil, "group \(replica.id) is already open")
-        precondition(replica.slot == slots.count, "slots are assigned in order")
-        index.insert(replica.id, at: replica.slot)
-        slots.append(replica)
+        precondition(replica.slot == nextSlot, "slots are assigned in order")
+        allocator.takeNext()
+        index[replica.id] = replica.position
+        if replica.position == slots.count { slots.append(nil) }
+        slots[replica.position] = replica
         touch(replica)
     }
 
     func remove(_ replica: Replica) {
-        precondition(slots[replica.slot] === replica, "group \(replica.id) is not open")
-        index.remove(replica.id)
-        slots[replica.slot] = nil
+        precondition(slots[replica.position] === replica, "group \(replica.id) is not open")
+        index[replica.id] = nil
+        allocator.release(replica.slot)
+        slots[replica.position] = nil
         replica.isClosed = true
     }
 
@@ -92,16 +105,26 @@ public final class ReplicaTable: Sequence {
 
 /// A component's own state for each replica, found by slot without hashing or casting.
 public struct ReplicaStates<State: AnyObject> {
-    private var states: [State?] = []
+    private var states: [(slot: Int, state: State?)] = []
 
     public init() {}
 
     public subscript(replica: Replica) -> State? {
-        get { replica.slot < states.count ? states[replica.slot] : nil }
+        get {
+            let position = replica.position
+            guard position < states.count, states[position].slot == replica.slot else { return nil }
+            return states[position].state
+        }
         set {
-            guard newValue != nil || replica.slot < states.count else { return }
-            while states.count <= replica.slot { states.append(nil) }
-            states[replica.slot] = newValue
+            let position = replica.position
+            guard newValue != nil || position < states.count else { return }
+            while states.count <= position { states.append((0, nil)) }
+            // Late work for a closed replica must not replace the state of its successor.
+            if states[position].slot <= replica.slot { states[position] = (replica.slot, newValue) }
         }
     }
+}
+
+extension Replica {
+    fileprivate var position: Int { SlotAllocator.position(of: slot) }
 }

@@ -94,7 +94,7 @@ public final class ReplicationEngine {
             settings: raftSettings,
             seed: seed &+ id.number &* 0x9e37_79b9_7f4a_7c15
         )
-        let slot = replicas.slotCount
+        let slot = replicas.nextSlot
         let replica = Replica(
             id: id,
             slot: slot,

@@ -32,9 +32,9 @@ final class SampleCollector: Sendable {
         self.completion = completion
     }
 
-    private func advance(_ partial: ShardSample, from slot: Int, on runtime: ShardRuntime) {
+    private func advance(_ partial: ShardSample, from start: Int, on runtime: ShardRuntime) {
         var sample = partial
-        guard let next = sample.addReplicas(of: runtime.shard, from: slot) else {
+        guard let next = sample.addReplicas(of: runtime.shard, from: start) else {
             runtime.addCounters(to: &sample, includingMetrics: includesMetrics)
             return finish(sample, on: runtime)
         }

@@ -4,14 +4,16 @@ public import MartletModel
 
 /// One front's traffic counters on one shard, by partition or keyspace.
 ///
-/// A lookup is a binary search, and only a group's first request allocates. Counters outlive a replica that
+/// A lookup takes constant time, and only a group's first request allocates. Counters outlive a replica that
 /// moves away, and are dropped when their topic or keyspace is deleted.
 public struct TrafficTable: Sendable {
-    /// Sorted.
+    /// In no particular order.
     public private(set) var groups: [GroupID] = []
 
     /// The counters of each of `groups`.
     public private(set) var counters: [GroupTraffic] = []
+
+    private var index = GroupIndex()
 
     /// The metadata version at which the last sweep began, and the entries that it has yet to check.
     private var sweep: (version: UInt64, remaining: Int) = (0, 0)
@@ -19,17 +21,13 @@ public struct TrafficTable: Sendable {
     public init() {}
 
     public mutating func update(_ group: GroupID, _ body: (inout GroupTraffic) -> Void) {
-        var (lower, upper) = (0, groups.count)
-        while lower < upper {
-            let middle = (lower + upper) / 2
-            if groups[middle] < group { lower = middle + 1 } else { upper = middle }
+        let position = index[group] ?? groups.count
+        if position == groups.count {
+            index[group] = position
+            groups.append(group)
+            counters.append(GroupTraffic())
         }
-        if lower == groups.count || groups[lower] != group {
-            groups.insert(group, at: lower)
-            counters.insert(GroupTraffic(), at: lower)
-            if lower < sweep.remaining { sweep.remaining += 1 }
-        }
-        body(&counters[lower])
+        body(&counters[position])
     }
 
     /// After a change of the metadata, checks a few entries per tick and drops those of deleted groups.
@@ -44,8 +42,16 @@ public struct TrafficTable: Sendable {
             guard image.hasGiven(group), image.partition(of: group) == nil,
                 image.keyspace(of: group) == nil
             else { continue }
-            groups.remove(at: sweep.remaining)
-            counters.remove(at: sweep.remaining)
+            remove(at: sweep.remaining)
         }
+    }
+
+    /// Fills the gap with the last entry, which the sweep has passed.
+    private mutating func remove(at position: Int) {
+        groups.swapAt(position, groups.count - 1)
+        counters.swapAt(position, counters.count - 1)
+        index[groups[position]] = position
+        index[groups.removeLast()] = nil
+        counters.removeLast()
     }
 }
