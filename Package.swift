@@ -469,7 +469,7 @@ modules[.engine] = [
     Module(
         name: "Replication",
         uses: ["Bytes", "Environment", "Journal", "Model", "PeerWire", "RaftCore"],
-        products: [.dequeModule],
+        products: [.dequeModule, .heapModule],
         tests: Tests()
     ),
     Module(
