@@ -17,6 +17,24 @@ import Testing
         #expect(log.writes.isEmpty)
     }
 
+    @Test func payloadBytesFollowEveryChange() {
+        var log = RaftLog(
+            baseIndex: .zero,
+            baseTerm: .zero,
+            entries: (1...9).map { entry($0, term: 1, "ab") }
+        )
+        log.append(entry(10, term: 1, "abc"))
+        #expect(log.payloadBytes == 21)
+        log.compact(to: LogIndex(2))
+        #expect(log.payloadBytes == 17)
+        log.truncate(from: LogIndex(9))
+        #expect(log.payloadBytes == 12)
+        log.compact(to: LogIndex(7))
+        #expect(log.payloadBytes == 2)
+        log.reset(toIndex: LogIndex(20), term: Term(2))
+        #expect(log.payloadBytes == 0)
+    }
+
     @Test func compactionKeepsIndexesAndTerms() {
         var log = RaftLog(baseIndex: .zero, baseTerm: .zero, entries: [])
         for index in 1...1_000 as ClosedRange<UInt64> {

@@ -20,6 +20,9 @@ struct RaftLog: Sendable {
     private(set) var writtenIndex: LogIndex
     private(set) var writes = WritesInFlight()
 
+    /// The sum of the entries' payloads.
+    private(set) var payloadBytes = 0
+
     /// Creates a log from durable `entries`, which must be contiguous from `baseIndex + 1`.
     init(baseIndex: LogIndex, baseTerm: Term, entries: [Entry]) {
         var last = (index: baseIndex, term: baseTerm)
@@ -29,6 +32,7 @@ struct RaftLog: Sendable {
                 "entry \(entry.index) of term \(entry.term) cannot follow \(last)"
             )
             last = (entry.index, entry.term)
+            payloadBytes += entry.payload.count
         }
         self.baseIndex = baseIndex
         self.baseTerm = baseTerm
@@ -66,6 +70,7 @@ extension RaftLog {
             "entry \(entry.index) of term \(entry.term) cannot follow \(lastIndex), \(lastTerm)"
         )
         storage.append(entry)
+        payloadBytes += entry.payload.count
     }
 
     /// Removes the entries from `index` on, which must be above `baseIndex`.
@@ -74,6 +79,7 @@ extension RaftLog {
     mutating func truncate(from index: LogIndex) {
         precondition(index > baseIndex, "entries up to \(baseIndex) are committed")
         guard index <= lastIndex else { return }
+        for entry in storage[position(of: index)...] { payloadBytes -= entry.payload.count }
         storage.removeSubrange(position(of: index)...)
         durableIndex = min(durableIndex, index.previous)
         writtenIndex = min(writtenIndex, index.previous)
@@ -84,8 +90,10 @@ extension RaftLog {
     mutating func compact(to index: LogIndex) {
         guard index > baseIndex, let term = term(at: index) else { return }
         let newHead = position(of: index) + 1
+        for entry in storage[head..<newHead] { payloadBytes -= entry.payload.count }
         if newHead * 2 >= storage.count {
-            storage.removeSubrange(..<newHead)
+            // A new array, or every group would keep the capacity of its longest log.
+            storage = Array(storage[newHead...])
             head = 0
         } else {
             // Free the payloads now and the array elements later.
@@ -102,6 +110,7 @@ extension RaftLog {
     /// Empties the log after a snapshot that conflicts with it or lies beyond its end.
     mutating func reset(toIndex index: LogIndex, term: Term) {
         storage = []
+        payloadBytes = 0
         head = 0
         baseIndex = index
         baseTerm = term
@@ -213,6 +222,11 @@ extension RaftLog {
         precondition(covered <= writtenIndex, "a write cannot cover unwritten entries")
         durableIndex = max(durableIndex, covered)
     }
+}
+
+extension Raft {
+    /// The entries in memory, including those that the snapshot covers; it takes constant time.
+    public var logSize: (entryCount: Int, payloadBytes: Int) { (log.count, log.payloadBytes) }
 }
 
 extension Entry {

@@ -17,7 +17,7 @@ public enum Refusal: Sendable, Equatable {
     /// A disk that the command needs is full.
     case storageFull
 
-    /// The command exceeds the budget for keys on the node of one of the replicas.
+    /// The command exceeds a node's memory for keys, or for the state of partitions.
     case memoryFull
 
     /// The command does not decode. A front that validates its requests never sees this.

@@ -85,6 +85,7 @@ public final class SnapshotInstaller {
         replica.proposals.noteSnapshot()
         replica.snapshots.entriesSince = 0
         replica.snapshots.bytesSince = 0
+        replica.snapshots.unsavedLogBytes = 0
         replica.snapshots.savedIndex = metadata.index
         replica.snapshots.savedAt = nil
         // A bulk machine's next snapshot does not rewrite the files that came with this one.

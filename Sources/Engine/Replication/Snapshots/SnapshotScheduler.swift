@@ -10,10 +10,12 @@ public final class SnapshotScheduler {
 
     private let context: ReplicationContext
     private let journal: JournalWriter
+    private var logs: LogBudget?
 
     init(_ context: ReplicationContext, journal: JournalWriter) {
         self.context = context
         self.journal = journal
+        logs = context.settings.logBudgetBytes.map(LogBudget.init(limitBytes:))
     }
 
     /// Has the replica take a snapshot as soon as it can.
@@ -55,6 +57,7 @@ public final class SnapshotScheduler {
         replica.snapshots.lastBytes = byteCount
         replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, metadata.index)
         replica.raft.snapshotTaken(metadata)
+        logs?.didSave(replica)
         journal.add(metadata, replacesLog: false, of: replica)
         context.replicas.touch(replica)
     }
@@ -80,6 +83,9 @@ public final class SnapshotScheduler {
         replica.snapshots.retryAt = context.tick + context.settings.storageRetryTicks
         let unflushed = replica.bulkMachine?.unflushedByteCount ?? 0
         replica.snapshots.bytesSince = max(replica.snapshots.bytesSince, unflushed)
+        // The entries that the save would have freed are still in memory.
+        let kept = replica.bulkMachine == nil ? replica.logMemoryBytes : unflushed
+        replica.snapshots.unsavedLogBytes = max(replica.snapshots.unsavedLogBytes, kept)
         return true
     }
 
@@ -87,10 +93,16 @@ public final class SnapshotScheduler {
         replica.snapshots.entriesSince += entryCount
         replica.snapshots.bytesSince += byteCount
         appliedBytes += byteCount
+        let memoryBytes = byteCount + entryCount * ReplicationLimits.entryOverheadBytes
+        replica.snapshots.unsavedLogBytes += memoryBytes
+        logs?.noteApplied(memoryBytes, in: replica)
     }
 
     /// Starts a snapshot or flush if one is due or was requested.
     func saveIfNeeded(_ replica: Replica) {
+        if let longest = logs?.enforce(on: context.replicas) {
+            for other in longest where context.tick >= other.snapshots.retryAt { request(other) }
+        }
         guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
             !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty,
             !replica.isRestoring
@@ -114,6 +126,7 @@ public final class SnapshotScheduler {
         replica.snapshots.isSnapshotRequested = false
         replica.snapshots.isFlushRequested = false
         replica.snapshots.bytesSince = 0
+        replica.snapshots.unsavedLogBytes = 0
         guard kind == .snapshot else { return }
         replica.snapshots.entriesSince = 0
         replica.snapshots.savedAt = appliedBytes

@@ -9,6 +9,9 @@ public struct SnapshotState {
     /// The bytes applied since the last snapshot or flush began.
     public internal(set) var bytesSince = 0
 
+    /// `bytesSince` with the overhead of its entries: the memory that the next save can free.
+    public internal(set) var unsavedLogBytes = 0
+
     /// The index of the last durable snapshot.
     ///
     /// Raft's snapshot index is ahead of it after a flush.
