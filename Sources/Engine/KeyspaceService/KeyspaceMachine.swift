@@ -29,9 +29,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     /// Nil if the node has no budget for keys.
     private var account: MemoryAccount?
 
-    /// The snapshot after which the log was last trimmed.
-    private var trimmedIndex = LogIndex.zero
-
     /// Whether a command was applied since the watchers were last notified.
     private var hasChanges = false
 
@@ -131,7 +128,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     ) {
         let (header, service) = (committed.header, service)
         let (wasImporting, revision, leaseCount) = before
-        service.logs?.noteApplied(byteCount: committed.body.count)
         hasChanges = true
         if values.usesFiles { values.didApply(command, byteCount: committed.body.count) }
         if header.kind == .useValueFiles { values.join(keyspace, in: replica) }
@@ -263,10 +259,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         if !pause.freezesKeyspace { freeMemory(replica) }
         account?.didStep(keyspace, in: replica)
-        if replica.raft.snapshot.index != trimmedIndex {
-            trimmedIndex = replica.raft.snapshot.index
-            service.logs?.trimLog(of: replica, keyspace, keyspaceCount: service.count)
-        }
     }
 
     public func tick(_ replica: Replica) {

@@ -45,7 +45,6 @@ public final class KeyspaceService {
     let settings: KeyspaceSettings
     let output: any KeyspaceOutput
     private var machines = ReplicaStates<KeyspaceMachine>()
-    private(set) var count = 0
     var handoffAllowance = HandoffAllowance()
     let plane: ControlPlane
 
@@ -61,9 +60,8 @@ public final class KeyspaceService {
     private(set) var allowsFiles = false
     private(set) var isShortOfSpace = false
 
-    /// The node's budget for keys; without one, neither keys nor logs are limited.
+    /// The node's budget for keys; without one, they are not limited.
     public let memory: KeyMemory?
-    var logs: LogTrimmer?
 
     /// The version of the metadata that `memory` was last given.
     private var followedVersion: UInt64?
@@ -84,8 +82,6 @@ public final class KeyspaceService {
         self.plane = plane
         self.memory = memory
         plane.membership.keyMemory = memory
-        // The logs of all shards get an eighth of the node's memory.
-        logs = memory.map { LogTrimmer(budgetBytes: $0.limitBytes / 3 / plane.cluster.map.count) }
         cache = ValueCache(settings: settings.values, shardCount: plane.cluster.map.count)
         self.engine = engine
         self.settings = settings
@@ -146,9 +142,8 @@ public final class KeyspaceService {
         if passed >= policy.roundTicks { historyRound = (tick, 0) }
     }
 
-    /// Bounds the logs and the cache and, on the home shard, tells `memory` of other nodes and their keyspaces.
+    /// Bounds the cache and, on the home shard, tells `memory` of other nodes and their keyspaces.
     public func tickMemory() {
-        logs?.tick(engine, machines)
         tickValues()
         guard let memory, plane.cluster.isHome else { return }
         let isChanged = followedVersion != plane.cluster.version
@@ -229,7 +224,6 @@ public final class KeyspaceService {
     }
 
     func register(_ machine: KeyspaceMachine?, for replica: Replica) {
-        count += machine == nil ? -1 : 1
         machines[replica] = machine
     }
 }
