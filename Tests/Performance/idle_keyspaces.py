@@ -2,6 +2,7 @@
 
     Tests/Performance/idle_keyspaces.py                 10,000 of them
     Tests/Performance/idle_keyspaces.py --count 1000 --seconds 20
+    Tests/Performance/idle_keyspaces.py --leases        each with a lease of an hour
 
 Each keyspace is written once, so that it has a leader, a log and a version of a key. Once the nodes
 say that no group is awake, their CPU time is taken over some seconds, and their resident memory
@@ -44,7 +45,7 @@ def rest(nodes, seconds):
     return time.monotonic() - began
 
 
-def measure(count, seconds):
+def measure(count, seconds, has_leases=False):
     with Cluster("martlet", 3) as cluster:
         nodes = cluster.nodes
         rest(nodes, 60)
@@ -62,6 +63,10 @@ def measure(count, seconds):
             lambda place=place, name=name: stubs[place % 3].Put.future(
                 put, timeout=60, metadata=named(name))
             for place, name in enumerate(names))
+        if has_leases:
+            grant = rpc.LeaseStub(channels[0]).LeaseGrant
+            hour = rpc.LeaseGrantRequest(TTL=3600)
+            at_once(lambda name=name: grant.future(hour, timeout=60, metadata=named(name)) for name in names)
         awake = rest(nodes, 300)
         time.sleep(5)
         cpu, start = [node.cpu_seconds for node in nodes], time.monotonic()
@@ -79,8 +84,9 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--count", type=int, default=10_000)
     parser.add_argument("--seconds", type=int, default=60, help="at rest, measured")
+    parser.add_argument("--leases", action="store_true", help="grant a lease in each keyspace")
     options = parser.parse_args()
-    created, awake, shares, sizes, leaders = measure(options.count, options.seconds)
+    created, awake, shares, sizes, leaders = measure(options.count, options.seconds, options.leases)
     print(f"{options.count:,} keyspaces on three nodes")
     print(f"created in {created:.1f} s; at rest {awake:.1f} s after the last write")
     print("CPU at rest, % of a core:", " + ".join(f"{share:.2f}" for share in shares),

@@ -115,6 +115,7 @@ public final class Shard {
             scrubber: scrubber,
             eraser: .init(engine, partitions: partitions, output: output, settings: settings)
         )
+        engine.sleep.restore(held.sleepRecords)
         for replica in recovered { manager.open(replica) }
         let control = recovered.first { $0.id == .control }
         controlPlane.didRecover(controlLog: control?.restored.entries ?? [])
@@ -152,7 +153,10 @@ public final class Shard {
         partitions.tick()
         keyspaces.follow(diskPressure)
         keyspaces.tickMemory()
-        if controlPlane.cluster.knowsAllNodes { keyspaces.tickHistory() }
+        keyspaces.followCluster()
+        if let report = engine.sleep.takeReport(everyTicks: settings.keyspaces.checkpointTicks) {
+            output.submit(snapshotJob: .saveSleep(report))
+        }
         let rate = partitions.resources.snapshotRate(
             of: id,
             isSending: engine.snapshotSender.isActive,

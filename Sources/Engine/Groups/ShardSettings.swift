@@ -44,7 +44,7 @@ public struct ShardSettings: Sendable {
     /// The consecutive starts before this one in which the shard completed no erasure pass.
     public var startsWithoutErasure = 0
 
-    /// How often the leader of a keyspace that has leases writes down the time.
+    /// The most lease time that a change of leader or a restart may lose.
     public var advanceTimeTicks = 100
 
     /// The bytes that each keyspace may have before the alarm `NOSPACE` is raised; nil: no limit.

@@ -28,10 +28,28 @@ enum HistoryPolicy {
     }
 
     /// The interval at which each keyspace is checked.
-    var roundTicks: Int {
+    private var roundTicks: Int {
         switch self {
         case .period(let ticks): max(1, ticks / 10)
         case .revisions: Self.ticksBetweenRevisionCounts
+        }
+    }
+
+    /// The first tick from `tick` on at which a keyspace is checked; keyspaces take turns.
+    func nextCheck(of group: GroupID, from tick: Tick) -> Tick {
+        let round = UInt64(roundTicks)
+        let phase = (group.number &- GroupID.defaultKeyspace.number) % round
+        return tick + Int((phase + round - tick.number % round) % round)
+    }
+
+    /// Whether a check could do anything without a further write.
+    func needsCheck(_ keyspace: borrowing Keyspace, _ ages: RevisionAges, isLeader: Bool) -> Bool {
+        let (revision, compacted) = (keyspace.revision, keyspace.compactRevision)
+        guard revision > max(compacted, .initial) else { return false }
+        switch self {
+        case .period: return isLeader || ages.latest != revision
+        case .revisions(let count):
+            return isLeader && revision.number - compacted.number - Int64(count) > count / 10
         }
     }
 
@@ -54,6 +72,8 @@ enum HistoryPolicy {
 /// The ticks at which about a dozen revisions of a keyspace were current.
 struct RevisionAges {
     private var marks: [(revision: Revision, notedAt: Tick)] = []
+
+    var latest: Revision? { marks.last?.revision }
 
     /// Records the current revision, and returns the one that was current `ticks` ago.
     mutating func note(_ revision: Revision, at now: Tick, keeping ticks: Int) -> Revision? {

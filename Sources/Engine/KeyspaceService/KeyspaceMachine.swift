@@ -32,8 +32,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     /// Whether a command was applied since the watchers were last notified.
     private var hasChanges = false
 
-    /// When the watches' retained changes are dropped.
-    private var retainedUntil = Tick.zero
+    /// When the watches' retained changes are dropped; nil while they are kept for a silent member.
+    private var retainedUntil: Tick? = .zero
 
     let values: ReplicaValues
     private var nextLayoutProposal = Tick.zero
@@ -224,13 +224,29 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         return true
     }
 
-    /// A leader with leases is never idle, because they expire by its clock.
     public func isIdle(in replica: Replica) -> Bool {
-        !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
-            && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
-            && watches.retained.isEmpty && clock.isIdle && !watches.awaitsValues
-            && pause.isIdle && values.storage.isIdle && !needsFiles(replica)
+        let context = service.engine.context
+        return !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
+            && account?.isSettled != false && clock.isIdle && !watches.awaitsValues
+            && pause.isIdle && values.storage.isIdle(at: context.tick) && !needsFiles(replica)
+            && leases.deadline(keyspace, in: replica, service) != context.now
     }
+
+    public func nextDeadline(in replica: Replica) -> Instant? {
+        let context = service.engine.context
+        var ticks = [values.storage.saveAt, watches.retained.isEmpty ? nil : retainedUntil]
+        if let policy = service.historyPolicy,
+            policy.needsCheck(keyspace, history, isLeader: replica.isLeader)
+        {
+            ticks.append(policy.nextCheck(of: replica.id, from: context.tick.next))
+        }
+        let local = ticks.compactMap { $0 }.min().map(context.earliestTime)
+        return [local, leases.deadline(keyspace, in: replica, service)].compactMap { $0 }.min()
+    }
+
+    public var keepsTimeAsleep: Bool { inspect { $0.nextExpiry != nil } }
+
+    public func didLoseLeadership(_ replica: Replica) { leases.resetCheckpoints() }
 
     public func didOpen(_ replica: Replica) {
         service.register(self, for: replica)
@@ -242,6 +258,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         pause.abandon()
         answerCompactions()
         values.close()
+        service.handoffAllowance.release(replica.slot)
         account.take()?.close()
         service.register(nil, for: replica)
     }
@@ -263,7 +280,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func tick(_ replica: Replica) {
         let engine = service.engine
-        leases.tick(keyspace, in: replica, engine, logEvery: service.settings.advanceTimeTicks)
+        leases.tick(keyspace, in: replica, service)
         let retryTicks = engine.context.settings.requestTimeoutTicks
         if quota.isAlarmDue(keyspace.alarms, at: engine.context.tick, retryTicks: retryTicks) {
             let member = engine.context.node.number
@@ -275,16 +292,35 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if engine.context.tick.number.isMultiple(of: loadRetryTicks) { watches.retryFailedLoads() }
         if needsFiles(replica) { proposeLayout(in: replica) }
         values.tick(replica)
-        if service.extendsRetention(of: watches.retained) {
-            retainedUntil = engine.context.requestDeadline
+        expireRetainedChanges(in: replica)
+        if let policy = service.historyPolicy, service.plane.cluster.knowsAllNodes,
+            policy.nextCheck(of: replica.id, from: engine.context.tick) == engine.context.tick
+        {
+            expireHistory(policy, in: replica)
         }
-        if engine.context.tick >= retainedUntil { watches.retained = RetainedChanges() }
         clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
         account?.tick(keyspace)
     }
 
+    /// Keeps them for a request timeout after the compaction, and after the last silent member's return.
+    private func expireRetainedChanges(in replica: Replica) {
+        guard !watches.retained.isEmpty else {
+            return service.handoffAllowance.release(replica.slot)
+        }
+        let context = service.engine.context
+        if service.hasSilentMember,
+            service.handoffAllowance.claim(watches.retained.byteCount, for: replica.slot)
+        {
+            retainedUntil = nil
+        } else if let retainedUntil {
+            if context.tick >= retainedUntil { watches.retained = RetainedChanges() }
+        } else {
+            retainedUntil = context.requestDeadline
+        }
+    }
+
     /// Every replica records the age of revisions, so that a new leader continues where the last one was.
-    func expireHistory(_ policy: HistoryPolicy, in replica: Replica) {
+    private func expireHistory(_ policy: HistoryPolicy, in replica: Replica) {
         // In the trash, only the history still has the keys whose leases have expired there.
         guard service.plane.cluster.image.keyspace(of: replica.id)?.isDeleted != true else {
             return

@@ -27,10 +27,15 @@ public struct KeyspaceSettings: Sendable {
     /// The history that each keyspace keeps; nil for all of it, until a client compacts.
     public var historyRetention: HistoryRetention?
 
-    /// The interval at which the leader of a keyspace with leases logs the time.
+    /// The most lease time that a change of leader or a restart may lose.
     public var advanceTimeTicks: Int
 
     public var values = ValueSettings()
+
+    /// The interval at which awake groups log their time, and at which a shard saves that of sleeping ones.
+    ///
+    /// A restart can lose one interval of the former and one and a half of the latter.
+    public var checkpointTicks: Int { max(1, advanceTimeTicks * 2 / 5) }
 
     public init(quotaBytes: Int?, historyRetention: HistoryRetention?, advanceTimeTicks: Int) {
         self.quotaBytes = quotaBytes
@@ -69,8 +74,10 @@ public final class KeyspaceService {
     /// Two seconds.
     private static let ticksBetweenSurveys: UInt64 = 40
 
-    /// The progress of the round in which every keyspace's history is checked once.
-    private var historyRound = (beganAt: Tick.zero, nextPosition: 0)
+    let historyPolicy: HistoryPolicy?
+
+    /// Whether all nodes measure the sleep of their replicas, as of the last tick.
+    private(set) var letsLeasesSleep = false
 
     public init(
         _ engine: ReplicationEngine,
@@ -86,6 +93,9 @@ public final class KeyspaceService {
         self.engine = engine
         self.settings = settings
         self.output = output
+        historyPolicy = settings.historyRetention.map {
+            HistoryPolicy($0, tickNanoseconds: engine.context.settings.tickNanoseconds)
+        }
         plane.inbox.receiveValueRepair = { [unowned self] (note, node) throws(DecodeError) in
             try repairs.receive(note, from: node)
         }
@@ -122,24 +132,29 @@ public final class KeyspaceService {
         engine.replicas[group].flatMap { machines[$0] }
     }
 
-    /// Checks the history of a few keyspaces, without waking those that are quiescent.
-    ///
-    /// Call it at each tick once the node knows that all nodes support `expireHistory`, or do not.
-    public func tickHistory() {
-        guard let retention = settings.historyRetention else { return }
-        let (tick, count) = (engine.context.tick, engine.replicas.positionCount)
-        let policy = HistoryPolicy(
-            retention,
-            tickNanoseconds: engine.context.settings.tickNanoseconds
-        )
-        let passed = Int(tick.number - historyRound.beganAt.number)
-        while historyRound.nextPosition < min(count, count * passed / policy.roundTicks) {
-            if let replica = engine.replicas[position: historyRound.nextPosition] {
-                machines[replica]?.expireHistory(policy, in: replica)
-            }
-            historyRound.nextPosition += 1
+    /// Wakes the keyspaces whose deadlines a change in the cluster has moved; call it at each tick.
+    public func followCluster() {
+        let cluster = plane.cluster
+        let maySleep = cluster.knowsAllNodes && cluster.commonLevel >= .valueFiles
+        if exchange(&letsLeasesSleep, with: maySleep), !maySleep {
+            engine.wakeLeaders { $0.machine.keepsTimeAsleep }
         }
-        if passed >= policy.roundTicks { historyRound = (tick, 0) }
+        guard !handoffAllowance.isEmpty, !hasSilentMember else { return }
+        for slot in handoffAllowance.releaseAll() {
+            engine.replicas[slot: slot].map(engine.replicas.touch)
+        }
+    }
+
+    var hasSilentMember: Bool {
+        plane.cluster.image.members.contains {
+            $0.id != engine.context.node && plane.isSilent($0.id)
+        }
+    }
+
+    /// The group time after its last command at which an awake keyspace with leases logs the time.
+    var checkpointMilliseconds: Int64 {
+        let ticks = letsLeasesSleep ? settings.checkpointTicks : settings.advanceTimeTicks - 1
+        return Int64(ticks) * Int64(engine.context.settings.tickNanoseconds) / 1_000_000
     }
 
     /// Bounds the cache and, on the home shard, tells `memory` of other nodes and their keyspaces.

@@ -25,25 +25,43 @@ struct LeaseExpiry {
     static let keysPerBatchMax = 2_000
 
     private var state = State.idle
-    private var timeLoggedAt = Tick.zero
+    private var checkpoints = TimeCheckpoints()
 
     var hasBacklog: Bool { state == .backlog }
 
-    /// Expires overdue leases, and periodically logs the time so that a new leader continues from it.
+    /// When the next expiry or checkpoint is due; nil if this replica has neither to do.
+    func deadline(
+        _ keyspace: borrowing Keyspace,
+        in replica: Replica,
+        _ service: KeyspaceService
+    ) -> Instant? {
+        guard replica.isLeader, let expiry = keyspace.nextExpiry else { return nil }
+        let now = service.engine.context.now
+        guard service.letsLeasesSleep else { return now }
+        guard Self.isResponsible(keyspace, replica) else { return nil }
+        let next = min(expiry, checkpoints.deadline(after: keyspace.time, in: replica, service))
+        // The timestamp is rounded down by up to a millisecond.
+        let milliseconds = next.number - replica.timestamp(at: now).number - 1
+        return now + UInt64(max(0, milliseconds)) * 1_000_000
+    }
+
     mutating func tick(
         _ keyspace: borrowing Keyspace,
         in replica: Replica,
-        _ engine: ReplicationEngine,
-        logEvery interval: Int
+        _ service: KeyspaceService
     ) {
-        guard Self.isResponsible(keyspace, replica), let next = keyspace.nextExpiry else { return }
+        let engine = service.engine
+        guard Self.isResponsible(keyspace, replica), let next = keyspace.nextExpiry else {
+            return resetCheckpoints()
+        }
         if next <= replica.timestamp(at: engine.context.now) {
             if !isInFlight(replica, engine) { proposeExpiry(of: keyspace, in: replica, engine) }
-        } else if engine.context.tick >= timeLoggedAt + interval {
-            timeLoggedAt = engine.context.tick
-            engine.proposals.propose(.advanceTime, body: .empty, in: replica)
+        } else {
+            checkpoints.tick(after: keyspace.time, in: replica, service)
         }
     }
+
+    mutating func resetCheckpoints() { checkpoints = TimeCheckpoints() }
 
     mutating func proposeExpiry(
         of keyspace: borrowing Keyspace,

@@ -36,6 +36,7 @@ public final class Replica {
     let bulkMachine: (any BulkStateMachine)?
     var isTouched = false
     var time = GroupTimeKeeper()
+    var slept: SleptTime?
     var proposals: ProposalTracker
     var batching = BatchPolicy()
     var awaitsBatchDeadline = false
@@ -102,10 +103,19 @@ public final class Replica {
     }
 
     /// The group time: exact on the leader, and behind by the replication delay on a follower.
-    public func groupTime(at now: Instant) -> GroupTime { time.estimate(at: now) }
+    public func groupTime(at now: Instant) -> GroupTime {
+        max(time.estimate(at: now), slept?.time ?? .zero)
+    }
 
     /// The timestamp of a command that is proposed at `now`.
-    public func timestamp(at now: Instant) -> GroupTime { time.stamp(in: raft.term, at: now) }
+    public func timestamp(at now: Instant) -> GroupTime {
+        let stamp = time.stamp(in: raft.term, at: now)
+        // A new leader's time must not jump after its first timestamp, or that lease would end early.
+        guard let slept, slept.time > stamp, isLeader, !slept.isSuperseded(in: raft) else {
+            return stamp
+        }
+        return slept.time
+    }
 
     public var status: GroupStatus {
         GroupStatus(

@@ -4,7 +4,7 @@ public import MartletModel
 ///
 /// Iteration is by position, and a new replica takes the position of a closed one if there is any.
 /// A replica is *touched* when it needs a step in the next turn, and
-/// *awake* until its Raft is quiescent and nothing waits for time to pass. Touching a replica wakes it.
+/// *awake* until its Raft is quiescent and it has no work. A touch or its machine's deadline wakes it.
 public final class ReplicaTable: Sequence {
     private var slots: [Replica?] = []
     private var allocator = SlotAllocator()
@@ -12,6 +12,7 @@ public final class ReplicaTable: Sequence {
     private var touched: [Replica] = []
     private var stepping: [Replica] = []
     private var awake: [Replica] = []
+    private var timers = WakeTimers()
 
     public var count: Int { index.count }
 
@@ -78,6 +79,7 @@ public final class ReplicaTable: Sequence {
         allocator.release(replica.slot)
         slots[replica.position] = nil
         replica.isClosed = true
+        timers.cancel(replica.slot)
     }
 
     /// Calls `step` for each touched replica.
@@ -93,12 +95,28 @@ public final class ReplicaTable: Sequence {
         }
     }
 
+    /// Sets the timer of a replica that goes to sleep.
+    func scheduleWake(of replica: Replica) {
+        guard let deadline = replica.machine.nextDeadline(in: replica) else { return }
+        timers.schedule(replica.slot, by: deadline)
+    }
+
+    /// Wakes the replicas whose deadline has come.
+    func touchDue(at now: Instant) {
+        while let slot = timers.popDue(at: now) { self[slot: slot].map(touch) }
+    }
+
     /// Calls `tick` for each awake replica; those for which it returns false go to sleep.
     func tickAwake(_ tick: (Replica) -> Bool) {
         let batch = awake
         awake.removeAll(keepingCapacity: true)
         for replica in batch where !replica.isClosed {
-            if tick(replica) { awake.append(replica) } else { replica.isAwake = false }
+            if tick(replica) {
+                awake.append(replica)
+            } else {
+                replica.isAwake = false
+                scheduleWake(of: replica)
+            }
         }
     }
 }

@@ -40,6 +40,14 @@ public protocol ReplicatedStateMachine: AnyObject {
     /// Whether the machine needs no ticks, so that its group may become quiescent.
     func isIdle(in replica: Replica) -> Bool
 
+    /// When an idle machine needs its next tick; nil if only an input can give it work.
+    ///
+    /// It is asked whenever the replica goes to sleep. The tick may come earlier.
+    func nextDeadline(in replica: Replica) -> Instant?
+
+    /// Whether a new leader must add the time that the group has slept to the group time.
+    var keepsTimeAsleep: Bool { get }
+
     /// Whether an idle machine still needs a step after the current tick.
     var needsStep: Bool { get }
 
@@ -65,11 +73,13 @@ extension ReplicatedStateMachine {
     public var time: GroupTime? { nil }
     public var canLead: Bool { true }
     public var needsStep: Bool { false }
+    public var keepsTimeAsleep: Bool { false }
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool { true }
     public func isIdle(in replica: Replica) -> Bool { true }
+    public func nextDeadline(in replica: Replica) -> Instant? { nil }
     public func didOpen(_ replica: Replica) {}
     public func willClose(_ replica: Replica, failingWith refusal: Refusal) {}
     public func willStep(_ replica: Replica) {}

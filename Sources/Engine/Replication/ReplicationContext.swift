@@ -41,6 +41,12 @@ public final class ReplicationContext {
     /// The deadline of a request that starts now.
     public var requestDeadline: Tick { tick + settings.requestTimeoutTicks }
 
+    /// The earliest time of a tick, or of the next one if it has passed; ticks can be late but never early.
+    public func earliestTime(of target: Tick) -> Instant {
+        // The current tick may be almost over.
+        now + (max(target, tick.next).number - tick.next.number) * settings.tickNanoseconds
+    }
+
     public func report(_ event: ShardEvent) { output.report(event) }
 
     public func refuse(_ waiter: Waiter, _ refusal: Refusal) { complete(waiter, .refused(refusal)) }

@@ -25,6 +25,7 @@ public final class ReplicationEngine {
     public let snapshotInstaller: SnapshotInstaller
     public let transfers: LeadershipTransfers
     public let eligibility: LeadershipEligibility
+    public let sleep: SleepLedger
 
     /// The number of consecutive ticks that came at least a whole tick late.
     public private(set) var lateTicks = 0
@@ -50,6 +51,7 @@ public final class ReplicationEngine {
         context = ReplicationContext(node: node, boots: boots, settings: settings, output: output)
         batcher = ProposalBatcher(context)
         peers = PeerMessenger(context)
+        sleep = SleepLedger(context)
         journal = JournalWriter(context)
         repair = ReplicaRepair(context, journal: journal)
         proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
@@ -62,7 +64,8 @@ public final class ReplicationEngine {
             journal: journal,
             peers: peers,
             scheduler: snapshots,
-            repair: repair
+            repair: repair,
+            sleep: sleep
         )
         transfers = LeadershipTransfers(context)
         eligibility = LeadershipEligibility(context, journal: journal, transfers: transfers)
@@ -111,6 +114,7 @@ public final class ReplicationEngine {
         replica.snapshots.savedIndex = restored.snapshot.index
         if let time = machine.time { replica.time.observe(time, at: .zero) }
         replica.time.begin(at: context.now)
+        sleep.didOpen(replica)
         readiness.didOpen(replica, storedCommit: restored.hardState.commitIndex)
         replicas.insert(replica)
         defer { machine.didOpen(replica) }
@@ -142,6 +146,7 @@ public final class ReplicationEngine {
         replica.machine.willClose(replica, failingWith: refusal)
         unusedSequence = max(unusedSequence, replica.proposals.nextSequence)
         journal.forget(replica)
+        sleep.discard(replica)
         replicas.remove(replica)
         context.cluster.didClose(replica)
     }
@@ -245,6 +250,7 @@ extension ReplicationEngine {
     public func noteTime(_ now: Instant) {
         guard now > context.now else { return }
         if nextTickAt != nil { readiness.didPass(nanoseconds: now.number - context.now.number) }
+        sleep.didPass(nanoseconds: now.number - context.now.number)
         context.now = now
     }
 
@@ -273,6 +279,7 @@ extension ReplicationEngine {
     /// `isStarved` says that this shard gets much less CPU time than another node does.
     public func finishTick(snapshotBytesPerSecond: Int, isStarved: Bool) {
         snapshotSender.beginTick(bytesPerSecond: snapshotBytesPerSecond)
+        replicas.touchDue(at: context.now)
         replicas.tickAwake { replica in
             tick(replica)
             return !replica.isIdle || !replica.raft.isQuiescent
@@ -294,6 +301,7 @@ extension ReplicationEngine {
         snapshotInstaller.tick(replica)
         snapshotSender.tick(replica)
         context.cluster.tick(replica)
+        sleep.update(replica)
         if needsStep(replica) { replicas.touch(replica) }
     }
 
@@ -353,6 +361,8 @@ extension ReplicationEngine {
         replica.machine.didStep(replica)
         replica.stageTimer?.sweep(replica, at: context.tick)
         snapshots.saveIfNeeded(replica)
+        sleep.update(replica)
+        if !replica.isAwake { replicas.scheduleWake(of: replica) }
     }
 
     /// Follows the order that `Ready` requires: send, persist, apply, then confirm reads.
@@ -398,7 +408,7 @@ extension ReplicationEngine {
         snapshots.noteApplied(entryCount: entryCount, byteCount: byteCount, in: replica)
         replica.raft.applied(upTo: applied.index)
         if replica.isLeader, applied.term == replica.raft.term {
-            replica.time.lead(in: applied.term, at: context.now)
+            replica.time.lead(in: applied.term, slept: replica.slept?.time, at: context.now)
         }
     }
 
@@ -412,6 +422,7 @@ extension ReplicationEngine {
             term: entry.term,
             waiter: proposals.takeWaiter(of: header, in: replica)
         )
+        if let index = replica.slept?.index, entry.index > index { sleep.discard(replica) }
         guard let timer = replica.stageTimer else {
             return replica.machine.apply(command, in: replica)
         }

@@ -22,7 +22,28 @@ extension FuzzTarget {
         // A version is some hundred bytes in two trees, for ten in a record.
         FuzzTarget("keyspace-chunks", bytesPerByte: 512, samples: chunkSamples, keyspaceChunks),
         FuzzTarget("keyspace-file", bytesPerByte: 512, samples: fileSamples, keyspaceFile),
+        FuzzTarget(
+            "sleep-file",
+            bytesPerByte: 128,
+            samples: { [ByteSlice([1, 10, 7, 3, 2, 50, 1] as [UInt8])] },
+            sleepFile
+        ),
     ]
+
+    /// Takes the input as a file, and as the body of a block with a valid checksum.
+    private static func sleepFile(_ input: ByteSlice, _ run: FuzzRun) {
+        var block = ByteWriter()
+        block.integer(UInt32(input.count))
+        block.integer(CRC32C.of(input))
+        block.slice(input)
+        for file in [input, block.slice] {
+            let records = run.decoding { SleepReport.replay(file) }
+            run.expect(
+                records.allSatisfy { $0.time >= .zero && !$0.isRunning },
+                "a replayed time is invalid"
+            )
+        }
+    }
 
     private static func commandSamples() -> [ByteSlice] {
         let body = PutRequest(key: "a", value: "1").key

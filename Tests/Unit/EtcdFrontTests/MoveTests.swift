@@ -171,6 +171,9 @@ import Testing
         )
         cluster.pass(seconds: 15)
         #expect(!machine.watches.retained.isEmpty)
+        #expect(
+            leader.fronts.allSatisfy { $0.context.shard.engine.replicas[group]?.isAwake != true }
+        )
         cluster.stopped = []
         try cluster.wait { machine.watches.retained.isEmpty }
     }

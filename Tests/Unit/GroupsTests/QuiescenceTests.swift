@@ -149,14 +149,14 @@ import Testing
         #expect(cluster[node].shard.awakeGroupCount == 0)
     }
 
-    @Test func leasesKeepTheirLeaderAwakeUntilTheyEnd() {
+    @Test func aLeaseWakesItsLeaderOnlyWhenItEnds() {
         let cluster = ShardCluster(nodes: 3)
         let leader = cluster.electLeader()
         cluster.grant(7, ttl: 10, at: leader, as: 1)
         cluster.settle()
         cluster.put("a", "1", lease: 7, at: leader, as: 2)
         cluster.tick(120)
-        #expect(cluster[leader].shard.awakeGroupCount == 1)
+        #expect(cluster[leader].shard.awakeGroupCount == 0)
         // Ten seconds at twenty ticks.
         cluster.tick(100)
         rest(cluster)

@@ -23,6 +23,9 @@ final class ShardCluster {
         var facts: [ShardEvent] = []
         var snapshotJobs: [SnapshotJob] = []
 
+        /// The blocks of its sleep file.
+        var sleepReports: [SleepReport] = []
+
         /// What went to the journal, and for which groups it was to let files go.
         var appended: [JournalBatch] = []
         var released: [GroupID] = []
@@ -182,10 +185,13 @@ final class ShardCluster {
     /// Starts a node anew with what it has given to its journal, but of the groups in `forgotten`.
     func reboot(_ number: UInt64, without forgotten: [GroupID] = []) throws {
         let journal = self[number].logged.filter { !forgotten.contains($0.group) }
+        var (file, found) = (ByteWriter(), LoadedSnapshots())
+        for report in self[number].sleepReports { file.slice(report.encoded) }
+        found.sleepRecords = SleepReport.replay(file.slice)
         start(
             number,
             try Recovery.replicas(of: seeds, journal: journal, snapshots: []),
-            held: HeldReplicas(besides: seeds, journal: journal, snapshots: LoadedSnapshots()),
+            held: HeldReplicas(besides: seeds, journal: journal, snapshots: found),
             watermark: .unknown
         )
     }
@@ -264,7 +270,15 @@ final class ShardCluster {
         member.streamCompletions += member.effects.streamCompletions
         member.facts += member.effects.events
         for job in member.effects.snapshotJobs {
-            if case .scrub = job { member.scrubSteps += 1 } else { member.snapshotJobs.append(job) }
+            switch job {
+            case .scrub: member.scrubSteps += 1
+            case .saveSleep where member.isDiskFull:
+                member.shard.completed(.sleepSaved(failure: "full"))
+            case .saveSleep(let report):
+                member.sleepReports = (report.isComplete ? [] : member.sleepReports) + [report]
+                member.shard.completed(.sleepSaved(failure: nil))
+            default: member.snapshotJobs.append(job)
+            }
         }
         let frames = member.effects.frames
         let jobs = member.effects.journalJobs

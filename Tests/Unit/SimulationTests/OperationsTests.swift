@@ -7,6 +7,7 @@ import Testing
         let report = ClusterSimulation.run(SimulationOptions(leaseSeed: 1))
         #expect(report.violation == nil)
         #expect(report.marks.contains { $0.0 == .leaseEndedOnTime && $0.1 > 0 })
+        #expect(report.marks.contains { $0.0 == .leaseSlept && $0.1 > 0 })
     }
 
     @Test func replacingNodesLosesNothing() {

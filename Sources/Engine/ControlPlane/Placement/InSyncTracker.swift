@@ -21,6 +21,9 @@ public final class InSyncTracker {
     private var followers = ReplicaStates<Followers>()
     private var reports = InSyncReports()
 
+    /// The slots of the leaders that were awake since the last check, or had a follower behind at it.
+    private var unsettled: Set<Int> = []
+
     /// The latest report of each shard; only the home shard has the others'.
     private var shardReports: [InSyncReport]
 
@@ -58,6 +61,10 @@ public final class InSyncTracker {
     public func votersInSync(_ replica: Replica) -> [NodeID] {
         replica.raft.configuration.voters.filter { !replica.raft.isRepairing($0) }
             .map { NodeID($0.number) }.filter { followers[replica]?.lag.isLagging($0) != true }
+    }
+
+    func noteAwake(_ replica: Replica) {
+        if replica.isLeader, replica.placement.replicas != nil { unsettled.insert(replica.slot) }
     }
 
     func reset(_ replica: Replica) { followers[replica] = nil }
@@ -99,10 +106,12 @@ public final class InSyncTracker {
     /// Returns the groups led here that are moving or have a lagging follower.
     private func checkFollowers() -> InSyncReport {
         var report = InSyncReport()
-        for replica in engine.replicas where replica.isLeader {
-            guard let holders = replica.placement.replicas,
+        for slot in exchange(&unsettled, with: []).sorted() {
+            guard let replica = engine.replicas[slot: slot], replica.isLeader,
+                let holders = replica.placement.replicas,
                 replica.isAwake || followers[replica]?.lag.completeIndex != replica.raft.commitIndex
             else { continue }
+            unsettled.insert(slot)
             checkLag(of: replica)
             let inSync = votersInSync(replica)
             if replica.placement.move != nil || !holders.allSatisfy(inSync.contains) {

@@ -1,6 +1,7 @@
 internal import MartletBytes
 public import MartletJournal
 internal import MartletModel
+internal import MartletReplication
 
 /// What holds for every group of the disk that a node starts from.
 public struct DiskCondition: Sendable {
@@ -43,6 +44,9 @@ public struct HeldReplicas: Sendable {
 
     let disk: DiskCondition
 
+    /// Of all groups on the disk, including the seeds.
+    private(set) var sleepRecords: [SleepReport.Record] = []
+
     public init() { disk = .sound }
 
     /// All that was found but of `seeds`, which are opened at once.
@@ -58,6 +62,7 @@ public struct HeldReplicas: Sendable {
             replicas[snapshot.group, default: HeldReplica()].snapshot = snapshot
         }
         folders = Set(snapshots.groups)
+        sleepRecords = snapshots.sleepRecords.filter { hasData(of: $0.group) }
         for seed in seeds { _ = take(seed.id) }
     }
 

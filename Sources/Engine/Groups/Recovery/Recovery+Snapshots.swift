@@ -3,6 +3,7 @@ public import MartletEnvironment
 public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+public import MartletReplication
 internal import MartletSegments
 
 /// A group's newest snapshot that is intact, loaded.
@@ -23,6 +24,9 @@ public struct LoadedSnapshots: Sendable {
 
     /// Damaged files, which were set aside: peers have what they held.
     public internal(set) var damages: [StorageError] = []
+
+    /// The group times that replicas had reached in their sleep.
+    public var sleepRecords: [SleepReport.Record] = []
 
     public init() {}
 }
@@ -48,6 +52,11 @@ extension Recovery {
                 try attempt { () throws(StorageError) in try partitions.drop([group], with: store) }
             }
             try load(group, from: store, partitions, into: &found, isRepairable: hasPeers)
+        }
+        do throws(DiskError) {
+            found.sleepRecords = try SleepFile(on: store.disk, besides: store.directory).load()
+        } catch {
+            throw .storage(.failed(error))
         }
         return found
     }

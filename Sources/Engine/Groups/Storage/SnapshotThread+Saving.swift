@@ -218,7 +218,8 @@ extension SnapshotJob {
                 source: .partition(replica),
                 isPutOff: true
             )
-        case .sweep, .scrub, .erase, .read, .receive, .drop, .examine, .reclaim, .deleteValueFiles:
+        case .sweep, .scrub, .erase, .read, .receive, .drop, .examine, .reclaim, .deleteValueFiles,
+            .saveSleep:
             nil
         }
     }

@@ -36,6 +36,7 @@ struct StorageDispatcher {
         case .corruptionFound(let finding): scrubber.repair(finding)
         case .reclaimed(let hasMore): partitions.didReclaim(hasMore: hasMore)
         case .examined(let outcome): partitions.repairs.completed(outcome)
+        case .sleepSaved(let failure): engine.sleep.didSave(failure: failure)
         case .segmentsSwept: break
         case .valueFilesDeleted(let group, let numbers):
             keyspaces.didDeleteFiles(numbers, of: group)

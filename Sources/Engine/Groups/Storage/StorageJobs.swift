@@ -4,6 +4,7 @@ public import MartletCoordinators
 public import MartletJournal
 public import MartletModel
 public import MartletRaftCore
+public import MartletReplication
 public import MartletSegments
 internal import MartletStreams
 public import MartletValueFiles
@@ -41,6 +42,9 @@ public enum SnapshotJob: Sendable {
 
     /// Frees the parts of released journal files that no segment refers to.
     case reclaim
+
+    /// Saves the group time of sleeping replicas.
+    case saveSleep(SleepReport)
 }
 
 /// A state machine's value at a snapshot; copying it cost nothing.
@@ -120,6 +124,7 @@ public enum StorageCompletion: Sendable {
     /// The file system had no space to record the deletion; it may be tried again.
     case valueFilesNotDeleted(GroupID, [UInt64])
     case reclaimed(hasMore: Bool)
+    case sleepSaved(failure: String?)
     case snapshotRead(
         GroupID,
         SnapshotMetadata,

@@ -53,7 +53,7 @@ struct KeyspaceStorage {
     private var savingBytes: Int?
 
     /// When a snapshot is due, however little has been written.
-    private var saveAt: Tick?
+    private(set) var saveAt: Tick?
     private var retention: Retention
     private var erasure = Erasure.cleaned(below: 0)
 
@@ -63,7 +63,9 @@ struct KeyspaceStorage {
         if needsCleaning { saveAt = .zero }
     }
 
-    var isIdle: Bool { saveAt == nil && savingBytes == nil && retired.isEmpty }
+    func isIdle(at now: Tick) -> Bool {
+        (saveAt.map { now < $0 } ?? true) && savingBytes == nil && retired.isEmpty
+    }
 
     var erasureProgress: ErasureProgress {
         switch erasure {

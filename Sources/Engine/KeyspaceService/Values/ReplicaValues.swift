@@ -112,7 +112,7 @@ final class ReplicaValues {
     }
 
     func tick(_ replica: Replica) {
-        guard !storage.isIdle else { return }
+        guard !storage.isIdle(at: now) else { return }
         if storage.isSaveDue(at: now, replica.snapshots) {
             service.engine.snapshots.request(replica)
         }

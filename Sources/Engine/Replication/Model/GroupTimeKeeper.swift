@@ -29,10 +29,12 @@ struct GroupTimeKeeper {
     }
 
     /// Starts driving the time, after the leader has applied an entry of `term`.
-    mutating func lead(in term: Term, at now: Instant) {
+    ///
+    /// `slept` is the time that the replica has reached in its sleep since the last command.
+    mutating func lead(in term: Term, slept: GroupTime?, at now: Instant) {
         guard leaderTerm != term else { return }
         leaderTerm = term
-        origin = (applied, now)
+        origin = (max(applied, slept ?? applied), now)
     }
 
     mutating func stopLeading() { leaderTerm = nil }

@@ -17,6 +17,9 @@ public enum ShardEvent: Sendable, Equatable {
     case malformedFrame(from: NodeID, String)
     case snapshotFailed(GroupID, String)
 
+    /// The time of sleeping groups could not be saved, so a restart may extend their leases.
+    case leaseTimeNotSaved(String)
+
     /// A partition's segments could not be read as they were written.
     case recordsUnreadable(GroupID, String)
 

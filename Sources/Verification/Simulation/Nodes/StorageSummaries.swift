@@ -20,6 +20,7 @@ extension SnapshotJob {
         case .sweep(let group, _): "sweeps old segments of group \(group)"
         case .deleteValueFiles(let group, let numbers): "deletes files \(numbers) of group \(group)"
         case .erase(let job): "erases \(job)"
+        case .saveSleep: "saves the time of sleeping groups"
         case .reclaim: "frees unreferenced space"
         case .drop(let group): "drops group \(group)"
         case .examine(let read): "examines the segments of group \(read.group)"
@@ -37,6 +38,7 @@ extension StorageCompletion {
         case .snapshotReceived: "whole"
         case .snapshotSaved(_, _, _, _, let files) where !files.isEmpty:
             "files \(files.files.map(\.number))"
+        case .sleepSaved(let failure): failure ?? "ok"
         case .erased(let report): "\(report)"
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
             .snapshotsDropped, .examined, .groupsDropped, .segmentsSwept,
