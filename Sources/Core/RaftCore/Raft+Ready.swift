@@ -4,7 +4,7 @@ extension Raft {
     /// Whether `takeReady` may return work; false positives are possible, false negatives are not.
     public var hasReady: Bool {
         !outbox.isEmpty || (log.hasUnwritten && !isBatching) || !state.isWritten
-            || (hasBacklog && !isApplyPaused)
+            || (deliveredIndex < deliverableIndex && !isApplyPaused)
             || !readable.isEmpty || !droppedReads.isEmpty || (leadership?.hasWork ?? false)
     }
 
@@ -93,16 +93,20 @@ extension Raft {
         )
     }
 
+    private var deliverableIndex: LogIndex {
+        awaitsSync && !isLeader ? min(commitIndex, log.durableIndex) : commitIndex
+    }
+
     /// Returns the next committed entries, limited by `applyBytesMax`.
     private mutating func deliverCommitted() -> [Entry] {
         precondition(
             appliedIndex <= deliveredIndex && deliveredIndex <= commitIndex,
             "entries must be committed, delivered and applied in that order"
         )
-        guard hasBacklog, !isApplyPaused else { return [] }
+        guard deliveredIndex < deliverableIndex, !isApplyPaused else { return [] }
         let batch = log.batch(
             from: deliveredIndex.next,
-            through: commitIndex,
+            through: deliverableIndex,
             upTo: settings.applyBytesMax
         )
         deliveredIndex = deliveredIndex + batch.entries.count

@@ -14,14 +14,13 @@ extension Raft {
         // Entries that are not yet durable must stay until their write completes.
         let newest = min(metadata.index, log.durableIndex)
         guard newest.number > UInt64(settings.catchUpEntries) else { return }
-        log.compact(to: LogIndex(newest.number - UInt64(settings.catchUpEntries)))
-        configurations.forget(before: log.baseIndex)
+        requestCompaction(through: LogIndex(newest.number - UInt64(settings.catchUpEntries)))
     }
 
     /// Compacts the entries that the snapshot covers, keeping at most `byteCount` bytes of them.
     ///
     /// Up to twice as much is kept if an active follower needs it. This suits state machines with
-    /// incremental snapshot transfer.
+    /// incremental snapshot transfer. `retainLog` can keep more.
     public mutating func compactLog(keeping byteCount: Int) {
         let newest = min(snapshot.index, log.durableIndex)
         guard newest > log.baseIndex else { return }
@@ -29,8 +28,7 @@ extension Raft {
         if let needed = leadership?.lowestActiveMatchIndex, needed < index {
             index = max(needed, log.index(before: newest, weighing: 2 * byteCount))
         }
-        log.compact(to: index)
-        configurations.forget(before: log.baseIndex)
+        requestCompaction(through: index)
     }
 
     /// Returns the entries after the snapshot if all are durable and fit `byteCount`; otherwise

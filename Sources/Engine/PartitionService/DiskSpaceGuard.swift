@@ -214,7 +214,7 @@ public final class DiskSpaceGuard {
                 monitor.diskPressure(of: NodeID($0.number)) != .exhausted
             }
             guard let successor = replica.raft.likelySuccessor(among: voters) else { continue }
-            engine.transfers.transfer(replica, to: NodeID(successor.number))
+            engine.transfers.transfer(replica, to: NodeID(successor.number), reason: .diskFull)
         }
     }
 
@@ -231,6 +231,7 @@ public final class DiskSpaceGuard {
             guard isStuck else { continue }
             // While producers write, their flushes take snapshots often enough.
             if nodeLackingSpace(for: replica.id) != nil { requestEarlySnapshot(of: replica) }
+            replica.raft.retainLog(except: replica.raft.configuration.voters)
             replica.raft.compactLog(keeping: 0)
         }
     }

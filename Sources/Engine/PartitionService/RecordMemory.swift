@@ -49,6 +49,8 @@ public final class RecordMemory {
         share = settings.recordMemoryBytes / 4
         journalBudget = JournalBudget(engine, cluster: cluster)
         engine.journal.share(resources.coordination)
+        engine.journal.share(resources.writeLoad)
+        engine.flow.limitMemory(to: settings.recordMemoryBytes, shardCount: resources.shardCount)
     }
 
     /// Whether records come faster than the disk takes them, so that producers should be paused.
@@ -57,9 +59,9 @@ public final class RecordMemory {
     /// records in flight, which count only once they are applied.
     public var isShort: Bool { resources.recordBytes > budget / 6 * 5 && isDiskWritable }
 
-    /// Nil unless this shard's journal is so far behind that some producers should be paused.
+    /// Nil unless this shard's journal or a follower is so far behind that some producers should be paused.
     public var journalCongestion: JournalCongestion? {
-        journalBudget.congestion.flatMap { isDiskWritable ? $0 : nil }
+        journalBudget.producerCongestion.flatMap { isDiskWritable ? $0 : nil }
     }
 
     /// Whether a tenant holds so little that its records are taken although memory is short.
@@ -88,12 +90,12 @@ public final class RecordMemory {
 
     /// Whether a follower has memory for an append.
     ///
-    /// Leaders continue with any majority, so nothing else slows what they send to a slow node. An append is
+    /// Leaders continue with any majority, and wait for a slow node only briefly. An append is
     /// dropped only while memory is being freed; otherwise there would be nothing to wait for. It is also
     /// dropped if its tenant has filled its share of the journal's queue, which the others need.
     func accepts(_ append: AppendEntries, for holder: BudgetHolder) -> Bool {
         let lacksMemory = isFlushing && resources.recordBytes > budget && !hasShare(for: holder)
-        guard lacksMemory || holder != .soleTenant && journalCongestion?.pauses(holder) == true,
+        guard lacksMemory || isQueueFull(for: holder),
             append.entries.contains(where: { $0.kind == .command })
         else { return true }
         engine.context.counters.appendsDeclined += 1
@@ -126,8 +128,11 @@ public final class RecordMemory {
             forget(machine)
             machine.payer = (cluster.image.holder(of: replica.id), cluster.version)
         }
-        // Deleted records stay in the log until the next snapshot.
-        charge(max(machine.partition.byteCount, replica.snapshots.bytesSince), to: machine)
+        // The log also holds deleted records, duplicates and other commands. A short tail, and the
+        // empty entries of elections, are part of what every replica costs.
+        let unsaved = replica.snapshots.bytesSince > 0 ? replica.snapshots.unsavedLogBytes : 0
+        let tail = replica.logMemoryBytes > 4 << 10 ? min(replica.logMemoryBytes, share) : 0
+        charge(max(machine.partition.byteCount, unsaved, tail), to: machine)
     }
 
     func forget(_ machine: PartitionMachine) { charge(0, to: machine) }
@@ -155,6 +160,14 @@ public final class RecordMemory {
     private var budget: Int { settings.recordMemoryBytes }
 
     private var isDiskWritable: Bool { !engine.journal.isFull && resources.diskPressure == .normal }
+
+    /// No flush can free the records that wait for the journal, so they have their own limit.
+    private func isQueueFull(for holder: BudgetHolder) -> Bool {
+        let limit = max(budget / resources.shardCount, ReplicationLimits.gatheredBytesMax)
+        if engine.journal.queuedBytes > limit { return true }
+        return holder != .soleTenant && isDiskWritable
+            && journalBudget.congestion?.pauses(holder) == true
+    }
 
     /// The use above which memory is freed.
     ///
@@ -212,7 +225,7 @@ public final class RecordMemory {
         candidates.sort { ($0.snapshots.bytesSince, $1.slot) > ($1.snapshots.bytesSince, $0.slot) }
         for replica in candidates where excess > 0 {
             engine.snapshots.requestFlush(replica)
-            excess -= replica.snapshots.bytesSince
+            excess -= replica.snapshots.unsavedLogBytes
         }
     }
 }

@@ -266,7 +266,7 @@ extension ValueRepair {
         guard !file.restored.isEmpty,
             let successor = replica.raft.likelySuccessor
         else { return }
-        engine.transfers.transfer(replica, to: NodeID(successor.number))
+        engine.transfers.transfer(replica, to: NodeID(successor.number), reason: .damaged)
     }
 }
 

@@ -97,7 +97,11 @@ struct ApplyPause {
         case .failure(.unreadable(let handle)):
             // The first failure may be transient, or repaired at once.
             if paused.unreadable != nil, replica.isLeader, let next = replica.raft.likelySuccessor {
-                service.engine.transfers.transfer(replica, to: NodeID(next.number))
+                service.engine.transfers.transfer(
+                    replica,
+                    to: NodeID(next.number),
+                    reason: .damaged
+                )
             }
             paused.unreadable = handle
             paused.stage = .failed(retryAt: context.tick + context.settings.storageRetryTicks)

@@ -284,7 +284,7 @@ extension RecordRepair {
         guard attempt.wasIgnored || !search.copies.isEmpty,
             let successor = replica.raft.likelySuccessor
         else { return }
-        engine.transfers.transfer(replica, to: NodeID(successor.number))
+        engine.transfers.transfer(replica, to: NodeID(successor.number), reason: .damaged)
     }
 }
 

@@ -14,11 +14,15 @@ struct BulkBacklog {
         var persist: Persist
         let byteCount: Int
 
-        init(_ persist: Persist, of group: GroupID, at slot: Int) {
-            self.group = group
-            self.slot = slot
+        /// `byteCount` if another node leads the group, and otherwise zero.
+        let followerByteCount: Int
+
+        init(_ persist: Persist, of replica: Replica) {
+            group = replica.id
+            slot = replica.slot
             self.persist = persist
             byteCount = persist.entries.reduce(0) { $0 + $1.payload.count }
+            followerByteCount = replica.isLeader ? 0 : byteCount
         }
     }
 
@@ -28,6 +32,7 @@ struct BulkBacklog {
 
     private(set) var count = 0
     private(set) var byteCount = 0
+    private(set) var followerByteCount = 0
 
     var isEmpty: Bool { turns.isEmpty }
 
@@ -43,6 +48,7 @@ struct BulkBacklog {
         lanes[write.group, default: []].append(write)
         count += 1
         byteCount += write.byteCount
+        followerByteCount += write.followerByteCount
     }
 
     /// Removes the oldest write of the group whose turn it is.
@@ -51,6 +57,7 @@ struct BulkBacklog {
         if lanes[group]?.isEmpty == true { lanes[group] = nil } else { turns.append(group) }
         count -= 1
         byteCount -= write.byteCount
+        followerByteCount -= write.followerByteCount
         return write
     }
 
@@ -61,6 +68,7 @@ struct BulkBacklog {
         turns.removeAll { $0 == group }
         count -= lane.count
         byteCount -= lane.reduce(0) { $0 + $1.byteCount }
+        followerByteCount -= lane.reduce(0) { $0 + $1.followerByteCount }
         return lane
     }
 }

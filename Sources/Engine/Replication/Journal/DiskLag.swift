@@ -14,6 +14,9 @@ struct DiskLag {
     /// What the appends took that lagged, since the last that did not.
     private var nanosecondsBefore: UInt64 = 0
 
+    /// The part of `nanosecondsBefore` that load explains.
+    private(set) var excusedNanoseconds: UInt64 = 0
+
     mutating func beginAppend(at now: Instant) {
         begunAt = now
         // What was gathered while the last one was under way may have been committed meanwhile.
@@ -26,9 +29,13 @@ struct DiskLag {
 
     mutating func endAppend(at now: Instant) {
         nanosecondsBefore = nanoseconds(at: now)
+        excusedNanoseconds = min(excusedNanoseconds, nanosecondsBefore)
         begunAt = nil
         overtakenAt = nil
     }
+
+    /// Puts the lag of the appends that have ended down to load.
+    mutating func excuse() { excusedNanoseconds = nanosecondsBefore }
 
     /// Zero unless an append is under way that lags.
     func nanoseconds(at now: Instant) -> UInt64 {

@@ -16,6 +16,7 @@ public final class JournalWriter {
     private var backlog = BulkBacklog()
     private var planner = AppendPlanner()
     private var lag = DiskLag()
+    private var load = WriteLoad()
     private var commits = UnrecordedCommits()
 
     /// The bulk bytes that the next batch has taken without their waiting in `backlog`.
@@ -35,6 +36,11 @@ public final class JournalWriter {
     /// The payload bytes that wait for an append.
     public var queuedBytes: Int { queue.gatheredBytes + backlog.byteCount }
 
+    /// `queuedBytes` without the backlog of groups that other nodes lead.
+    ///
+    /// Local writers are admitted by this, or the other leaders' traffic would shut them out.
+    public var localQueuedBytes: Int { queuedBytes - backlog.followerByteCount }
+
     /// Each group's part of `queuedBytes`, counted anew with each call.
     public var queuedBytesByGroup: [GroupID: Int] {
         queue.gatheredEntries.reduce(into: backlog.bytesByGroup) {
@@ -53,15 +59,30 @@ public final class JournalWriter {
     /// Makes this journal yield to the coordination writes of all journals that share `activity`.
     public func share(_ activity: CoordinationActivity) { planner.activity = activity }
 
+    /// Makes this journal count as loaded together with all that share `load`.
+    public func share(_ load: WriteLoad) { self.load = load }
+
     /// Sets the range within which the bulk bytes of one append adapt.
     public func boundBulk(to bounds: ClosedRange<Int>) { planner.slice = BulkSlice(bounds: bounds) }
 
-    /// Whether the disk is full, hangs, or is much slower than the other nodes' disks.
-    var isSlow: Bool {
-        let settings = context.settings
-        let lagMax = UInt64(settings.appendLagTicks) * settings.tickNanoseconds
-        return queue.isStuck(at: context.tick, after: settings.appendStallTicks)
-            || lag.nanoseconds(at: context.now) >= lagMax
+    /// Whether the disk is full or hangs.
+    var isStuck: Bool { queue.isStuck(at: context.tick, after: context.settings.appendStallTicks) }
+
+    /// See `WriteLoad`.
+    var isLoaded: Bool { load.explainsDelays(at: context.now) }
+
+    /// Nil unless the disk is full, hangs, or is much slower than the other nodes' disks.
+    var impairment: StepDownReason? {
+        if isStuck { return isFull ? .diskFull : .diskStalled }
+        let isSlow = lag.nanoseconds(at: context.now) >= lagNanosecondsMax + lag.excusedNanoseconds
+        return isSlow && !isLoaded ? .diskSlow : nil
+    }
+
+    /// Whether appends keep lagging behind the other nodes', whatever the cause.
+    var isLagging: Bool { lag.nanoseconds(at: context.now) >= lagNanosecondsMax }
+
+    private var lagNanosecondsMax: UInt64 {
+        UInt64(context.settings.appendLagTicks) * context.settings.tickNanoseconds
     }
 
     /// Records that groups have left the disk.
@@ -98,7 +119,7 @@ public final class JournalWriter {
             persist.hardState?.commitIndex = replica.recordedCommit
         }
         guard replica.bulkMachine == nil else {
-            return add(BulkBacklog.Write(persist, of: replica.id, at: replica.slot))
+            return add(BulkBacklog.Write(persist, of: replica))
         }
         // Coordinators' commits accompany every stream, which would otherwise always be sliced.
         if replica.traits.isReadOnFollowers { planner.hasCoordination = true }
@@ -193,6 +214,13 @@ public final class JournalWriter {
         lag.noteOvertaken(at: context.now)
     }
 
+    /// Notes that a leader's log no longer has what the replica needs.
+    func noteLeftBehind(_ replica: Replica) {
+        // A new or damaged replica needs a snapshot however fast its disk is.
+        guard replica.raft.role == .follower, !replica.raft.isDamaged else { return }
+        load.noteLeftBehind(at: context.now)
+    }
+
     func tick() {
         queue.gather(commits: commits.take(), isUrgent: false)
         queue.passTick(context.tick)
@@ -211,6 +239,7 @@ public final class JournalWriter {
             swap(&queuedMarkers, &writingMarkers)
             directBytes = 0
             planner.beginAppend(byteCount: byteCount, at: context.now)
+            load.beginAppend(byteCount: byteCount, at: context.now, context.settings)
         }
         lag.beginAppend(at: context.now)
         context.output.submit(.append(batch))
@@ -221,6 +250,7 @@ public final class JournalWriter {
         planner.endAppend(at: context.now)
         if isFull { context.report(.storageHasSpaceAgain) }
         lag.endAppend(at: context.now)
+        if isLoaded { lag.excuse() }
         for receipt in queue.finishAppend() {
             if let replica = context.replicas[slot: receipt.slot] { acknowledge(replica, receipt) }
         }

@@ -30,7 +30,7 @@ public final class LeadershipEligibility {
     /// Whether the shard accepts leadership transfers.
     public var isEligible: Bool {
         guard case .eligible = state else { return false }
-        return !journal.isSlow
+        return journal.impairment == nil
     }
 
     /// Declines all transfers from now on.
@@ -38,22 +38,26 @@ public final class LeadershipEligibility {
     /// Returns the result of `LeadershipTransfers.transferAll`.
     public func resignForShutdown() -> Bool {
         state = .shuttingDown
-        return transfers.transferAll()
+        return transfers.transferAll(reason: .shutdown)
     }
 
     /// `isStarved` says that this shard gets much less CPU time than another node does.
     func tick(isStarved: Bool) {
-        let isSlow = journal.isSlow || isStarved
-        switch state {
-        case .eligible where isSlow, .recovering where isSlow:
+        let impairment = journal.impairment ?? (isStarved && !journal.isLoaded ? .cpuStarved : nil)
+        if journal.isLagging { context.counters.diskLagTicks += 1 }
+        if isStarved { context.counters.starvedTicks += 1 }
+        switch (state, impairment) {
+        case (.eligible, let reason?), (.recovering, let reason?):
             // A leader that finds no successor tries again at the next tick.
-            if transfers.transferAll() || !context.replicas.contains(where: \.isLeader) {
+            if transfers.transferAll(reason: reason)
+                || !context.replicas.contains(where: \.isLeader)
+            {
                 state = .suspended
             }
-        case .suspended where !isSlow:
+        case (.suspended, nil):
             state = .recovering(until: context.tick + ReplicationLimits.ticksUntilRecovered)
-        case .recovering(let end) where context.tick >= end: state = .eligible
-        case .eligible, .suspended, .recovering, .shuttingDown: return
+        case (.recovering(let end), nil) where context.tick >= end: state = .eligible
+        case (.eligible, _), (.suspended, _), (.recovering, _), (.shuttingDown, _): return
         }
     }
 }

@@ -26,6 +26,13 @@ public struct ShardCounters: Sendable, Equatable {
     /// Appends from leaders that were dropped for lack of memory.
     public var appendsDeclined: UInt64 = 0
 
+    /// The ticks at which writers waited for a lagging follower.
+    public var flowControlTicks: UInt64 = 0
+
+    /// The ticks at which the journal lagged behind other nodes', and at which the ticks themselves did.
+    public var diskLagTicks: UInt64 = 0
+    public var starvedTicks: UInt64 = 0
+
     /// Entries that were written to the journal again so that its oldest files could be deleted.
     public var entriesCarried: UInt64 = 0
 

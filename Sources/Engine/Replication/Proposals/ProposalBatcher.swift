@@ -17,6 +17,13 @@ final class ProposalBatcher {
     /// Decides whether the replica's next `Ready` includes its new entries.
     func update(_ replica: Replica) {
         guard replica.isLeader else { return }
+        // A leader applies all that is committed, so it lets its disk catch up by committing no more.
+        let isUnsynced =
+            replica.raft.awaitsSync && replica.raft.durableIndex < replica.raft.commitIndex
+        guard !replica.awaitsFollowers, !isUnsynced else {
+            replica.raft.isBatching = true
+            return
+        }
         // A client that does not wait for commits would look like several.
         let mayWait =
             !replica.proposals.hasUnsyncedWaiters

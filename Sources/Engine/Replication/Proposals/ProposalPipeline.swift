@@ -177,7 +177,8 @@ public final class ProposalPipeline {
         guard replica.forwarding.queued.isEmpty else {
             return enqueue(payload, sequence, in: replica)
         }
-        guard !replica.isLeader || journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
+        guard !replica.isLeader || journal.localQueuedBytes < ReplicationLimits.gatheredBytesMax
+        else {
             return fail(sequence, in: replica, .tooManyRequests)
         }
         switch context.cluster.support(for: payload) {
@@ -305,7 +306,7 @@ extension ProposalPipeline {
             return refusal == .memoryFull && context.cluster.supportsMemoryRefusal
                 ? .memoryFull : .storageFull
         }
-        guard journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
+        guard journal.localQueuedBytes < ReplicationLimits.gatheredBytesMax else {
             return .tooManyUncommittedBytes
         }
         guard let refusal = replica.machine.validate(payload, in: replica) else { return nil }

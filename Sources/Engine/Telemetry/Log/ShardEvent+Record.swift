@@ -7,11 +7,14 @@ extension ShardEvent {
         switch self {
         case .becameLeader(let group, let term):
             LogRecord(.info, "became leader", [.group(group), .number("term", term.number)])
-        case .lostLeadership(let group, let term):
+        case .lostLeadership(let group, let term, let reason):
             LogRecord(
                 .info,
                 "lost leadership",
-                [.group(group), .number("since_term", term.number)]
+                [
+                    .group(group), .number("since_term", term.number),
+                    .text("reason", reason.rawValue),
+                ]
             )
         case .followsLeader(let group, let leader, let term):
             LogRecord(

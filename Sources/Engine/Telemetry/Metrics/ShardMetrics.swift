@@ -22,6 +22,8 @@ public struct ShardMetrics {
     private let group: GroupID
     private var peers: [Peer]
     private var leaderChanges: UInt64 = 0
+    private var stepDowns: [StepDownReason: UInt64] = [:]
+    private var snapshotsInstalled: UInt64 = 0
     private var turnCount: UInt64 = 0
     private var routedBatchCount: UInt64 = 0
     private var slowTurnCount: UInt64 = 0
@@ -66,8 +68,10 @@ public struct ShardMetrics {
     public mutating func note(_ fact: ShardEvent) {
         switch fact {
         case .becameLeader(group, _), .followsLeader(group, _, _): leaderChanges += 1
-        case .becameLeader, .followsLeader, .lostLeadership, .membersChanged, .snapshotTaken,
-            .snapshotInstalled, .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
+        case .lostLeadership(_, _, let reason): stepDowns[reason, default: 0] += 1
+        case .snapshotInstalled: snapshotsInstalled += 1
+        case .becameLeader, .followsLeader, .membersChanged, .snapshotTaken,
+            .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
             .snapshotFailed, .recordsUnreadable, .damaged, .corruptionFound, .halted, .repaired,
             .recordRepair, .valueRepair, .snapshotLost, .snapshotRestored,
             .erasureOverdue, .diskRefused, .outdated, .storageFailed:
@@ -181,6 +185,18 @@ extension ShardMetrics {
             page.write(.proposalsApplied, status.appliedIndex.number)
         }
         page.write(.leaderChanges, leaderChanges)
+        page.write(.leaderStepDowns) {
+            for reason in StepDownReason.allCases {
+                $0.add(Exposition.labels([("reason", reason.rawValue)]), stepDowns[reason] ?? 0)
+            }
+        }
+        page.write(.snapshotsInstalled, snapshotsInstalled)
+        func seconds(_ ticks: UInt64) -> Double { Double(ticks * shard.tickNanoseconds) / 1e9 }
+        page.write(.flowControlTime, seconds(counters.flowControlTicks))
+        page.write(.laggingTime) {
+            $0.add(Exposition.labels([("resource", "disk")]), real: seconds(counters.diskLagTicks))
+            $0.add(Exposition.labels([("resource", "cpu")]), real: seconds(counters.starvedTicks))
+        }
         page.write(.proposalsPending, UInt64(shard.openProposalCount(group)))
         page.write(.proposalsFailed, counters.proposalsFailed)
         page.write(.readIndexesFailed, counters.readsFailed)

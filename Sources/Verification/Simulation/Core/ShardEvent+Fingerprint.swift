@@ -6,7 +6,7 @@ extension ShardEvent {
     var fingerprint: UInt64 {
         switch self {
         case .becameLeader(let group, let term): Self.mixed(1, group, term.number)
-        case .lostLeadership(let group, let term): Self.mixed(2, group, term.number)
+        case .lostLeadership(let group, let term, _): Self.mixed(2, group, term.number)
         case .followsLeader(let group, let leader, let term):
             Self.mixed(3, group, term.number << 8 | leader.number)
         case .membersChanged(let group, let voters, let learners):

@@ -124,7 +124,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             guard catalog.isFollowed(group) else { return }
             elections.append((group, now))
             try observer.becameLeader(node, in: term, of: group)
-        case .lostLeadership(let group, _) where catalog.isFollowed(group):
+        case .lostLeadership(let group, _, _) where catalog.isFollowed(group):
             observer.lostLeadership(node, of: group)
         case .snapshotInstalled(let group, let index) where catalog.isFollowed(group):
             try observer.installed(index, in: group, on: node)
