@@ -16,19 +16,22 @@ public final class SnapshotInstaller {
     private let peers: PeerMessenger
     private let scheduler: SnapshotScheduler
     private let repair: ReplicaRepair
+    private let sleep: SleepLedger
 
     init(
         _ context: ReplicationContext,
         journal: JournalWriter,
         peers: PeerMessenger,
         scheduler: SnapshotScheduler,
-        repair: ReplicaRepair
+        repair: ReplicaRepair,
+        sleep: SleepLedger
     ) {
         self.context = context
         self.journal = journal
         self.peers = peers
         self.scheduler = scheduler
         self.repair = repair
+        self.sleep = sleep
     }
 
     /// Accepts a snapshot of committed entries from `node`, as long as the replica applies nothing.
@@ -213,6 +216,7 @@ public final class SnapshotInstaller {
     private func restore(_ replica: Replica, from snapshot: any MachineSnapshot) -> Bool {
         guard replica.machine.restore(from: snapshot, in: replica) else { return false }
         if let time = replica.machine.time { replica.time.observe(time, at: context.now) }
+        sleep.discard(replica)
         return true
     }
 
