@@ -110,7 +110,12 @@ public final class DiskSpaceGuard {
 
     func tick() {
         if shard != .home {
-            publishUnwrittenBytes()
+            // On a small disk the sum visits every replica, so an idle shard takes it only once per measurement.
+            if engine.replicas.hasAwake
+                || resources.diskReserve.measurementCount != measurementCount
+            {
+                publishUnwrittenBytes()
+            }
             actOnMeasurement()
         }
         let pressure = resources.diskPressure

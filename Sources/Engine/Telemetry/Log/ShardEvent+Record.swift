@@ -40,6 +40,12 @@ extension ShardEvent {
             )
         case .snapshotFailed(let group, let reason):
             LogRecord(.warn, "snapshot failed", [.group(group), .text("reason", reason)])
+        case .leaseTimeNotSaved(let reason):
+            LogRecord(
+                .warn,
+                "lease time not saved; a restart may extend leases",
+                [.text("reason", reason)]
+            )
         case .recordsUnreadable(let group, let reason):
             LogRecord(
                 .error,

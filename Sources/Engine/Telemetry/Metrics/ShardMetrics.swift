@@ -74,7 +74,7 @@ public struct ShardMetrics {
             .storageIsFull, .storageHasSpaceAgain, .malformedFrame,
             .snapshotFailed, .recordsUnreadable, .damaged, .corruptionFound, .halted, .repaired,
             .recordRepair, .valueRepair, .snapshotLost, .snapshotRestored,
-            .erasureOverdue, .diskRefused, .outdated, .storageFailed:
+            .erasureOverdue, .leaseTimeNotSaved, .diskRefused, .outdated, .storageFailed:
             return
         }
     }

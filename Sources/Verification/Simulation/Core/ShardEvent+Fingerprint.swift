@@ -35,6 +35,7 @@ extension ShardEvent {
         case .diskRefused: 17
         case .storageFailed: 18
         case .erasureOverdue: 19
+        case .leaseTimeNotSaved: 40
         }
     }
 
