@@ -294,7 +294,7 @@ extension Shard {
     /// See `LeadershipTransfers.transfer`.
     public func transferLeadership(of group: GroupID, to node: NodeID, for waiter: Waiter) {
         guard let replica = replica(group, for: waiter) else { return }
-        engine.transfers.transfer(replica, to: node, for: waiter)
+        engine.transfers.transfer(replica, to: node, reason: .requested, for: waiter)
     }
 
     /// Sends a note to the fronts of another node.

@@ -40,6 +40,12 @@ public final class Replica {
     var proposals: ProposalTracker
     var batching = BatchPolicy()
     var awaitsBatchDeadline = false
+
+    /// Whether `FlowControl` keeps the leader from replicating new entries.
+    var awaitsFollowers = false
+
+    /// The reason for the latest transfer, and until when its successor may still campaign.
+    var lastTransfer: (reason: StepDownReason, deadline: Tick)?
     var forwarding = ForwardingState()
     var reads: ReadQueue
     var catchUp = CatchUp()

@@ -16,6 +16,7 @@ public final class ReplicationEngine {
     public let context: ReplicationContext
     public let peers: PeerMessenger
     public let journal: JournalWriter
+    public let flow: FlowControl
     public let repair: ReplicaRepair
     public let proposals: ProposalPipeline
     public let reads: ReadIndexPipeline
@@ -53,6 +54,7 @@ public final class ReplicationEngine {
         peers = PeerMessenger(context)
         sleep = SleepLedger(context)
         journal = JournalWriter(context)
+        flow = FlowControl(context)
         repair = ReplicaRepair(context, journal: journal)
         proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
         readiness = ReadinessTracker(context, repair: repair)
@@ -192,6 +194,7 @@ public final class ReplicationEngine {
             guard chunk.metadata.isPlausible(in: chunk.term) else { return }
             if chunk.term >= replica.raft.term, chunk.metadata.index > replica.raft.commitIndex {
                 readiness.didFallBehind(replica)
+                journal.noteLeftBehind(replica)
             }
             snapshotInstaller.receive(chunk, from: node, in: replica)
         case .snapshotProgress(_, let progress):
@@ -286,6 +289,7 @@ extension ReplicationEngine {
         }
         snapshotSender.finishTick()
         journal.tick()
+        flow.finishTick()
         eligibility.tick(isStarved: isStarved)
     }
 
@@ -294,6 +298,7 @@ extension ReplicationEngine {
         tickRaft(replica)
         repair.tick(replica)
         proposals.tick(replica)
+        flow.tick(replica)
         replica.stageTimer?.sweep(replica, at: context.tick)
         reads.tick(replica)
         readiness.tick(replica)
@@ -407,6 +412,7 @@ extension ReplicationEngine {
         guard let applied = entries[..<entryCount].last else { return }
         snapshots.noteApplied(entryCount: entryCount, byteCount: byteCount, in: replica)
         replica.raft.applied(upTo: applied.index)
+        if replica.isLeader { flow.noteCommitted(byteCount: byteCount) }
         if replica.isLeader, applied.term == replica.raft.term {
             replica.time.lead(in: applied.term, slept: replica.slept?.time, at: context.now)
         }
@@ -444,7 +450,7 @@ extension ReplicationEngine {
             replica.time.stopLeading()
             replica.snapshots.outgoing = []
             replica.machine.didLoseLeadership(replica)
-            context.report(.lostLeadership(replica.id, previous.term))
+            transfers.reportStepDown(of: replica, from: previous.term)
         }
         if current.leads(unlike: previous) {
             replica.batching = BatchPolicy()

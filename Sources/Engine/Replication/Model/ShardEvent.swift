@@ -4,7 +4,7 @@ public import MartletModel
 /// Something that happened on a shard, for logs, metrics and the node's supervisor.
 public enum ShardEvent: Sendable, Equatable {
     case becameLeader(GroupID, Term)
-    case lostLeadership(GroupID, Term)
+    case lostLeadership(GroupID, Term, StepDownReason)
     case followsLeader(GroupID, NodeID, Term)
 
     /// A membership change was committed.
