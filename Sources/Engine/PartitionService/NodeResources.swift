@@ -25,6 +25,7 @@ public final class NodeResources: Sendable {
     /// Nil if keys may take any amount of memory.
     public let keyMemory: KeyMemory?
     let coordination = CoordinationActivity()
+    let writeLoad = WriteLoad()
     private let recordBytesInMemory = Atomic(0)
 
     /// The part of `recordBytes` that each tenant holds; empty unless budgets are divided.

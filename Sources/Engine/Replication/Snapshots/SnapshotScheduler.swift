@@ -103,15 +103,18 @@ public final class SnapshotScheduler {
         if let longest = logs?.enforce(on: context.replicas) {
             for other in longest where context.tick >= other.snapshots.retryAt { request(other) }
         }
+        let didAwaitSync = exchange(&replica.raft.awaitsSync, with: false)
+        defer { if didAwaitSync, !replica.raft.awaitsSync { context.replicas.touch(replica) } }
         guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
             !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty,
             !replica.isRestoring
         else { return }
         let isRequired =
             replica.snapshots.isSnapshotRequested || isDue(replica) || needsFirstSnapshot(replica)
-        guard isRequired || replica.snapshots.isFlushRequested,
-            let metadata = metadata(for: replica)
-        else {
+        guard isRequired || replica.snapshots.isFlushRequested else { return }
+        guard let metadata = metadata(for: replica) else {
+            // Under steady writes, the last disk of a group never reaches the applied index by itself.
+            replica.raft.awaitsSync = !journal.isStuck
             return
         }
         let kind =

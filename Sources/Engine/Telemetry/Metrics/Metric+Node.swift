@@ -3,7 +3,7 @@ extension Metric {
     static var ours: [Metric] {
         [
             build, connections, forwardedCalls, turns, turnTimes, loopHolds, journalBatches,
-            journalWrites,
+            journalWrites, leaderStepDowns, snapshotsInstalled, flowControlTime, laggingTime,
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, erasurePasses, erasuresOverdue, groupsRepaired,
@@ -39,6 +39,28 @@ extension Metric {
         .counter,
         labels: ["shard"],
         "CPU time of each shard's event loop thread."
+    )
+    public static let leaderStepDowns = Metric(
+        "martlet_leader_step_downs_total",
+        .counter,
+        labels: ["reason"],
+        "Times that this node stopped leading a Raft group."
+    )
+    public static let snapshotsInstalled = Metric(
+        "martlet_snapshots_installed_total",
+        .counter,
+        "Snapshots that this node received because a leader's log could not bring it up to date."
+    )
+    public static let flowControlTime = Metric(
+        "martlet_flow_control_seconds_total",
+        .counter,
+        "Time for which this node's leaders delayed writes for lagging followers, summed over shards."
+    )
+    public static let laggingTime = Metric(
+        "martlet_lagging_seconds_total",
+        .counter,
+        labels: ["resource"],
+        "Time for which this node's `disk` or `cpu` kept lagging behind its peers', summed over shards."
     )
     public static let shardTurns = Metric(
         "martlet_per_shard_turns_total",
