@@ -15,9 +15,12 @@ public import MartletSystemKeyspaces
 public final class SchemaRegistry: APIRoutes {
     private let views: ViewCache<RegistryView>
     private let parsed: ParsedSchemaCache
+    private let parsing: ParsingBudget
     private let turns = WriteTurns()
 
-    public init(_ keyspaces: SystemKeyspaces, parsedBytesMax: Int) {
+    /// `parsedBytesMax` bounds the cached schemas, and `parsingBytesMax` those that requests work on.
+    public init(_ keyspaces: SystemKeyspaces, parsedBytesMax: Int, parsingBytesMax: Int = 1 << 30) {
+        parsing = ParsingBudget(limitBytes: parsingBytesMax)
         parsed = ParsedSchemaCache(bytesMax: parsedBytesMax)
         views = keyspaces.cache(of: RegistryView.self, in: .schemas)
     }
@@ -38,6 +41,7 @@ public final class SchemaRegistry: APIRoutes {
             view: view,
             tenant: caller.identity.tenant,
             cache: parsed,
+            parsing: parsing,
             deadline: .now + RegistryLimits.requestDuration
         )
     }
@@ -53,7 +57,12 @@ public final class SchemaRegistry: APIRoutes {
         let snapshot =
             try await isCurrent
             ? views.current(as: .maintenance(in: tenant), from: "") : views.cached(of: tenant)
-        return RegistrySnapshot(view: snapshot.view, tenant: tenant, cache: parsed)
+        return RegistrySnapshot(
+            view: snapshot.view,
+            tenant: tenant,
+            cache: parsed,
+            parsing: parsing
+        )
     }
 
     /// Runs `body`, which may parse and compare schemas, on the threads of the caller's tenant.
@@ -97,6 +106,7 @@ public final class SchemaRegistry: APIRoutes {
             view: current.view,
             tenant: tenant,
             cache: parsed,
+            parsing: parsing,
             lineage: lineage,
             deadline: .now + RegistryLimits.requestDuration
         )

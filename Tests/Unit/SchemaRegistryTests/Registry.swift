@@ -13,8 +13,11 @@ final class Registry {
     private(set) var stored: [String: String] = [:]
     private var revision: Int64 = 1
     private let cache = ParsedSchemaCache(bytesMax: 64 << 20)
+    var parsing = ParsingBudget(limitBytes: 128 << 20)
 
-    var snapshot: RegistrySnapshot { RegistrySnapshot(view: view, tenant: .default, cache: cache) }
+    var snapshot: RegistrySnapshot {
+        RegistrySnapshot(view: view, tenant: .default, cache: cache, parsing: parsing)
+    }
 
     /// Returns whether the change's condition held.
     @discardableResult

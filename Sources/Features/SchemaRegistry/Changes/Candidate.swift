@@ -1,4 +1,3 @@
-internal import MartletEnvironment
 internal import MartletSchemas
 
 /// A schema from a request, parsed against one snapshot, and how it relates to a subject's versions.
@@ -13,6 +12,9 @@ struct Candidate {
     private let isNormalized: Bool
     private let snapshot: RegistrySnapshot
 
+    /// Covers the parsed schemas for as long as the candidate exists.
+    private let memory: [QueuedBudget.Lease]
+
     /// Parses `submitted`, in which the version -1 of a reference means the latest.
     init(
         _ submitted: StoredSchema,
@@ -20,7 +22,7 @@ struct Candidate {
         normalize: Bool,
         isImport: Bool = false,
         in snapshot: RegistrySnapshot
-    ) throws(RegistryError) {
+    ) async throws(RegistryError) {
         var stored = submitted
         for (index, reference) in stored.references.enumerated() where reference.version == -1 {
             guard let latest = snapshot.view[reference.subject].live.last else {
@@ -28,6 +30,7 @@ struct Candidate {
             }
             stored.references[index].version = latest.version
         }
+        memory = try await snapshot.reserveMemory(toCompare: stored, with: subject)
         var schema = try snapshot.parse(stored)
         isNormalized = normalize || snapshot.view.normalizes(subject) == true
         stored.text = isNormalized ? schema.normalized : schema.canonical
@@ -138,7 +141,7 @@ struct Candidate {
     /// Lets other requests run between the versions of a large subject.
     private func pause() async throws(RegistryError) {
         await Task.yield()
-        guard snapshot.deadline.map({ Runtime.now < $0 }) ?? true, !Task.isCancelled else {
+        guard !snapshot.isOverdue else {
             throw RegistryError(
                 .timeout,
                 "Comparing the schema with the versions of '\(subject)' took too long: "

@@ -20,7 +20,7 @@ struct Registration {
     ) async throws(RegistryError) -> Plan<SubjectRecord.Version> {
         try subject.validate()
         let view = snapshot.view
-        let candidate = try Candidate(
+        let candidate = try await Candidate(
             schema,
             for: subject,
             normalize: normalize,

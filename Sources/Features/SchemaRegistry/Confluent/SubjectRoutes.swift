@@ -170,7 +170,12 @@ struct SubjectRoutes {
         let schema = try await request.confluentBody(SchemaBody.self).submitted(by: access)
         return try await registry.withSnapshot(for: access.caller) { snapshot -> Response in
             _ = try snapshot.view.version(nil, of: subject, includingDeleted: deleted)
-            let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
+            let candidate = try await Candidate(
+                schema,
+                for: subject,
+                normalize: normalize,
+                in: snapshot
+            )
             let versions = snapshot.view[subject].versions(includingDeleted: deleted)
             guard let found = try await candidate.match(among: versions) else {
                 throw RegistryError(.schemaNotFound, "Schema not found")
@@ -209,7 +214,7 @@ struct SubjectRoutes {
             }
             let messages: [String]
             do throws(RegistryError) {
-                let candidate = try Candidate(
+                let candidate = try await Candidate(
                     schema,
                     for: subject,
                     normalize: normalize,

@@ -9,12 +9,16 @@ struct RegistrySnapshot: Sendable {
     let view: RegistryView
     let tenant: TenantID
     let cache: ParsedSchemaCache
+    let parsing: ParsingBudget
 
     /// Set only for planning a change.
     var lineage: Lineage?
 
     /// When a request stops comparing schemas; nil for no limit.
     var deadline: Runtime.Instant?
+
+    /// Whether the request has run out of time, or was cancelled.
+    var isOverdue: Bool { Task.isCancelled || deadline.map { Runtime.now >= $0 } == true }
 
     func parsed(_ id: Int32) throws(RegistryError) -> Schema {
         var visited: [Int32: Schema?] = [:]
@@ -25,6 +29,32 @@ struct RegistrySnapshot: Sendable {
     func parse(_ schema: StoredSchema) throws(RegistryError) -> Schema {
         var visited: [Int32: Schema?] = [:]
         return try parse(schema, &visited)
+    }
+
+    /// Waits for the memory to parse a schema, its references, and one version of the subject at a time.
+    func reserveMemory(
+        toCompare schema: StoredSchema,
+        with subject: SubjectName
+    ) async throws(RegistryError) -> [QueuedBudget.Lease] {
+        let ownBytes = schema.text.utf8.count
+        // The parser rejects such a text before it allocates anything.
+        guard ownBytes <= SchemaLimits.textBytes else { return [] }
+        let compared = view[subject].versions.map { textBytes(of: $0.id) }.max() ?? 0
+        // A subject that a larger node has filled must stay usable.
+        guard ownBytes <= parsing.textBytesMax || compared > parsing.textBytesMax else {
+            throw RegistryError(
+                .schemaTooLarge,
+                "This node has the memory to parse schemas of \(parsing.textBytesMax) bytes: "
+                    + "shorten the schema, or raise --memory"
+            )
+        }
+        let referenced = referencedVersions(of: schema).values.sorted().map(textBytes)
+        let total = referenced.reduce(ownBytes + compared, +)
+        let leases = await parsing.reserve(textBytes: total, for: tenant)
+        guard !isOverdue else {
+            throw RegistryError(.timeout, "The registry is busy parsing other schemas: retry")
+        }
+        return leases
     }
 
     /// The versions that a schema references, directly or indirectly, with their IDs.
@@ -38,6 +68,8 @@ struct RegistrySnapshot: Sendable {
         }
         return found
     }
+
+    private func textBytes(of id: Int32) -> Int { view.schemas[id]?.schema.text.utf8.count ?? 0 }
 
     /// `visited` holds nil for a schema that is being parsed.
     private func parsed(

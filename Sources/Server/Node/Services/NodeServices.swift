@@ -40,7 +40,11 @@ final class NodeServices: Sendable {
         self.cache = cache
         cache.start(with: keyspaces)
         flags = FlagService(keyspaces)
-        schemas = SchemaRegistry(keyspaces, parsedBytesMax: configuration.serviceBufferBytes / 2)
+        schemas = SchemaRegistry(
+            keyspaces,
+            parsedBytesMax: configuration.serviceBufferBytes / 2,
+            parsingBytesMax: configuration.serviceBufferBytes
+        )
         let dns = configuration.dns
         let hosts = HostResolver(log: log) { dns.resolves($0, for: $1) }
         discovery = DiscoveryService(keyspaces, domain: dns.domain, hosts: hosts)
