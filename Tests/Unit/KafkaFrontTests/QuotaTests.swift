@@ -160,6 +160,20 @@ import Testing
         #expect(try client.create("more", partitions: 2) == .none)
     }
 
+    @Test func smallPartitionsAddUpToTheStorageQuota() throws {
+        let broker = try broker([.storageBytes: 3_000])
+        broker.shard.propose(.nodeLocated(broker.shard.node, region: ""))
+        try broker.create("more", as: "acme/admin")
+        let (client, value) = (
+            broker.client("acme/admin"), ByteSlice([UInt8](repeating: 1, count: 2_000))
+        )
+        #expect(try client.write(value, to: "orders") == .none)
+        broker.pass(milliseconds: 8_000)
+        #expect(try client.write(value, to: "more") == .none)
+        broker.pass(milliseconds: 8_000)
+        #expect(try client.write("x", to: "orders") == .policyViolation)
+    }
+
     @Test func theStorageQuotaStopsWritesUntilDataIsDeleted() throws {
         let broker = try broker([.storageBytes: 100_000])
         broker.shard.propose(.nodeLocated(broker.shard.node, region: ""))

@@ -29,6 +29,9 @@ public final class LoadTracker {
     /// When each node's current series of reports began, and its latest report.
     private var reporters: [NodeID: (since: Tick, at: Tick)] = [:]
 
+    /// The version of the metadata at the last visit to all replicas, unless that found a moving one.
+    private var versionWithoutMoves: UInt64?
+
     init(_ engine: ReplicationEngine, cluster: ClusterState, output: any ControlPlaneOutput) {
         self.engine = engine
         self.cluster = cluster
@@ -38,7 +41,7 @@ public final class LoadTracker {
     /// Nil for a small group that is not moving, and for one whose leader has not reported.
     public subscript(group: GroupID) -> GroupLoad? { loads[group]?.load }
 
-    /// The last reported size of each group that is not small.
+    /// The last reported size of each group that is not small, or counts towards a storage quota.
     public var reportedSizes: [GroupID: Int] { loads.mapValues(\.load.bytes) }
 
     public var reported: [GroupID: GroupLoad] { loads.mapValues(\.load) }
@@ -74,14 +77,24 @@ public final class LoadTracker {
             loads = loads.filter { tick <= $0.value.at + Self.lifetimeTicks }
             reporters = reporters.filter { tick <= $0.value.at + Self.lifetimeTicks }
         }
+        guard isFull || versionWithoutMoves != cluster.version else { return }
+        versionWithoutMoves = cluster.version
+        let image = cluster.image
+        let hasQuotas = isFull && image.tenancy.tenants.contains { $0.quotas[.storageBytes] != nil }
         var report = LoadReport()
-        for replica in engine.replicas where replica.isLeader {
+        for replica in engine.replicas {
             let isMoving = replica.placement.move != nil
-            guard isMoving || isFull else { continue }
+            if isMoving { versionWithoutMoves = nil }
+            guard replica.isLeader, isMoving || isFull else { continue }
             let bytes = Self.bytes(of: replica)
             let sized = replica.machine as? any SizedStateMachine
             let view = sized?.viewByteCount ?? 0
-            guard isMoving || bytes + view >= Limits.reportedBytesMin else { continue }
+            // Many small groups add up, but only a quota justifies the cost of reporting them all.
+            guard
+                isMoving || bytes + view >= Limits.reportedBytesMin
+                    || hasQuotas && bytes > 0
+                        && image.storageOwner(of: replica.id)?.quotas[.storageBytes] != nil
+            else { continue }
             let percent = isMoving ? Self.copiedPercent(of: replica, bytes: bytes) : nil
             report.loads[replica.id] = GroupLoad(bytes: bytes, copiedPercent: percent)
             if cluster.commonLevel >= .isolation { report.loads[replica.id]?.viewBytes = view }

@@ -18,10 +18,7 @@ struct StorageSurvey {
         else { return nil }
         var totals: [TenantID: Int] = [:]
         for (group, byteCount) in shard.controlPlane.loads.reportedSizes {
-            let name = image.partition(of: group)?.topic.name ?? image.keyspace(of: group)?.name
-            guard let name, !SystemTopic.isReserved(name),
-                let tenant = image.tenancy.owner(of: name)
-            else { continue }
+            guard let tenant = image.storageOwner(of: group) else { continue }
             totals[tenant.id, default: 0] += byteCount
         }
         return totals

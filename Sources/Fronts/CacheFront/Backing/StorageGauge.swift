@@ -21,11 +21,7 @@ struct StorageGauge {
         let sizes = shard.controlPlane.loads.reportedSizes
         var totals: [TenantID: Int] = [:]
         for (group, byteCount) in sizes {
-            guard
-                let name = image.partition(of: group)?.topic.name
-                    ?? image.keyspace(of: group)?.name,
-                !SystemTopic.isReserved(name), let tenant = image.tenancy.owner(of: name)
-            else { continue }
+            guard let tenant = image.storageOwner(of: group) else { continue }
             totals[tenant.id, default: 0] += byteCount
         }
         for backing in limited {
