@@ -20,7 +20,7 @@ public enum Limits {
 
     /// The idle time after which a full table may evict a producer; well above
     /// `delivery.timeout.ms` (two minutes).
-    static let producerIdleMillisecondsMin: Int64 = 15 * 60_000
+    public static let producerIdleMillisecondsMin: Int64 = 15 * 60_000
 
     /// Kafka's `producer.id.expiration.ms`: a day.
     public static let producerExpirationMillisecondsDefault: Int64 = 86_400_000

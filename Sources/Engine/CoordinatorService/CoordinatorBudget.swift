@@ -5,7 +5,7 @@ internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletModel
 
-/// Divides one coordinator's limits among the tenants, for one term of this node's leadership.
+/// Bounds one coordinator's memory and divides its limits among the tenants, for one term of leadership.
 ///
 /// A request is charged when it is admitted, before the log has it. Items are then measured in rotation, which
 /// returns what was rejected, deleted or has expired. Applying the log never depends on the budget.
@@ -41,6 +41,9 @@ final class CoordinatorBudget {
     private var charges: [CoordinatorItem: Charge] = [:]
     private var rotation: Deque<(item: CoordinatorItem, due: Instant)> = []
 
+    /// While there are no tallies, what may be admitted before the whole state is measured again.
+    private var headroomBytes = 0
+
     init(_ log: CoordinatorLog, groups: GroupCoordinatorRuntime) {
         self.log = log
         self.groups = groups
@@ -48,7 +51,7 @@ final class CoordinatorBudget {
 
     /// Charges a consumer group's request; false if it exceeds its tenant's share.
     func admit(_ request: GroupRequest, in state: CoordinatorState) -> Bool {
-        guard isNeeded, let (group, bytes) = groups.coordinator.growth(by: request, in: state)
+        guard let (group, bytes) = groups.coordinator.growth(by: request, in: state)
         else { return true }
         let isRestore =
             if case .commitOffsets(let commit) = request { commit.isRestore } else { false }
@@ -58,7 +61,8 @@ final class CoordinatorBudget {
     /// Charges an item, if it is new, and `growth` more bytes; false if that exceeds its tenant's share.
     func admit(_ item: CoordinatorItem, growth: Int, isForced: Bool = false) -> Bool {
         let listed = item.listedTransactionBytes
-        guard isNeeded || listed > Self.shortEntryBytesMax else { return true }
+        guard isNeeded || listed > Self.shortEntryBytesMax || !takeHeadroom(for: item, growth)
+        else { return true }
         if tallies.isEmpty { load() }
         let isNew = charges[item] == nil
         guard isNew || growth > 0 else { return true }
@@ -68,12 +72,13 @@ final class CoordinatorBudget {
             return false
         }
         for resource in CoordinatorResource.allCases
-        where holder != .soleTenant || resource == .listedBytes {
+        where holder != .soleTenant || resource == .listedBytes || resource == .stateBytes {
             let needed =
                 (isNew ? resource.cost(of: item) : 0) + (resource == .stateBytes ? growth : 0)
-            if !isForced, needed > max(0, tallies[resource.rawValue].available(to: holder)) {
-                return false
-            }
+            let tally = tallies[resource.rawValue]
+            // Unused IDs that fill the budget must not stop the rebalances and transactions of the others.
+            let reserve = holder == .soleTenant && !isNew ? tally.limit / 4 : 0
+            if !isForced, needed > max(0, tally.available(to: holder) + reserve) { return false }
         }
         if isNew { insert(item.compacted) }
         var charge = charges[item] ?? Charge()
@@ -116,11 +121,25 @@ final class CoordinatorBudget {
             || (log.state?.transactionCount ?? 0) >= Self.fewTransactions
     }
 
+    /// Returns false once a quarter of the memory is used; a smaller state needs no work at ticks.
+    private func takeHeadroom(for item: CoordinatorItem, _ growth: Int) -> Bool {
+        let memory = CoordinatorResource.stateBytes
+        let needed = memory.cost(of: item) + growth
+        headroomBytes -= needed
+        guard headroomBytes < 0, let state = log.state else { return true }
+        let used = groups.coordinator.items(in: state).reduce(needed) {
+            $0 + memory.cost(of: $1) + (groups.coordinator.footprint(of: $1, in: state) ?? 0)
+        }
+        let limit = memory.limit(log.host.groupSettings)
+        headroomBytes = limit / 2 - used
+        return used < limit / 4
+    }
+
     private func load() {
         let settings = log.host.groupSettings
         tallies = CoordinatorResource.allCases.map { BudgetTally(limit: $0.limit(settings)) }
         guard let state = log.state else { return }
-        for item in state.items {
+        for item in groups.coordinator.items(in: state) {
             insert(item)
             set(
                 Charge(measuredBytes: groups.coordinator.footprint(of: item, in: state) ?? 0),

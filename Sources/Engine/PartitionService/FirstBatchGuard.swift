@@ -56,7 +56,8 @@ struct FirstBatchGuard {
         }
     }
 
-    private static func batch(in payload: ByteSlice) -> RecordBatchHeader? {
+    /// The header of the produced batch in a command, if it has one.
+    static func batch(in payload: ByteSlice) -> RecordBatchHeader? {
         guard let header = try? CommandHeader(decoding: payload) else { return nil }
         let body = CommandHeader.body(of: payload)
         if header.kind == .append { return try? RecordBatch(body).header }

@@ -24,6 +24,7 @@ public final class NodeResources: Sendable {
 
     /// Nil if keys may take any amount of memory.
     public let keyMemory: KeyMemory?
+    public let stateMemory: PartitionStateMemory
     let coordination = CoordinationActivity()
     let writeLoad = WriteLoad()
     private let recordBytesInMemory = Atomic(0)
@@ -37,10 +38,16 @@ public final class NodeResources: Sendable {
     private let pressure = Atomic(DiskPressure.normal.rawValue)
 
     /// `diskReserveBytes` is the free space that records may not use; zero reserves nothing.
-    public init(shardCount: Int, diskReserveBytes: Int, keyMemory: KeyMemory? = nil) {
+    public init(
+        shardCount: Int,
+        diskReserveBytes: Int,
+        keyMemory: KeyMemory? = nil,
+        partitionStateBytes: Int = .max
+    ) {
         precondition(shardCount > 0, "a node has at least one shard")
         self.shardCount = shardCount
         self.keyMemory = keyMemory
+        stateMemory = PartitionStateMemory(limitBytes: partitionStateBytes)
         usage = Mutex(Array(repeating: Usage(), count: shardCount))
         reserve = Mutex(DiskReserve(byteCount: diskReserveBytes))
     }

@@ -44,6 +44,7 @@ final class PartitionMachine: BulkStateMachine {
     private var isWorthCaching = true
     private var keepsRest = true
     private var origins = BatchOrigins()
+    private var stateCharge = PartitionStateMemory.Charge()
 
     /// The segments that recovery found flawed, until the replica is open.
     private var flawed: [SegmentState]
@@ -122,7 +123,10 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
-        service.diskSpace.reserve(for: payload, in: replica) ? nil : .storageFull
+        guard service.resources.stateMemory.admits(payload, to: partition, for: payer.holder) else {
+            return .memoryFull
+        }
+        return service.diskSpace.reserve(for: payload, in: replica) ? nil : .storageFull
     }
 
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
@@ -163,6 +167,7 @@ final class PartitionMachine: BulkStateMachine {
     func didOpen(_ replica: Replica) {
         service.table.register(self, for: replica)
         service.memory.recount(self, in: replica)
+        recountState()
         service.compactions.enqueue(self, of: replica)
         service.repairs.trackMissing(in: self, of: replica.id)
         for segment in exchange(&flawed, with: []) {
@@ -173,6 +178,7 @@ final class PartitionMachine: BulkStateMachine {
     func willClose(_ replica: Replica, failingWith refusal: Refusal) {
         acknowledgements.failAll(with: refusal, service.engine.context)
         service.memory.forget(self)
+        service.resources.stateMemory.release(&stateCharge)
         service.table.register(nil, for: replica)
     }
 
@@ -182,6 +188,7 @@ final class PartitionMachine: BulkStateMachine {
         if hasChanges {
             hasChanges = false
             service.memory.recount(self, in: replica)
+            recountState()
             service.output.partitionDidAdvance(replica.id)
         }
         // A follower may still be sent one of the files.
@@ -198,11 +205,16 @@ final class PartitionMachine: BulkStateMachine {
         segments = manifest
         origins.forget(before: max(manifest.endOffset ?? .zero, partition.localStartOffset))
         partition.forgetCompacted(before: manifest.compaction.end)
+        recountState()
     }
 
     /// Frees the records that are in segments, except for about the last `byteCount` bytes.
     func release(keeping byteCount: Int) {
         if let end = segments.endOffset { partition.release(before: end, keeping: byteCount) }
+    }
+
+    private func recountState() {
+        service.resources.stateMemory.recount(&stateCharge, of: partition, for: payer.holder)
     }
 
     private func endsWithLargeBatch(_ command: CommittedCommand) -> Bool {

@@ -209,6 +209,20 @@ extension PartitionService {
         table[group]?.machine.needsCompaction ?? false
     }
 
+    /// The configuration to propose so that producers expire after `milliseconds`; nil if none is needed.
+    public func configuration(
+        of group: GroupID,
+        producerExpiration milliseconds: Int64
+    ) -> PartitionConfiguration? {
+        guard let (machine, replica) = table[group] else { return nil }
+        return resources.stateMemory.configuration(
+            for: machine.partition,
+            of: machine.payer.holder,
+            producerExpiration: milliseconds,
+            at: replica.timestamp(at: engine.context.now)
+        )
+    }
+
     /// Decides which records have expired.
     public func retention(of group: GroupID, _ rules: RetentionRules) -> RetentionDecision {
         guard let machine = table[group]?.machine else { return RetentionDecision() }

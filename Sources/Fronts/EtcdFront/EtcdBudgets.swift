@@ -23,7 +23,9 @@ public final class EtcdBudgets: Sendable {
     let connections = SharedBudget(limit: Limits.connectionsMax)
     let directCalls = SharedBudget(limit: Limits.directCallsMax)
     let recipes = SharedBudget(limit: Limits.recipesMax)
-    let tokens = SharedBudget(limit: Limits.tokensMax)
+
+    /// Recently used tokens: one per KiB of `responses`, within fixed bounds.
+    let tokens: SharedBudget
 
     public init(_ settings: EtcdFrontSettings) {
         requests = SharedBudget(limit: settings.requestBudgetBytes)
@@ -31,5 +33,7 @@ public final class EtcdBudgets: Sendable {
         responses = SharedBudget(limit: settings.responseBudgetBytes)
         heldResponses = SharedBudget(limit: settings.responseBudgetBytes)
         calls = SharedBudget(limit: settings.responseBudgetBytes)
+        let tokenCount = max(Limits.tokensMax / 8, settings.responseBudgetBytes >> 10)
+        tokens = SharedBudget(limit: min(tokenCount, Limits.tokensMax))
     }
 }

@@ -2,7 +2,7 @@ public import MartletBytes
 
 /// The coordinator's configuration; all durations are in milliseconds.
 public struct GroupSettings: Sendable, Equatable {
-    /// The memory of one coordinator's groups and transactions that tenants divide, if there are several.
+    /// The memory of one coordinator's groups and transactions, which tenants divide.
     public var stateBytesMax = 64 << 20
 
     /// How long the first member of an empty group waits for others: Kafka's

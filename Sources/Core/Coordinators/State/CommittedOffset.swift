@@ -51,6 +51,8 @@ public struct OffsetTable: Sendable, Equatable {
         byTopic[place.topic]?[place.partition]
     }
 
+    func hasOffsets(in topic: ByteSlice) -> Bool { byTopic[topic] != nil }
+
     /// All offsets, sorted by topic and partition.
     public var sorted: [PlacedOffset] {
         byTopic.keys.sorted().flatMap { topic in
@@ -71,20 +73,25 @@ public struct OffsetTable: Sendable, Equatable {
     mutating func set(_ place: TopicPartition, to offset: CommittedOffset) {
         var offset = offset
         offset.metadata = offset.metadata.compacted
-        if byTopic[place.topic] == nil { byTopic[place.topic.compacted] = [:] }
+        if byTopic[place.topic] == nil {
+            byTopic[place.topic.compacted] = [:]
+            footprint += Footprint.offsetTable + place.topic.count
+        }
         if let old = byTopic[place.topic]?.updateValue(offset, forKey: place.partition) {
             footprint += offset.metadata.count - old.metadata.count
         } else {
             count += 1
-            footprint += Footprint.element + offset.metadata.count
+            footprint += Footprint.offset + offset.metadata.count
         }
     }
 
     mutating func remove(_ place: TopicPartition) {
         guard let old = byTopic[place.topic]?.removeValue(forKey: place.partition) else { return }
-        footprint -= Footprint.element + old.metadata.count
+        footprint -= Footprint.offset + old.metadata.count
         count -= 1
-        if byTopic[place.topic]?.isEmpty == true { byTopic[place.topic] = nil }
+        guard byTopic[place.topic]?.isEmpty == true else { return }
+        byTopic[place.topic] = nil
+        footprint -= Footprint.offsetTable + place.topic.count
     }
 }
 

@@ -60,8 +60,14 @@ enum Footprint {
     /// A group, a member or a transactional ID without its names.
     static let entity = 512
 
-    /// An offset, a partition or a name in a list, without its variable part.
+    /// A partition or a name in a list, without its variable part.
     static let element = 64
+
+    /// An offset without its metadata, in a hash table that is half full.
+    static let offset = 112
+
+    /// The table of a group's offsets in one topic, without the topic's name.
+    static let offsetTable = 256
 
     /// A listed group without its ID and, for a consumer group, its protocol type.
     static let listEntry = 40
@@ -92,23 +98,22 @@ enum Footprint {
     }
 
     static func growth(by commits: [OffsetCommit], of table: OffsetTable?) -> Int {
-        commits.reduce(0) { sum, commit in
-            guard let old = table?.offset(of: commit.place) else {
-                return sum + element + commit.metadata.count
-            }
-            return sum + max(0, commit.metadata.count - old.metadata.count)
+        var bytes = 0
+        var previous: ByteSlice?
+        for commit in commits {
+            let (topic, old) = (commit.place.topic, table?.offset(of: commit.place))
+            bytes += max(0, commit.metadata.count - (old?.metadata.count ?? 0))
+            guard old == nil else { continue }
+            let isNewTopic = topic != previous && table?.hasOffsets(in: topic) != true
+            bytes += isNewTopic ? offset + offsetTable + topic.count : offset
+            previous = topic
         }
+        return bytes
     }
 }
 
 extension CoordinatorState {
     public var hasShareGroups: Bool { !shareGroups.isEmpty }
-
-    /// Everything that the state holds, in a deterministic order.
-    public var items: [CoordinatorItem] {
-        groupIDs.map(CoordinatorItem.group) + shareGroupIDs.map(CoordinatorItem.shareGroup)
-            + transactionalIDs.map(CoordinatorItem.transaction)
-    }
 
     /// The bytes that a command adds to its share group.
     public func growth(by command: ShareGroupCommand) -> Int {
@@ -135,6 +140,14 @@ extension TransactionRequest {
 }
 
 extension GroupCoordinator {
+    /// Everything that the state holds, and the groups that are still forming, in a deterministic order.
+    public func items(in state: CoordinatorState) -> [CoordinatorItem] {
+        let forming = groups.keys.sorted().filter { state.group($0) == nil }
+        var items = (state.groupIDs + forming).map(CoordinatorItem.group)
+        items += state.shareGroupIDs.map(CoordinatorItem.shareGroup)
+        return items + state.transactionalIDs.map(CoordinatorItem.transaction)
+    }
+
     /// The memory of an item's contents, or nil if the item does not exist.
     public func footprint(of item: CoordinatorItem, in state: CoordinatorState) -> Int? {
         switch item {

@@ -8,7 +8,7 @@ extension Metric {
             groupsHalted,
             scrubbedBytes, scrubDamages, erasurePasses, erasuresOverdue, groupsRepaired,
             memoryLimit, memoryBudget, budgetDelays, keyMemory, keyMemoryRejections, replicas,
-            replicaCapacity,
+            replicaCapacity, partitionState, partitionStateRejections,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
         ]
     }
@@ -147,6 +147,16 @@ extension Metric {
         "martlet_key_memory_rejections_total",
         .counter,
         "Writes that this node rejected because a replica's node had no memory for them."
+    )
+    public static let partitionState = Metric(
+        "martlet_partition_state_bytes",
+        .gauge,
+        "Memory counted for the producers, aborted transactions and share groups of partitions."
+    )
+    public static let partitionStateRejections = Metric(
+        "martlet_partition_state_rejections_total",
+        .counter,
+        "Requests that this node rejected because its memory for partitions' state was full."
     )
     public static let replicas = Metric(
         "martlet_replicas",

@@ -127,9 +127,8 @@ final class RetentionScheduler: RequestHandler {
         guard shard.servingTerm(group) != nil, let partition = shard.partition(group) else {
             return cleanup
         }
-        var wanted = partition.configuration
-        wanted.producerExpirationMilliseconds = clusterSettings[.producerExpiration]
-        if partition.configuration != wanted, partition.highWatermark > .zero {
+        let expiration = clusterSettings[.producerExpiration]
+        if let wanted = shard.partitions.configuration(of: group, producerExpiration: expiration) {
             cleanup.commands.append(.configure(wanted))
         }
         guard shard.metadata?.deletionPause(of: entry.topic) == nil else { return cleanup }

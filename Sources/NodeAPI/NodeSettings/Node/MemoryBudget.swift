@@ -47,6 +47,15 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The log that a keyspace keeps before it takes a snapshot, and so replays after a crash.
     public let logBytes: Int
 
+    /// The Raft logs of all keyspaces, coordinators and the control group.
+    public let allLogsBytes: Int
+
+    /// What partitions remember of producers, aborted transactions and share groups.
+    public let partitionStateBytes: Int
+
+    /// The groups, offsets and transactions of all coordinators.
+    public let coordinatorBytes: Int
+
     /// etcd requests that have arrived in part.
     public let etcdRequestBytes: Int
 
@@ -81,6 +90,9 @@ public struct MemoryBudget: Sendable, Equatable {
         self.recordBytes = recordBytes ?? min(total / 8, Limits.recordMemoryBytes)
         self.valueCacheBytes = valueCacheBytes ?? total / 8
         logBytes = min(total / 8, ShardSettings().snapshotBytes)
+        allLogsBytes = total / 8
+        partitionStateBytes = total / 8
+        coordinatorBytes = total / 4
         etcdRequestBytes = max(min(total / 16, Self.bufferBytesMax), 2 * requestBytesMax)
         etcdResponseBytes = min(total / 8, Self.bufferBytesMax)
         kafkaBufferBytes = min(total / 8, Self.bufferBytesMax)

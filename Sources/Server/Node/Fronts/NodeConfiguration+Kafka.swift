@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletCoordinators
 internal import MartletKafkaFront
 internal import MartletNodeSettings
@@ -14,7 +15,7 @@ extension NodeConfiguration {
             settings.tenantConnectionsMax,
             Descriptors.budget.clientConnections / 2
         )
-        settings.groups.stateBytesMax = max(4 << 20, memory.kafkaBufferBytes / 16)
+        settings.groups.stateBytesMax = memory.coordinatorBytes / Controller.coordinatorsMax
         settings.bufferBytesMax = memory.kafkaBufferBytes
         settings.responseBytesMax = memory.kafkaResponseBytes
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)

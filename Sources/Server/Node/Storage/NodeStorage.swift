@@ -46,7 +46,8 @@ struct NodeStorage: Sendable {
                 keyMemory: KeyMemory(
                     node: configuration.id,
                     limitBytes: configuration.memory.keyBytes
-                )
+                ),
+                partitionStateBytes: configuration.memory.partitionStateBytes
             ),
             watermarks: plan.watermarks
         )

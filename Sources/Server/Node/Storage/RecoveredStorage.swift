@@ -42,6 +42,7 @@ struct RecoveredStorage: Sendable {
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.snapshotBytes = configuration.memory.logBytes
+        settings.logBudgetBytes = configuration.memory.allLogsBytes / map.count
         settings.values = configuration.memory.valueSettings
         settings.values.responseBytesMax = max(
             settings.values.responseBytesMax,

@@ -20,6 +20,7 @@ extension SimulationOptions {
         options.shard.raft.applyBytesMax = random.pick([1, 500, 4 << 20])
         options.shard.raft.quiesceTicks = random.pick([0, shard.raft.quiesceTicks])
         options.streams.segments.segmentBytes = random.pick([500, 5_000, 64 << 20])
+        if random.happens(permille: 300) { options.shard.logBudgetBytes = 8_000 }
         return options
     }
 }

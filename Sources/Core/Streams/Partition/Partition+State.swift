@@ -1,0 +1,23 @@
+public import MartletModel
+
+/// A kind of state that a partition keeps in memory, and that no flush frees.
+public enum PartitionStateKind: Sendable, CaseIterable {
+    case producers, abortedTransactions, shareGroups
+}
+
+extension Partition {
+    /// An estimate of the state's memory, which takes constant time.
+    public func memoryBytes(of kind: PartitionStateKind) -> Int {
+        switch kind {
+        case .producers: producers.count * 256
+        case .abortedTransactions: aborted.list.count * 48
+        case .shareGroups: shares.count * 512
+        }
+    }
+
+    /// Whether any command at `time` would forget a producer; without commands, none ever expires.
+    public func wouldExpireProducers(at time: GroupTime) -> Bool {
+        guard time >= nextProducerSweep, let oldest = producers.oldestUse else { return false }
+        return oldest.number <= time.number - configuration.producerExpirationMilliseconds
+    }
+}
