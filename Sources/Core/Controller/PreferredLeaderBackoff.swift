@@ -1,6 +1,6 @@
 public import MartletModel
 
-/// Gives leaderships back to whom they are planned for, some at a time.
+/// Spaces the attempts to return a group to its preferred leader.
 ///
 /// Leaders are spread when groups are placed. Each restart moves those of a node to others, and after
 /// one of all nodes most groups are led by who came up first. Who leads a group that another should
@@ -17,25 +17,12 @@ public struct PreferredLeaderBackoff: Sendable {
 
     public init() {}
 
-    /// The groups to hand over now, of those that could be.
-    ///
-    /// In the order given, at most `Limits.leadersReturnedAtOnce`; those in `urgent` at once, whatever
-    /// was before.
-    public mutating func choose(
-        among groups: [GroupID],
-        urgent: Set<GroupID> = [],
-        at now: Tick
-    ) -> [GroupID] {
-        var chosen: [GroupID] = []
-        for group in groups where chosen.count < Limits.leadersReturnedAtOnce {
-            let last = offers[group]
-            if let last, !urgent.contains(group), now.number < last.madeAt.number + last.pause {
-                continue
-            }
-            offers[group] = Offer(madeAt: now, pause: pause(after: last, at: now))
-            chosen.append(group)
-        }
-        return chosen
+    /// Records an attempt and returns true, unless the group must wait; an urgent one never does.
+    public mutating func admit(_ group: GroupID, isUrgent: Bool = false, at now: Tick) -> Bool {
+        let last = offers[group]
+        if let last, !isUrgent, now.number < last.madeAt.number + last.pause { return false }
+        offers[group] = Offer(madeAt: now, pause: pause(after: last, at: now))
+        return true
     }
 
     private func pause(after last: Offer?, at now: Tick) -> UInt64 {

@@ -15,10 +15,37 @@ extension Raft {
     /// so that groups with different values spread their leaders over the survivors.
     public mutating func failOver(from peer: ReplicaID, tieBreaker: UInt64) -> Bool {
         guard leader == peer, !isLeader, mayLead else { return false }
+        standNow(tieBreaker: tieBreaker)
+        return true
+    }
+
+    /// Starts a pre-vote, ordered as in `failOver`, because the host knows of no live leader.
+    ///
+    /// A new group still waits for its other replicas to be created.
+    public mutating func standNow(tieBreaker: UInt64) {
+        guard !isLeader, mayLead else { return }
         wake()
+        guard state.term > .zero || leader != nil else { return standEarly() }
         campaign(.preVote)
         if campaign?.isPreVote == true { campaign?.tieBreaker = tieBreaker }
-        return true
+    }
+
+    /// Becomes a follower without a leader, which grants votes and has a whole timeout before it campaigns.
+    public mutating func forgetLeader() {
+        guard leader != nil else { return }
+        wake()
+        becomeFollower(of: nil)
+    }
+
+    /// Wakes a follower's leader with a repeated acknowledgement, and gives it a whole timeout to answer.
+    public mutating func contactLeader() {
+        guard let leader, !isLeader else { return }
+        wake()
+        timer.restart()
+        sendWhenDurable(
+            progress(upTo: commitIndex) ?? .appendReply(.accepted(matchIndex: commitIndex)),
+            to: leader
+        )
     }
 
     /// Settles a failover's race with another pre-candidate; returns true if this replica stays in it.
@@ -37,13 +64,11 @@ extension Raft {
         return true
     }
 
-    /// Wakes a quiescent follower's leader, with a repeated acknowledgement, if `message` challenges it.
+    /// Wakes a quiescent follower's leader if `message` challenges it.
     ///
     /// The challenger may be unable to reach the leader. That would stay quiescent, and this replica
     /// would take its silence for a failure.
     mutating func wakeLeader(ifChallengedBy message: Message) {
-        guard case .requestVote = message.body, let leader, !isLeader, leader != message.source
-        else { return }
-        sendWhenDurable(.appendReply(.accepted(matchIndex: commitIndex)), to: leader)
+        if case .requestVote = message.body, leader != message.source { contactLeader() }
     }
 }

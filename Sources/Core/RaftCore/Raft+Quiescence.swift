@@ -57,12 +57,17 @@ extension Raft {
         timer.restart()
     }
 
+    /// Keeps a leader from counting on `peer` until it replies again, without waking the group.
+    public mutating func markInactive(_ peer: ReplicaID) {
+        leadership?.update(peer) { $0.isLost() }
+    }
+
     /// Reports that the node of `peer` became unreachable or restarted.
     ///
     /// Detecting that already took an election timeout, so a quiescent follower of `peer` waits
     /// only the random part of its timeout.
     public mutating func lost(_ peer: ReplicaID) {
-        leadership?.update(peer) { $0.isLost() }
+        markInactive(peer)
         guard isQuiescent else { return }
         wake()
         if leader == peer { timer.skipMinimum() }

@@ -37,6 +37,7 @@ public struct Raft: Sendable {
     let settings: RaftSettings
     var state: TermState
     var log: RaftLog
+    var retention = LogRetention()
     var configurations: ConfigurationHistory
 
     /// The latest configuration in the log, whether or not it is committed.
@@ -68,6 +69,9 @@ public struct Raft: Sendable {
 
     /// Whether `Ready.committed` stays empty until `resumeApply`.
     public internal(set) var isApplyPaused = false
+
+    /// Whether a snapshot waits for this disk; a follower then delivers only durable entries.
+    public var awaitsSync = false
 
     var timer: ElectionTimer
 

@@ -17,6 +17,7 @@ public final class ControlPlane {
     public let voters: VoterAnnouncer
     public let membership: MembershipReconciler
     public let leaders: LeaderDirectory
+    public let leaderRequests: LeaderRequests
     public let inSync: InSyncTracker
     public let impairments: ImpairmentTracker
     public let loads: LoadTracker
@@ -103,6 +104,13 @@ public final class ControlPlane {
             census: census
         )
         leaders = LeaderDirectory(engine, cluster: cluster, monitor: monitor, output: output)
+        leaderRequests = LeaderRequests(
+            engine,
+            cluster: cluster,
+            monitor: monitor,
+            leaders: leaders,
+            output: output
+        )
         inSync = InSyncTracker(
             engine,
             cluster: cluster,
@@ -202,6 +210,8 @@ public final class ControlPlane {
         monitor.tick()
         leaders.tick()
         disks.tick()
+        leaderRequests.tick()
+        engine.pacer.tick(awaitsControlLeader: cluster.readiness == .awaitingLeader)
         balancer.tick()
         inSync.tick()
         impairments.tick()
@@ -378,12 +388,13 @@ extension ControlPlane: ClusterPolicy {
     }
 
     public func tick(_ replica: Replica) {
+        inSync.noteAwake(replica)
         restorer.tick(replica)
         membership.tick(replica)
     }
 
     public func leadershipChanged(in replica: Replica, from previous: Leadership) {
-        if !cluster.image.removed.isEmpty { census.invalidate() }
+        if !cluster.image.removed.isEmpty { census.noteGroupChange() }
         membership.reset(replica)
         inSync.reset(replica)
         leaders.noteChange(in: replica.id)
@@ -400,7 +411,11 @@ extension ControlPlane: ClusterPolicy {
         // A new group among known nodes changes no peer, and a census for each would be quadratic. Other
         // shards take theirs at intervals.
         let areKnown = nodes.allSatisfy { $0 == engine.context.node || cluster.peers.contains($0) }
-        if !isInitial || !areKnown || !cluster.isHome { census.invalidate() }
+        if !areKnown || !isInitial && replica.id == .control {
+            census.invalidate()
+        } else if !isInitial || !cluster.isHome {
+            census.noteGroupChange()
+        }
     }
 
     public func didRepair(_ replica: Replica) {
@@ -414,7 +429,7 @@ extension ControlPlane: ClusterPolicy {
         balancer.forget(replica.id)
         leaders.noteChange(in: replica.id)
         // The group may have been the last to include a former member.
-        if !cluster.image.removed.isEmpty { census.invalidate() }
+        if !cluster.image.removed.isEmpty { census.noteGroupChange() }
     }
 
     public func internalRequestCompleted(_ number: UInt64, _ outcome: ReplicationOutcome) {

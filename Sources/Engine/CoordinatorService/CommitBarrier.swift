@@ -36,7 +36,7 @@ public struct CommitBarrier {
         at coordinator: GroupID,
         completion: @escaping ((leader: NodeID, stamp: CommitStamp)?) -> Void
     ) {
-        guard let leader = shard.leader(of: coordinator)?.node else { return completion(nil) }
+        guard let leader = shard.seekLeader(of: coordinator)?.node else { return completion(nil) }
         peers.call(BarrierRequest(step: step, token: token, coordinator: coordinator), at: leader) {
             guard case let stamp?? = $0 else { return completion(nil) }
             completion((leader, stamp))

@@ -85,7 +85,7 @@ public final class CoordinatorService {
 
     /// On the home shard or the key's owner, the node that leads its coordinator, if one is known.
     public func leader(for key: ByteSlice) -> NodeID? {
-        coordinator(for: key).flatMap { shard.leader(of: $0)?.node }
+        coordinator(for: key).flatMap { shard.seekLeader(of: $0)?.node }
     }
 
     /// The reason why this node cannot serve a key now, or nil if it can.

@@ -92,7 +92,7 @@ final class MarkerSender {
         for (slot, shard) in parts.keys.sorted().enumerated() {
             let owned = parts[shard] ?? []
             log.host.call(shard) { owner, reply in
-                reply(owned.reduce(into: [:]) { $0[$1] = owner.shard.leader(of: $1)?.node })
+                reply(owned.reduce(into: [:]) { $0[$1] = owner.shard.seekLeader(of: $1)?.node })
             } completion: { (leaders: Leaders) in
                 results.set(leaders, at: slot)
             }

@@ -32,11 +32,17 @@ extension Shard {
     }
 
     /// Whether a keyspace that every member holds has yet to catch up or vote on this shard, and still can.
+    ///
+    /// Where elections are paced, a voter that only waits for its turn does not count: a call wakes it.
     public var hasPendingKeyspace: Bool {
         engine.replicas.contains { replica in
-            replica.placement.replicas == nil && keyspace(replica.id) != nil
-                && (replica.readiness.isPending
-                    || replica.readiness == .current && lacksVote(replica))
+            guard replica.placement.replicas == nil, keyspace(replica.id) != nil,
+                replica.readiness.isPending || replica.readiness == .current
+            else { return false }
+            let isAwaited =
+                !engine.pacer.isActive || replica.id == .defaultKeyspace
+                || engine.readiness.isFarBehind(replica)
+            return isAwaited && replica.readiness.isPending || lacksVote(replica)
         }
     }
 
@@ -52,8 +58,8 @@ extension Shard {
 
     private func lacksVote(_ replica: Replica) -> Bool {
         replica.placement.replicas == nil
-            && controlPlane.cluster.image.controlVoters.contains(node)
             && (replica.raft.isDamaged
                 || !replica.raft.committedConfiguration.voters.contains(ReplicaID(node.number)))
+            && controlPlane.cluster.image.controlVoters.contains(node)
     }
 }

@@ -115,7 +115,9 @@ extension Shard {
     public var handoverTicks: Int { engine.transfers.shutdownTicks }
 
     /// Starts transfers of all groups led here, and returns whether any is in progress.
-    public func transferAllLeaderships() -> Bool { engine.transfers.transferAll() }
+    public func transferAllLeaderships() -> Bool {
+        engine.transfers.transferAll(reason: .requested)
+    }
 
     /// Like `transferAllLeaderships`, and declines leadership from now on.
     public func resignForShutdown() -> Bool { engine.eligibility.resignForShutdown() }
@@ -160,6 +162,16 @@ extension Shard {
     public func leader(of group: GroupID) -> (node: NodeID, term: Term)? {
         controlPlane.leaders.leader(of: group)
     }
+
+    /// `leader(of:)` on behalf of a client: if the group waits for its turn to elect one, it goes first.
+    public func seekLeader(of group: GroupID) -> (node: NodeID, term: Term)? {
+        requestLeader(of: group)
+        return leader(of: group)
+    }
+
+    public func requestLeader(of group: GroupID) { controlPlane.leaderRequests.request(group) }
+
+    public func requestLeaders(of groups: [GroupID]) { controlPlane.leaderRequests.request(groups) }
 
     public func lastTerm(of group: GroupID) -> Term { controlPlane.leaders.lastTerm(of: group) }
 

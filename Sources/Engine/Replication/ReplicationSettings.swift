@@ -11,6 +11,11 @@ public struct ReplicationSettings: Sendable {
     /// Unless it is zero, the driver must honor `ReplicationEngine.deadline`.
     public var batchDelayNanoseconds: UInt64 = 0
 
+    /// The elections that a shard starts at once for clients, and again in the background.
+    ///
+    /// Their work must take far less than an election timeout. A shard with no more groups is not paced.
+    public var electionsInFlightMax = 256
+
     /// How long a request may wait: etcd's 5 seconds plus two election timeouts.
     public var requestTimeoutTicks = 140
 
@@ -26,11 +31,17 @@ public struct ReplicationSettings: Sendable {
     /// A snapshot is also due after this many applied bytes.
     public var snapshotBytes = 256 << 20
 
+    /// The memory for the logs of all the shard's groups except bulk machines; nil for no limit.
+    public var logBudgetBytes: Int?
+
     /// How long an append may take before the shard transfers its leaderships.
     public var appendStallTicks = 40
 
     /// How long appends may lag four times behind the other nodes' before it does so.
     public var appendLagTicks = 10
+
+    /// The positive rate of a node's appends from which their lag, or late ticks, are put down to load.
+    public var loadedBytesPerSecond = 8 << 20
 
     /// The delay before a write is retried on a full disk.
     public var storageRetryTicks = 20

@@ -147,8 +147,11 @@ final class ShardContext {
     }
 
     /// Whether this node knows a leader of a keyspace; valid on its owner and on the home shard.
+    ///
+    /// The keyspace then no longer waits for its turn to elect one.
     func hasLeader(_ group: GroupID) -> Bool {
         guard group == .defaultKeyspace else {
+            shard.requestLeader(of: group)
             guard let status = shard.status(group) else { return shard.leader(of: group) != nil }
             return status.leader != nil
         }

@@ -81,7 +81,7 @@ final class RecordWriter {
         defer { shared.setWriting(SystemLog.allCases.contains { pendingCount(of: $0) > 0 }) }
         return SystemLog.allCases.compactMap { log in
             guard let group = log.group(in: image),
-                let leader = context.shard.leader(of: group)?.node
+                let leader = context.shard.seekLeader(of: group)?.node
             else { return nil }
             if outboxes[log]?.pending == nil {
                 let records = takeRecords(for: log, at: now)

@@ -98,6 +98,7 @@ public struct LocalNode: Sendable {
             let homeCount = runtime.shard.engine.readiness.changeCount
             runtime.node.execute(on: runtime.shard.owner(of: group)) { owner in
                 let shard = owner.shard
+                shard.requestLeader(of: group)
                 let isLed =
                     shard.readiness(of: group).map { $0 == .current || $0.isPending }
                     ?? (node == .current && shard.leader(of: group) != nil)

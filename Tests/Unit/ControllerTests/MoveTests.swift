@@ -129,7 +129,7 @@ import Testing
         var returns = PreferredLeaderBackoff()
         var offered: [UInt64] = []
         for tick: UInt64 in 0...3_000
-        where !returns.choose(among: [group], at: Tick(tick)).isEmpty {
+        where returns.admit(group, at: Tick(tick)) {
             offered.append(tick)
         }
         #expect(offered == [0, 200, 600, 1_400, 3_000])
@@ -137,18 +137,8 @@ import Testing
 
     @Test func whatIsUrgentIsOfferedAtOnce() {
         var returns = PreferredLeaderBackoff()
-        _ = returns.choose(among: [group], at: Tick(0))
-        #expect(returns.choose(among: [group], at: Tick(1)) == [])
-        #expect(returns.choose(among: [group], urgent: [group], at: Tick(1)) == [group])
-    }
-
-    @Test func notAllGoAtOnce() {
-        var returns = PreferredLeaderBackoff()
-        let groups = (0..<200).map { GroupID(1_024 + $0) }
-        let first = returns.choose(among: groups, at: Tick(0))
-        let second = returns.choose(among: groups, at: Tick(1))
-        #expect(first.count == Limits.leadersReturnedAtOnce)
-        #expect(first + second == Array(groups.prefix(2 * first.count)))
+        let admitted = [false, false, true].map { returns.admit(group, isUrgent: $0, at: Tick(0)) }
+        #expect(admitted == [true, false, true])
     }
 
     @Test func theKeyspacesOfAMemberThatHasGoneSpread() {

@@ -32,6 +32,11 @@ public struct GroupConfiguration: Sendable, Equatable {
         voters.contains(replica) || outgoingVoters.contains(replica)
     }
 
+    /// A cheaper equivalent of `replicas.contains`.
+    public func includes(_ replica: ReplicaID) -> Bool {
+        isVoter(replica) || learners.contains(replica)
+    }
+
     /// All voters, outgoing voters and learners, sorted and without duplicates.
     public var replicas: [ReplicaID] {
         var replicas: [ReplicaID] = []

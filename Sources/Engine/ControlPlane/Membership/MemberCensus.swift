@@ -24,6 +24,13 @@ public final class MemberCensus {
     /// Whether a configuration, a leader or the members changed since the last census.
     private var isStale = true
 
+    /// Whether a group has changed in a way that adds no peer, which can wait until `nextCensusAt`.
+    private var hasGroupChanges = false
+    private var nextCensusAt = Tick.zero
+
+    /// A census visits every group, so the next one waits a tick for each this many.
+    private static let groupsPerTick = 1_000
+
     init(_ engine: ReplicationEngine, cluster: ClusterState, output: any ControlPlaneOutput) {
         self.engine = engine
         self.cluster = cluster
@@ -77,6 +84,8 @@ public final class MemberCensus {
 
     func invalidate() { isStale = true }
 
+    func noteGroupChange() { hasGroupChanges = true }
+
     func receive(_ summary: MembershipSummary, from shard: ShardID) {
         let former = summaries[shard.number - 1]
         summaries[shard.number - 1] = summary
@@ -94,8 +103,10 @@ public final class MemberCensus {
     ///
     /// Peers are the members and every node in a latest or committed configuration, whose vote may be needed.
     func refreshPeers() -> Bool {
-        guard isStale else { return false }
-        isStale = false
+        guard isStale || hasGroupChanges && engine.context.tick >= nextCensusAt else {
+            return false
+        }
+        beginCensus()
         let image = cluster.image
         var references = nodeReferences
         if let control = cluster.controlReplica { references.add(control) }
@@ -114,10 +125,8 @@ public final class MemberCensus {
 
     /// On other shards, sends a summary if it may have changed: at once for new members, else periodically.
     func report(isPeriodic: Bool) {
-        guard owesReport || isPeriodic && sent.map({ isStale || isInTransition($0) }) == true else {
-            return
-        }
-        isStale = false
+        guard owesReport || isPeriodic && sent.map(mayHaveChanged) == true else { return }
+        beginCensus()
         let image = cluster.image
         var summary = MembershipSummary(
             membersVersion: cluster.membersVersion,
@@ -132,6 +141,16 @@ public final class MemberCensus {
         guard summary != sent else { return }
         sent = summary
         output.send(.membership(summary), to: .home)
+    }
+
+    private func beginCensus() {
+        (isStale, hasGroupChanges) = (false, false)
+        nextCensusAt = engine.context.tick + engine.replicas.count / Self.groupsPerTick
+    }
+
+    private func mayHaveChanged(_ summary: MembershipSummary) -> Bool {
+        isStale
+            || engine.context.tick >= nextCensusAt && (hasGroupChanges || isInTransition(summary))
     }
 
     /// Whether the summary can change without an event that invalidates it.

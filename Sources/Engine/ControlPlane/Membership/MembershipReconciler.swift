@@ -61,9 +61,10 @@ public final class MembershipReconciler {
 
     /// Gives an open replica its latest placement.
     public func update(_ placement: GroupPlacement, of replica: Replica) {
-        let former = replica.placement.replicas
+        let former = replica.placement
         replica.placement = placement
-        guard former != placement.replicas else { return }
+        guard former.replicas != placement.replicas || former.move == nil && placement.move != nil
+        else { return }
         progress[replica]?.concludedAt = nil
         progress[replica]?.demotedAt = nil
         progress[replica]?.released = []
@@ -93,6 +94,7 @@ public final class MembershipReconciler {
     }
 
     func tick(_ replica: Replica) {
+        if engine.pacer.isActive, replica.isLeader { agreeIfUnchanged(replica) }
         guard replica.isLeader, engine.context.tick.number % Limits.ticksBetweenMemberChecks == 0,
             !hasDesiredMembers(replica)
         else { return }
@@ -119,6 +121,24 @@ public final class MembershipReconciler {
         }
         guard !isTransferring(replica, among: wanted.voters, progress) else { return }
         _ = replica.raft.changeMembers(voters: wanted.voters, learners: wanted.learners)
+    }
+
+    /// Lets a new leader that has nothing to change quiesce at once, which frees its turn for another group.
+    ///
+    /// It needs no control read: if its metadata is stale, the update wakes it.
+    private func agreeIfUnchanged(_ replica: Replica) {
+        guard replica.id != .control, replica.placement.move == nil, replica.raft.isSettled,
+            !hasDesiredMembers(replica)
+        else { return }
+        let wanted = WantedMembers(
+            cluster.image,
+            replicas: replica.placement.replicas,
+            replica.raft,
+            departing: []
+        )
+        guard wanted.areComplete, !wanted.differ(from: replica.raft.configuration) else { return }
+        if progress[replica] == nil { progress[replica] = Progress() }
+        progress[replica]?.agreedVersion = cluster.membersVersion
     }
 
     /// A keyspace's departing holders that stay as learners, for at most a request timeout.
@@ -208,7 +228,7 @@ public final class MembershipReconciler {
             let successor = replica.raft.likelySuccessor(among: voters)
         else { return false }
         progress.hasTriedTransfer = true
-        engine.transfers.transfer(replica, to: NodeID(successor.number))
+        engine.transfers.transfer(replica, to: NodeID(successor.number), reason: .membership)
         return true
     }
 

@@ -12,11 +12,15 @@ public enum GroupMessage: Sendable {
     /// Asks for copies of a keyspace's damaged values, or answers.
     case valueRepair
 
+    /// Says that a client waits for the group to have a leader.
+    case leaderRequest
+
     private var kind: ShardNoteKind {
         switch self {
         case .snapshotRequest: .snapshotRequest
         case .recordCopy: .recordCopy
         case .valueRepair: .valueRepair
+        case .leaderRequest: .leaderRequest
         }
     }
 

@@ -97,6 +97,7 @@ public final class PeerInbox {
             try plane.restorer.receive(note, from: node)
         case .recordCopy where engine.peers.isEnabled: try receiveRecordCopy(note, node)
         case .valueRepair where engine.peers.isEnabled: try receiveValueRepair(note, node)
+        case .leaderRequest: try plane.leaderRequests.receive(note, from: node)
         case _: return
         }
     }
@@ -128,7 +129,7 @@ public final class PeerInbox {
         case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
-        case .snapshotRequest, .recordCopy, .valueRepair:
+        case .snapshotRequest, .recordCopy, .valueRepair, .leaderRequest:
             var reader = ByteReader(note)
             try reader.skip(1)
             send(

@@ -115,10 +115,8 @@ public final class PeerMonitor {
     func receiveHeartbeat(from node: NodeID, boots: UInt64) -> Bool {
         switch liveness.heard(node, boots: boots, at: engine.context.tick) {
         case .none: return false
-        case .hasRestarted: lose(node)
-        case .isBack:
-            // Groups were not kept awake for it, so it has missed their latest entries.
-            engine.wakeLeaders { $0.raft.configuration.replicas.contains(ReplicaID(node.number)) }
+        case .hasRestarted: engine.pacer.didLose(node, hasRestarted: true)
+        case .isBack: engine.pacer.didRegain(node)
         }
         return true
     }
@@ -131,7 +129,9 @@ public final class PeerMonitor {
             for peer in cluster.peers { disks.sendHeartbeat(to: peer) }
         }
         let timeout = engine.context.settings.raft.electionTicks
-        for node in liveness.fallenSilent(at: tick, after: timeout) { lose(node) }
+        for node in liveness.fallenSilent(at: tick, after: timeout) {
+            engine.pacer.didLose(node, hasRestarted: false)
+        }
         diskPressure.expire(at: tick)
         guard tick.number % Limits.ticksBetweenMemberChecks == 0,
             cluster.controlReplica?.isLeader == true
@@ -147,13 +147,5 @@ public final class PeerMonitor {
         let election = engine.context.settings.raft.electionTicks
         guard engine.context.tick > busyAt + election else { return 1 }
         return max(1, min(election / Limits.idleHeartbeatsPerTimeout, Limits.idleHeartbeatTicksMax))
-    }
-
-    private func lose(_ node: NodeID) {
-        let lost = ReplicaID(node.number)
-        for replica in engine.replicas where replica.raft.configuration.replicas.contains(lost) {
-            replica.raft.lost(lost)
-            engine.replicas.touch(replica)
-        }
     }
 }

@@ -13,6 +13,7 @@ enum ShardNoteKind: UInt8 {
 
     /// See `GroupMessage`.
     case valueRepair = 0x53
+    case leaderRequest = 0x54
 
     case diskPressure = 0xd5
 

@@ -31,6 +31,9 @@ public final class LeaderDirectory {
         var heardAt: Tick
     }
 
+    /// One minute.
+    private static let ticksBetweenSweeps: UInt64 = 1_200
+
     private let engine: ReplicationEngine
     private let cluster: ClusterState
     private let monitor: PeerMonitor
@@ -111,10 +114,18 @@ public final class LeaderDirectory {
         for replica in engine.replicas where replica.isLeader { announce(replica, to: node) }
     }
 
+    /// Repeats a share of the announcements, so that no tick sends them all.
     func tick() {
-        let interval = UInt64(Limits.ticksBetweenLeaderAnnouncements)
-        guard engine.context.tick.number % interval == 0 else { return }
-        for peer in cluster.peers { announceAll(to: peer) }
+        let interval = Limits.ticksBetweenLeaderAnnouncements
+        let first = Int(engine.context.tick.number % UInt64(interval))
+        for position in stride(from: first, to: engine.replicas.positionCount, by: interval) {
+            if let replica = engine.replicas[position: position], replica.isLeader {
+                announce(replica)
+            }
+        }
+        // An announcement may arrive after its group's deletion, and a snapshot names no deletions.
+        guard engine.context.tick.number.isMultiple(of: Self.ticksBetweenSweeps) else { return }
+        announced = announced.filter { cluster.image.replicatedGroup($0.key) != nil }
     }
 
     func flush() {
@@ -132,7 +143,7 @@ public final class LeaderDirectory {
         return LocalLeadership.State(leader: replica.leaderNode, term: term, ledTerm: ledTerm)
     }
 
-    private func announce(_ replica: Replica, to node: NodeID) {
+    func announce(_ replica: Replica, to node: NodeID) {
         guard let holders = replica.placement.replicas, !holders.contains(node) else { return }
         engine.peers.send(.leads(replica.id, replica.raft.term), to: node)
     }

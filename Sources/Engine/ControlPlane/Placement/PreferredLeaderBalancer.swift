@@ -5,7 +5,7 @@ internal import MartletReplication
 
 /// Returns leadership to each group's preferred leader, for example after a restart of all nodes.
 ///
-/// `PreferredLeaderBackoff` limits the rate and backs off.
+/// A transfer starts when an earlier one ends, and `PreferredLeaderBackoff` spaces the attempts of one group.
 final class PreferredLeaderBalancer {
     private let engine: ReplicationEngine
     private let cluster: ClusterState
@@ -14,6 +14,12 @@ final class PreferredLeaderBalancer {
 
     /// For groups that another node should lead, the index that it must have synced at the next round.
     private var requiredIndexes: [GroupID: LogIndex] = [:]
+
+    /// The groups of the current round that wait for their transfer, the next one last.
+    private var pending: [GroupID] = []
+
+    /// Those of them that an administrator has requested.
+    private var urgent: Set<GroupID> = []
 
     init(_ engine: ReplicationEngine, cluster: ClusterState, monitor: PeerMonitor) {
         self.engine = engine
@@ -24,14 +30,15 @@ final class PreferredLeaderBalancer {
     func tick() {
         guard engine.eligibility.isEligible else { return }
         switch engine.context.tick.number % Limits.ticksBetweenLeaderBalancing {
-        case 0: balance(urgent: [])
+        case 0: return balance(urgent: [])
         case Limits.ticksBetweenLeaderBalancing - Limits.ticksToKeepUp:
             requiredIndexes = [:]
             for replica in engine.replicas where preferredLeader(of: replica) != nil {
                 requiredIndexes[replica.id] = replica.raft.commitIndex
             }
-        case _: return
+        case _: break
         }
+        startTransfers()
     }
 
     func forget(_ group: GroupID) { returns.forget(group) }
@@ -40,27 +47,35 @@ final class PreferredLeaderBalancer {
     ///
     /// A leader takes no proposals until its successor has synced the whole log, so a slow one would stall
     /// clients. `urgent` groups were requested by an administrator and go first.
-    func balance(urgent: Set<GroupID>) {
-        var ready: [GroupID] = []
-        for replica in engine.replicas where replica.raft.successor == nil {
-            guard let node = preferredLeader(of: replica),
-                case let successor = ReplicaID(node.number),
-                replica.raft.configuration.voters.contains(successor),
-                replica.raft.isCaughtUp(successor),
-                replica.raft.heldIndex(of: successor) ?? .zero >= requiredIndexes[replica.id]
-                    ?? .zero,
-                monitor.isSteady(node)
+    func balance(urgent requested: Set<GroupID>) {
+        urgent.formUnion(requested)
+        let ready = engine.replicas.filter { readySuccessor(of: $0) != nil }.map(\.id)
+        pending = (ready.filter(urgent.contains) + ready.filter { !urgent.contains($0) }).reversed()
+        startTransfers()
+    }
+
+    private func startTransfers() {
+        while engine.transfers.inFlightCount < MartletController.Limits.leadersReturnedAtOnce,
+            let group = pending.popLast()
+        {
+            let isUrgent = urgent.remove(group) != nil
+            guard let replica = engine.replicas[group], let node = readySuccessor(of: replica),
+                returns.admit(group, isUrgent: isUrgent, at: engine.context.tick)
             else { continue }
-            ready.append(replica.id)
+            engine.transfers.transfer(replica, to: node, reason: .preferredLeader)
         }
-        let ordered = ready.filter(urgent.contains) + ready.filter { !urgent.contains($0) }
-        for group in returns.choose(among: ordered, urgent: urgent, at: engine.context.tick) {
-            guard let replica = engine.replicas[group], let node = preferredLeader(of: replica)
-            else {
-                continue
-            }
-            engine.transfers.transfer(replica, to: node)
-        }
+        if pending.isEmpty { urgent = [] }
+    }
+
+    private func readySuccessor(of replica: Replica) -> NodeID? {
+        guard let node = preferredLeader(of: replica), replica.raft.successor == nil,
+            case let successor = ReplicaID(node.number),
+            replica.raft.configuration.voters.contains(successor),
+            replica.raft.isCaughtUp(successor),
+            replica.raft.heldIndex(of: successor) ?? .zero >= requiredIndexes[replica.id] ?? .zero,
+            monitor.isSteady(node)
+        else { return nil }
+        return node
     }
 
     /// Nil unless this node leads the group in place of another.

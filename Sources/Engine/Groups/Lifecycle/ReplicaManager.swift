@@ -21,6 +21,9 @@ final class ReplicaManager {
     private var held: HeldReplicas
     private var leaving = LeavingReplicas()
 
+    /// The open keyspaces that a move is going to remove from this node, or has removed.
+    private(set) var departingKeyspaces: Set<GroupID> = []
+
     /// Dropped groups that the journal has yet to record.
     private var unrecordedDrops: [GroupID] = []
     private var deletions = DeletionQueue()
@@ -155,6 +158,7 @@ final class ReplicaManager {
     }
 
     private func reconcile(_ wanted: WantedGroup, mayBeLost: Bool) {
+        defer { if wanted.kind == .keyspace { updateDeparture(of: wanted.id) } }
         let replica = engine.replicas[wanted.id]
         guard wanted.isHeld(by: engine.context.node) || mayStillVote(in: wanted) else {
             guard replica != nil || held.has(wanted.id) else { return }
@@ -174,6 +178,16 @@ final class ReplicaManager {
             return
         }
         create(wanted, mayBeLost: mayBeLost)
+    }
+
+    private func updateDeparture(of keyspace: GroupID) {
+        if let replica = engine.replicas[keyspace],
+            replica.isLeaving || replica.placement.leaving.contains(engine.context.node)
+        {
+            departingKeyspaces.insert(keyspace)
+        } else {
+            departingKeyspaces.remove(keyspace)
+        }
     }
 
     /// Whether this former member has a keyspace that may count on it, although the metadata does not say so.
@@ -253,6 +267,7 @@ final class ReplicaManager {
         departures[group] = change
         _ = held.take(group)
         leaving.remove(group)
+        departingKeyspaces.remove(group)
         if change == .max { plane.leaders.forget(group) }
         if let replica = engine.replicas[group] {
             engine.close(replica, failingWith: .unknownGroup)

@@ -44,15 +44,17 @@ public final class ReadinessTracker {
 
     private let context: ReplicationContext
     private let repair: ReplicaRepair
+    private let pacer: ElectionPacer
 
-    init(_ context: ReplicationContext, repair: ReplicaRepair) {
+    init(_ context: ReplicationContext, repair: ReplicaRepair, pacer: ElectionPacer) {
         self.context = context
         self.repair = repair
+        self.pacer = pacer
     }
 
     /// Whether the replica is catching up and will not finish within moments.
     public func isFarBehind(_ replica: Replica) -> Bool {
-        replica.readiness == .catchingUp
+        replica.readiness == .catchingUp && !replica.isAwaitingTurn
             && (replica.snapshots.isReceiving
                 || context.tick > replica.catchUp.beganAt + electionTicks)
     }
@@ -90,7 +92,7 @@ public final class ReadinessTracker {
         for replica in context.replicas where replica.readiness == .current {
             beginCatchingUp(replica)
             replica.catchUp.mayBeDeposed = true
-            context.replicas.touch(replica)
+            if !pacer.postpone(replica) { context.replicas.touch(replica) }
         }
     }
 
@@ -103,7 +105,7 @@ public final class ReadinessTracker {
     /// Whether the replica must ask for a read index although no client waits for one.
     func needsRound(_ replica: Replica) -> Bool {
         replica.readiness == .catchingUp && replica.catchUp.target == nil && !surelyLeads(replica)
-            && replica.reads.roundCount == 0
+            && replica.reads.roundCount == 0 && !replica.isAwaitingTurn
     }
 
     /// A round counts even if it was given up: its reply may have queued behind the entries to catch up with.
@@ -135,7 +137,9 @@ public final class ReadinessTracker {
     }
 
     func tick(_ replica: Replica) {
-        guard replica.traits.isReadOnFollowers, !replica.isLeader, !replica.raft.isQuiescent else {
+        guard replica.traits.isReadOnFollowers, !replica.isLeader, !replica.raft.isQuiescent,
+            !replica.isAwaitingTurn
+        else {
             return
         }
         replica.catchUp.silentTicks += 1

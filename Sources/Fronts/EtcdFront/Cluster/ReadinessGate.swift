@@ -44,6 +44,10 @@ final class ReadinessGate {
     /// Until when the start waits for keyspaces that are cut off, once the node itself is current.
     private var rejoinDeadline: Instant?
 
+    /// The check of the start visits every group, so with many it is not repeated for each that catches up.
+    private var nextStartCheck = Tick.zero
+    private static let groupsCheckedPerTick = 5_000
+
     init(_ context: ShardContext) { self.context = context }
 
     /// On the home shard, whether all of the node's keyspaces have caught up since it started.
@@ -102,6 +106,8 @@ final class ReadinessGate {
         let shard = context.shard
         let deadline = rejoinDeadline ?? context.now + context.settings.forwardingTimeoutNanoseconds
         rejoinDeadline = deadline
+        guard shard.engine.context.tick >= nextStartCheck else { return }
+        nextStartCheck = shard.engine.context.tick + shard.groupCount / Self.groupsCheckedPerTick
         guard !shard.hasPendingKeyspace else { return }
         // A keyspace may find its leader a little later than the control group, or never.
         let isRejoining = shard.metadata?.keyspaces.contains {
@@ -127,9 +133,10 @@ final class ReadinessGate {
             return (node, node == .catchingUp || node == .awaitingLeader && !need.requiresLeader)
         }
         guard let method = need.method, let selected = need.group,
-            let group = method.keyspaceToConsult(selecting: selected),
-            let replica = shard.readiness(of: group), !replica.mayAnswer
+            let group = method.keyspaceToConsult(selecting: selected)
         else { return nil }
+        shard.requestLeader(of: group)
+        guard let replica = shard.readiness(of: group), !replica.mayAnswer else { return nil }
         let locator = KeyspaceLocator(context)
         if need.mayForward, group != .defaultKeyspace, locator.shouldForward(group) { return nil }
         // Status describes the replica itself, and cluster users must log in to repair a keyspace.

@@ -14,10 +14,6 @@ final class CallMigrator {
     private let sender: NoteSender
     private let locator: KeyspaceLocator
 
-    /// The replicas that a move is going to remove.
-    private var departing: [GroupID] = []
-    private var seenMetadataVersion: UInt64 = 0
-
     init(_ dispatcher: CallDispatcher, _ sender: NoteSender) {
         self.dispatcher = dispatcher
         self.sender = sender
@@ -52,12 +48,8 @@ final class CallMigrator {
         if context.isShuttingDown {
             for call in dispatcher.calls.all where outlivesShutdown(call) { move(call) }
         }
-        if seenMetadataVersion != context.shard.metadataVersion {
-            seenMetadataVersion = context.shard.metadataVersion
-            departing = locator.departingGroups
-        }
+        let departing = context.shard.departingKeyspaces
         guard !departing.isEmpty else { return }
-        departing.removeAll { context.shard.keyspace($0) == nil }
         let demoted = departing.filter { !locator.hasUsableReplica(of: $0) }
         // An older leader removes the replica at once, and its watches would stall until it is deleted.
         guard locator.supportsHandoffs else { return endCalls(ofMoved: demoted) }

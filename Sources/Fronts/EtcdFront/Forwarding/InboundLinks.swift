@@ -112,6 +112,7 @@ final class InboundLinks {
     }
 
     private func state(of group: GroupID) -> HolderState {
+        context.shard.requestLeader(of: group)
         guard !context.isShuttingDown, context.pipeline.isReady,
             locator.hasUsableReplica(of: group), let replica = context.shard.readiness(of: group),
             replica.mayAnswer || replica == .halted

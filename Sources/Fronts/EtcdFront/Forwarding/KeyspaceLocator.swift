@@ -61,18 +61,10 @@ struct KeyspaceLocator {
         }
     }
 
-    /// The keyspaces whose replica on this shard is to be removed by a move.
-    var departingGroups: [GroupID] {
-        shard.engine.replicas
-            .filter { $0.isLeaving || $0.placement.leaving.contains(shard.node) }
-            .map(\.id)
-            .filter { shard.keyspace($0) != nil }
-    }
-
     /// The other nodes that have the keyspace, best first; among equals, the leader saves a hop.
     func holders(of group: GroupID) -> [NodeID] {
         guard let placement = placement(of: group) else { return [] }
-        let leader = shard.leader(of: group)?.node
+        let leader = shard.seekLeader(of: group)?.node
         return placement.holders.filter { $0 != shard.node }
             .map { (rank(of: $0, in: placement), $0 == leader ? 0 : 1, $0) }
             .sorted { $0 < $1 }

@@ -18,7 +18,7 @@ struct ListingGuard: RequestHandler {
         guard !call.scope.identity.has(.snapshot) else { return completion(.none) }
         let all = shard.metadata?.coordinators ?? []
         context.elections.beforeListing(all, call) {
-            let leaders = all.compactMap { shard.leader(of: $0.group)?.node }
+            let leaders = all.compactMap { shard.seekLeader(of: $0.group)?.node }
             // This is the only error after which the Java client retries both requests.
             guard leaders.count == all.count,
                 context.recheck(call, isAllowed: { _ in false }) == nil

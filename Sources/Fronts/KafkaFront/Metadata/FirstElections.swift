@@ -29,6 +29,7 @@ final class FirstElections: RequestHandler {
         _ call: Call,
         then body: @escaping () -> Void
     ) {
+        shard.requestLeaders(of: groups.map(\.group))
         var rest = groups
         let isReady = { [unowned self] in
             while let group = rest.last, !isElecting(group) { rest.removeLast() }

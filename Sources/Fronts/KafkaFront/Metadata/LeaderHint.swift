@@ -10,7 +10,7 @@ struct LeaderHint: Sendable {
 
     /// Returns nil if no leader is known, or if it lacks the client's listener.
     init?(of group: GroupID, listener: String, context: HandlerContext) {
-        guard let leader = context.shard.leader(of: group),
+        guard let leader = context.shard.seekLeader(of: group),
             let broker = context.metadata.brokers.endpoint(of: leader.node, on: listener)
         else { return nil }
         self.broker = broker

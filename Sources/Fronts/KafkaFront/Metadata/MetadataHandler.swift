@@ -70,6 +70,11 @@ struct MetadataHandler: RequestHandler {
         }
     }
 
+    /// Only for topics that a client has named: a listing of all says nothing about what it will use.
+    private func requestLeaders(of entries: [TopicIndex.Entry]) {
+        shard.requestLeaders(of: entries.flatMap { $0.topic.partitions.map(\.group) })
+    }
+
     private func missingNames(in request: MetadataRequest, _ call: Call) -> [ByteSlice] {
         let authorizer = authorizer(call)
         return (request.topics ?? []).compactMap(\.name).once.filter {
@@ -92,6 +97,7 @@ struct MetadataHandler: RequestHandler {
     ) {
         let wanted = (request.topics ?? []).once { TopicKey($0) }
         let lookups = wanted.map { lookUp($0, call) }
+        requestLeaders(of: lookups.compactMap(\.entry))
         awaitLeaders(of: lookups.compactMap(\.entry), call) { call in
             let answers = zip(wanted, lookups).map { topic, lookup in
                 switch authorizer(call).confirm(lookup, for: .describe) {
@@ -233,6 +239,11 @@ struct MetadataHandler: RequestHandler {
             request.topics.isEmpty
             ? authorizer(call).topics(for: .describe).map(\.name)
             : Set(request.topics.map(\.name)).sorted()
+        if !request.topics.isEmpty {
+            requestLeaders(
+                of: names.compactMap { authorizer(call).topic($0, for: .describe).entry }
+            )
+        }
         awaitLeaders(of: names.compactMap { authorizer(call).topic(named: $0) }, call) {
             replyPage(of: names, request, $0)
         }

@@ -63,7 +63,7 @@ struct SharePeers: RequestHandler {
         for (slot, request) in requests.enumerated() {
             let leader =
                 request.operation == .admit
-                ? coordinators.leader(for: group) : shard.leader(of: request.partition)?.node
+                ? coordinators.leader(for: group) : shard.seekLeader(of: request.partition)?.node
             guard let leader else {
                 collector.set(SharePeerResult(.leaderNotAvailable), at: slot)
                 continue
