@@ -221,6 +221,9 @@ public final class Shard {
     /// Nil unless the group is a keyspace on this shard.
     public func keyspace(_ group: GroupID) -> KeyspaceMachine? { keyspaces[group] }
 
+    /// The keyspaces whose replica on this shard is to be removed by a move, sorted.
+    public var departingKeyspaces: [GroupID] { manager.departingKeyspaces.sorted() }
+
     /// Nil unless the group is a coordinator on this shard.
     public func coordinator(_ group: GroupID) -> CoordinatorState? {
         (engine.replicas[group]?.machine as? CoordinatorMachine)?.state

@@ -50,6 +50,7 @@ public final class Replica {
     var reads: ReadQueue
     var catchUp = CatchUp()
     var transfer: PendingTransfer?
+    var pacing = PacingState()
     var repair = RepairState()
 
     /// Nil unless a traced command is in progress.
@@ -82,6 +83,9 @@ public final class Replica {
     public var leaderNode: NodeID? { raft.leader.map { NodeID($0.number) } }
 
     public var hasKnownLeader: Bool { raft.leader != nil }
+
+    /// Whether the replica's timers are stopped until the `ElectionPacer` gives it a turn.
+    public var isAwaitingTurn: Bool { pacing.stage != .running }
 
     /// Whether clients may be answered from this replica; maintained only if it `isReadOnFollowers`.
     public var readiness: Readiness { catchUp.readiness }
@@ -145,7 +149,7 @@ public final class Replica {
     /// Whether nothing but Raft needs ticks.
     var isIdle: Bool {
         !waitsForLeader && transfer == nil && snapshots.isIdle && machine.isIdle(in: self)
-            && readiness != .catchingUp
+            && (readiness != .catchingUp || isAwaitingTurn)
     }
 }
 

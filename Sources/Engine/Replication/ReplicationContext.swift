@@ -38,6 +38,9 @@ public final class ReplicationContext {
 
     public var replicaID: ReplicaID { ReplicaID(node.number) }
 
+    /// Whether the shard has more groups than may elect at once.
+    var isPaced: Bool { replicas.count > settings.electionsInFlightMax }
+
     /// The deadline of a request that starts now.
     public var requestDeadline: Tick { tick + settings.requestTimeoutTicks }
 

@@ -24,6 +24,7 @@ public final class ReplicationEngine {
     public let snapshots: SnapshotScheduler
     public let snapshotSender: SnapshotSender
     public let snapshotInstaller: SnapshotInstaller
+    public let pacer: ElectionPacer
     public let transfers: LeadershipTransfers
     public let eligibility: LeadershipEligibility
     public let sleep: SleepLedger
@@ -57,7 +58,8 @@ public final class ReplicationEngine {
         flow = FlowControl(context)
         repair = ReplicaRepair(context, journal: journal)
         proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
-        readiness = ReadinessTracker(context, repair: repair)
+        pacer = ElectionPacer(context, peers: peers)
+        readiness = ReadinessTracker(context, repair: repair, pacer: pacer)
         reads = ReadIndexPipeline(context, peers: peers, repair: repair, readiness: readiness)
         snapshots = SnapshotScheduler(context, journal: journal)
         snapshotSender = SnapshotSender(context, peers: peers, scheduler: snapshots)
@@ -133,6 +135,7 @@ public final class ReplicationEngine {
             journal.add(raft.snapshot, replacesLog: replacesLog, of: replica)
         }
         if raft.isDamaged { repair.begin(replica) }
+        pacer.didOpen(replica)
         return replica
     }
 
@@ -153,25 +156,17 @@ public final class ReplicationEngine {
         context.cluster.didClose(replica)
     }
 
-    /// Wakes the quiescent groups that this shard leads and that match.
+    /// Wakes the quiescent groups that this shard leads and that match, each in its turn.
     public func wakeLeaders(where matches: (Replica) -> Bool = { _ in true }) {
         for replica in replicas
         where replica.isLeader && replica.raft.isQuiescent && matches(replica) {
-            replica.raft.wake()
-            replicas.touch(replica)
+            pacer.wakeLeader(replica)
         }
     }
 
     /// Starts elections in the groups that `node` leads, because its port refuses connections.
     public func failOver(from node: NodeID) {
-        guard peers.isEnabled else { return }
-        for replica in replicas where !replica.isLeaving && !replica.isRestoring {
-            let hasStarted = replica.raft.failOver(
-                from: ReplicaID(node.number),
-                tieBreaker: replica.id.number
-            )
-            if hasStarted { replicas.touch(replica) }
-        }
+        if peers.isEnabled { pacer.failOver(from: node) }
     }
 
     /// Handles an item that a peer has sent for a group.
@@ -232,6 +227,7 @@ public final class ReplicationEngine {
         if case .append(let append) = message.body, !replica.machine.accepts(append, in: replica) {
             return
         }
+        pacer.willReceiveMessage(in: replica)
         replica.raft.step(message)
         readiness.didReceive(message, in: replica)
     }
@@ -285,16 +281,18 @@ extension ReplicationEngine {
         replicas.touchDue(at: context.now)
         replicas.tickAwake { replica in
             tick(replica)
-            return !replica.isIdle || !replica.raft.isQuiescent
+            return !replica.isIdle || !(replica.raft.isQuiescent || replica.isAwaitingTurn)
         }
         snapshotSender.finishTick()
         journal.tick()
         flow.finishTick()
+        transfers.tick(isResigning: !eligibility.isEligible)
         eligibility.tick(isStarved: isStarved)
     }
 
     private func tick(_ replica: Replica) {
         if replica.waitsForLeader { replica.raft.wake() }
+        pacer.tick(replica)
         tickRaft(replica)
         repair.tick(replica)
         proposals.tick(replica)
@@ -312,7 +310,7 @@ extension ReplicationEngine {
 
     private func tickRaft(_ replica: Replica) {
         // A shard that may not send yet must not time out waiting for answers.
-        guard peers.isEnabled, !replica.isRestoring else { return }
+        guard peers.isEnabled, !replica.isRestoring, !replica.isAwaitingTurn else { return }
         let (cluster, own) = (context.cluster, context.replicaID)
         if replica.isIdle, cluster.hasDesiredMembers(replica),
             replica.raft.canQuiesce(excusing: { $0 != own && cluster.isSilent(NodeID($0.number)) })
