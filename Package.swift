@@ -1124,6 +1124,11 @@ if !isDependency {
         targets.append(target)
     }
 
+    // Tools/build names the server's malloc, except for sanitizers, which have their own (ADR 109).
+    if let allocator = Context.environment["MARTLET_ALLOCATOR"] {
+        targets.first { $0.name == "Martlet" }?.linkerSettings = [.linkedLibrary(allocator)]
+    }
+
     // Only `Tools/build address` can link libFuzzer, and it names the library.
     if let libFuzzer = Context.environment["MARTLET_FUZZ"] {
         let fuzz = Target.executableTarget(name: "Fuzz")

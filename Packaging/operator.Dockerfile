@@ -3,8 +3,8 @@ FROM swift:6.3.1-bookworm AS build
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils make pkg-config \
-        libexpat1-dev liblua5.1-0-dev liblz4-dev libpcre2-dev libprotobuf-dev libprotoc-dev \
-        libsnappy-dev libsqlite3-dev libyaml-dev zlib1g-dev libzstd-dev \
+        libexpat1-dev libjemalloc-dev liblua5.1-0-dev liblz4-dev libpcre2-dev libprotobuf-dev \
+        libprotoc-dev libsnappy-dev libsqlite3-dev libyaml-dev zlib1g-dev libzstd-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .

@@ -30,7 +30,9 @@ class Shim:
         with open(path, "r+b") as file:
             object.__setattr__(self, "_page", mmap.mmap(file.fileno(), mmap.PAGESIZE))
         object.__setattr__(
-            self, "environment", {"LD_PRELOAD": str(library), "FAULTS_CONTROL": str(path)})
+            self, "environment", {"LD_PRELOAD": str(library), "FAULTS_CONTROL": str(path),
+                                  # This thread would spin: its deadlines are past by the kernel's clock.
+                                  "MALLOC_CONF": "background_thread:false"})
 
     def __getattr__(self, name):
         return struct.unpack_from("<q", self._page, 8 * FIELDS.index(name))[0]

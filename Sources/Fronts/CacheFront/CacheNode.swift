@@ -87,9 +87,6 @@ public final class CacheNode: Sendable {
 
     public var front: FrontFactory { { CacheFront($0, node: self) } }
 
-    /// See `Store.allocatedBytes`.
-    public var allocatedBytes: Int { state.withLock { $0.store.allocatedBytes } }
-
     /// The node's tenures at this moment.
     public var leases: PartitionLeases { state.read { $0.leases } }
 

@@ -2,7 +2,6 @@
 #include "posix.h"
 
 #include <fcntl.h>
-#include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
@@ -67,22 +66,4 @@ void martlet_prefer_slice(uint64_t nanoseconds) {
 /* Where the kernel has none to give, small ones do. */
 void martlet_prefer_huge_pages(void *start, size_t bytes) {
     (void)madvise(start, bytes, MADV_HUGEPAGE);
-}
-
-/* An arena other than the first gives its last 64 MiB back as soon as they are free, unless a new one
- * is to begin with as much. */
-void martlet_keep_memory(size_t bytes) {
-#ifdef __GLIBC__
-    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    (void)mallopt(M_TRIM_THRESHOLD, (int)bytes);
-    (void)mallopt(M_TOP_PAD, 64 << 20);
-#else
-    (void)bytes;
-#endif
-}
-
-void martlet_trim_memory(void) {
-#ifdef __GLIBC__
-    (void)malloc_trim(0);
-#endif
 }

@@ -61,9 +61,6 @@ enum Limits {
     /// Files that are being sent from: each is a descriptor, of which others need some, too.
     static let sharedFilesMax = 256
 
-    /// Freed memory that is not given back to the system: what records take between two flushes.
-    static let freedBytesKept = 256 << 20
-
     /// How much those threads give way to the event loops (`nice`, from 0 to 19).
     static let lowPriorityNice = 10
 

@@ -1,4 +1,3 @@
-internal import MartletCacheFront
 internal import MartletDiagnostics
 internal import MartletGroups
 internal import MartletHTTPFront
@@ -18,11 +17,6 @@ final class ServerObserver: ShardObserver {
         let transport: PeerTransport?
         let http: HTTPFront
         let certificates: CertificateStore
-        var trimmer: HeapTrimmer
-        let cache: CacheNode
-
-        /// Each shard's thread has its own heap, so what one evicts may be of no use to another.
-        var cacheTrimmer: HeapTrimmer
         var memory: MemoryMonitor
         var exposure: ExposureWarning
         var startup: StartupLog
@@ -64,23 +58,6 @@ final class ServerObserver: ShardObserver {
         if onFirstErasure != nil, shard.counters.erasurePasses > 0 { onFirstErasure.take()?() }
         housekeeping?.peers.passTick(of: shard)
         if let warning = housekeeping?.peers.checkNames(on: shard) { log.tell(warning) }
-        // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.
-        housekeeping?.trimmer.passTick(
-            recordBytes: shard.recordBytes,
-            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
-            trim: Heap.trim
-        )
-        let cacheBytes = housekeeping?.cache.allocatedBytes ?? 0
-        housekeeping?.cacheTrimmer.passTick(
-            recordBytes: cacheBytes,
-            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
-            trim: Heap.trim
-        )
-        housekeeping?.memory.trimmer.passTick(
-            recordBytes: shard.keyspaces.nodeMemoryBytes,
-            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
-            trim: Heap.trim
-        )
         if let warning = housekeeping?.memory.tick(shard) { log.tell(warning) }
         if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
         if let record = housekeeping?.startup.tick(shard) { log.tell(record) }

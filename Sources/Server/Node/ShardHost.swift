@@ -57,8 +57,6 @@ final class ShardHost: Sendable {
     private let applyWorkers = WorkerPool(name: "apply", isBackground: false, threadCount: 4)
     private let readWorkers = WorkerPool(name: "read", isBackground: false, threadCount: 4)
 
-    private let bulkWorker = WorkerPool(name: "bulk", isBackground: false, threadCount: 1)
-
     init(
         _ configuration: NodeConfiguration,
         founders: [NodeID]?,
@@ -160,11 +158,7 @@ final class ShardHost: Sendable {
                 random: SystemRandomSource(),
                 workers: workers,
                 codecWorkers: codecWorkers,
-                values: ValueEnvironment(
-                    readers: readWorkers,
-                    appliers: applyWorkers,
-                    bulk: bulkWorker
-                ) {
+                values: ValueEnvironment(readers: readWorkers, appliers: applyWorkers) {
                     FileValueSource($1, of: $0, root: path, shard: id, cipher: cipher)
                 },
                 observer: ServerObserver(
@@ -226,7 +220,6 @@ final class ShardHost: Sendable {
         reportWorkers.stop()
         applyWorkers.stop()
         readWorkers.stop()
-        bulkWorker.stop()
         if freesShards { for shard in shards { shard.freeWhenLoopEnds() } }
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()
@@ -244,9 +237,6 @@ final class ShardHost: Sendable {
             transport: transport,
             http: http,
             certificates: certificates,
-            trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
-            cache: services.cache,
-            cacheTrimmer: HeapTrimmer(allowedBytes: configuration.cache.memoryBytes),
             memory: MemoryMonitor(configuration.memory),
             exposure: ExposureWarning(configuration),
             startup: StartupLog(transport: transport)

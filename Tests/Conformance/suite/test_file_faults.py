@@ -670,6 +670,6 @@ def test_the_library_intercepts_every_call_of_the_file_layer(tmp_path):
     assert {"readdir", "pwritev", "syncfs"} <= called
     # The callers of fcntl have a fallback, and nothing depends on closedir or on tidying up with remove.
     others = {"closedir", "fcntl", "fcntl64", "remove", "strerror", "syscall", "uname"}
-    others |= {"geteuid", "getpriority", "setpriority", "madvise", "mallopt", "malloc_trim"}
+    others |= {"geteuid", "getpriority", "setpriority", "madvise"}
     others |= {"pthread_self", "pthread_setname_np", "sched_getscheduler"}
     assert called - symbols("--defined-only", FileFaults(tmp_path).library) - others == set()

@@ -39,7 +39,6 @@ enum Server {
             first.log.open(node: first.name).bootstrapLoggingSystem()
             martlet_report_crashes(first.name, Version.number, first.log.format == .json)
         }
-        Heap.keepFreedMemory()
         Descriptors.raiseLimit()
         Descriptors.share(amongNodes: configurations.count)
         var nodes: [Node] = []

@@ -66,9 +66,6 @@ public final class Store {
     /// The keys, values and indexes, including dropped tables that are not freed yet.
     public var usedBytes: Int { memory.usedBytes }
 
-    /// All that the store has ever grown by, whatever it has freed since.
-    public var allocatedBytes: Int { stripes.reduce(0) { $0 &+ $1.allocatedBytes } }
-
     /// Whether this view has grown the store and has yet to make room, which may take all stripes.
     public private(set) var owesEviction = false
 
@@ -303,10 +300,7 @@ public final class Store {
         let result = space.withTable(space.index(of: partition, in: database)) { body(space, $0) }
         let growth = space.byteCount - formerBytes
         if growth != 0 { memory.add(growth) }
-        if growth > 0 {
-            stripes[number].allocatedBytes &+= growth
-            owesEviction = true
-        }
+        if growth > 0 { owesEviction = true }
         evict()
         return result
     }

@@ -26,7 +26,6 @@ final class Stripe {
     /// Dropped tables and large values, which are freed in steps.
     var garbage: [Container] = []
     var allowance: Allowance?
-    var allocatedBytes = 0
 
     private let memory: StoreMemory
     private let tablesPerDatabase: Int

@@ -40,11 +40,4 @@ void martlet_prefer_slice(uint64_t nanoseconds);
 /* Asks for few large pages behind this memory, which begins one. */
 void martlet_prefer_huge_pages(void *start, size_t bytes);
 
-/* Has the allocator keep up to so many free bytes at the end of an arena, and take all but the largest
- * pieces from there. */
-void martlet_keep_memory(size_t bytes);
-
-/* Has the allocator give back the free pages that lie between those in use. */
-void martlet_trim_memory(void);
-
 #endif

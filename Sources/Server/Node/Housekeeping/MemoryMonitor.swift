@@ -5,7 +5,7 @@ internal import MartletNodeSettings
 internal import MartletSessions
 internal import MartletTelemetry
 
-/// Exports a node's memory budget as metrics, and returns freed keys' memory to the system.
+/// Exports a node's memory budget as metrics, and warns when it rejects writes.
 struct MemoryMonitor {
     /// Ten seconds.
     private static let ticksBetweenWarnings = 200
@@ -14,13 +14,7 @@ struct MemoryMonitor {
     private var tickCount = 0
     private var reportedRejections: UInt64 = 0
 
-    /// Each shard's thread has its own heap, so what one frees of its keys is of no use to another.
-    var trimmer: HeapTrimmer
-
-    init(_ budget: MemoryBudget) {
-        self.budget = budget
-        trimmer = HeapTrimmer(allowedBytes: budget.limit.bytes / 4 * 3)
-    }
+    init(_ budget: MemoryBudget) { self.budget = budget }
 
     /// Returns a warning about rejected writes, since etcd's clients show only "database space exceeded".
     mutating func tick(_ shard: Shard) -> LogRecord? {
