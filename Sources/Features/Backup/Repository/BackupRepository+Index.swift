@@ -102,7 +102,9 @@ extension BackupRepository {
         let others = try await ids(including: known).filter {
             $0 != summary.id && known?.catalogs[$0] == nil
         }
-        let added = try await summaries(of: others, reportsMissing: true).readable + [summary]
+        let readable = try await summaries(of: others).readable
+        let incomplete = try await incompleteIDs(among: readable.map(\.id), notIn: known)
+        let added = readable.filter { !incomplete.contains($0.id) } + [summary]
         // Otherwise the first index would declare that backups whose manifests are hidden do not exist.
         let unaccounted = known == nil && others.isEmpty ? try await objectOfEachFolder() : [:]
         try await updateIndex { index in

@@ -82,6 +82,19 @@ public struct BackupRepository: Sendable {
         among ids: [String],
         _ body: (_ id: String, _ objects: [(info: ObjectInfo, sha256: String)]) async throws -> Void
     ) async throws {
+        try await compareWithListing(ids) { id, objects, found in
+            if found.count == objects.count { try await body(id, found) }
+        }
+    }
+
+    /// Visits each backup that has a manifest, with its objects and those that one listing has of them.
+    private func compareWithListing(
+        _ ids: [String],
+        _ body: (
+            _ id: String, _ objects: [String: BackupManifest.Object],
+            _ found: [(info: ObjectInfo, sha256: String)]
+        ) async throws -> Void
+    ) async throws {
         guard !ids.isEmpty else { return }
         var listed: [String: ObjectInfo] = [:]
         try await store.forEachObject(prefix: Self.data) { listed[$0.key] = $0 }
@@ -92,7 +105,7 @@ public struct BackupRepository: Sendable {
                     $0.size == object.size ? ($0, object.sha256) : nil
                 }
             }
-            if found.count == objects.count { try await body(id, found) }
+            try await body(id, objects, found)
         }
     }
 
@@ -109,10 +122,9 @@ public struct BackupRepository: Sendable {
     /// Its job has then failed without indexing it, and nothing else may index it unchecked.
     func incompleteIDs(among ids: [String], notIn index: BackupIndex?) async throws -> [String] {
         let unindexed = ids.filter { index?.catalogs[$0] == nil }
-        let complete = Set(try await completeIDs(among: unindexed))
         var incomplete: [String] = []
-        for id in unindexed where !complete.contains(id) {
-            guard let objects = try await manifestIfPresent(id)?.objects else { continue }
+        try await compareWithListing(unindexed) { id, objects, found in
+            guard found.count < objects.count else { return }
             if try await !absent(among: objects).isEmpty { incomplete.append(id) }
         }
         return incomplete

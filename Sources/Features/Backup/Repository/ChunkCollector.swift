@@ -22,6 +22,9 @@ struct ChunkCollector {
     /// The backups whose manifests have been read.
     private var found = BackupIndex()
 
+    /// The index as the last round read it.
+    private var lastIndex: BackupIndex?
+
     /// The backups of the index that were deleted.
     private var gone: Set<String> = []
 
@@ -71,7 +74,7 @@ struct ChunkCollector {
     private func updateIndex() async throws {
         let incomplete = try await repository.incompleteIDs(
             among: found.catalogs.keys.sorted(),
-            notIn: repository.index()
+            notIn: lastIndex
         )
         try await repository.updateIndex { index in
             index.catalogs.merge(found.catalogs.filter { !incomplete.contains($0.key) }) { $1 }
@@ -82,6 +85,7 @@ struct ChunkCollector {
     /// Reads the manifests that are new; returns false if somebody else has just deleted a backup.
     private mutating func findBackups() async throws -> Bool {
         let index = try await repository.index()
+        lastIndex = index
         for id in try await repository.ids(including: index) where found.catalogs[id] == nil {
             guard try await read(id) else { return false }
         }

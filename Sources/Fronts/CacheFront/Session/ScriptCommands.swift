@@ -44,11 +44,8 @@ struct ScriptCommands {
         isQueued: Bool
     ) throws(CommandError) -> Script {
         guard command == .evalsha || command == .evalshaRO else {
-            do throws(ScriptError) {
-                return try isQueued ? Script(request[1]) : engine.load(request[1], for: tenant)
-            } catch {
-                throw CommandError(error.text)
-            }
+            var budget = ScriptBudget()
+            return try load(request[1], &budget, isDeferred: isQueued)
         }
         guard let script = script(sha: request[1]) else {
             throw CommandError(ScriptError.noScript.text)
@@ -108,9 +105,11 @@ struct ScriptCommands {
 
     private func load(
         _ source: ByteSlice,
-        _ budget: inout ScriptBudget
+        _ budget: inout ScriptBudget,
+        isDeferred: Bool = false
     ) throws(CommandError) -> Script {
         do throws(ScriptError) {
+            if isDeferred { return try Script(source) }
             return try engine.load(source, for: tenant, budget: &budget)
         } catch {
             throw CommandError(error.text)

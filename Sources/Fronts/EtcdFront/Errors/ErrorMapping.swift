@@ -300,14 +300,14 @@ enum ErrorMapping {
     )
 
     private static func invalid(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.invalidArgument, etcd: "\(text)", reason: reason)
+        GRPCStatus(.invalidArgument, etcd: text, reason: reason)
     }
 
     private static func failed(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.failedPrecondition, etcd: "\(text)", reason: reason)
+        GRPCStatus(.failedPrecondition, etcd: text, reason: reason)
     }
 
     private static func outOfRange(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.outOfRange, etcd: "\(text)", reason: reason)
+        GRPCStatus(.outOfRange, etcd: text, reason: reason)
     }
 }

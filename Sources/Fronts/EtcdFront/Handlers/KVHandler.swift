@@ -87,14 +87,9 @@ final class KVHandler: CallHandler {
     }
 
     private func put(_ call: Call, _ payload: ByteSlice) {
-        guard let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload))
+        guard let request: PutRequest = calls.decode(call, CommandHeader.body(of: payload)),
+            accepts(call, request, returnsValues: request.prevKv, Keyspace.check)
         else { return }
-        do throws(KeyspaceError) {
-            try Keyspace.check(request)
-            if request.prevKv { try calls.require(.read, call) }
-        } catch {
-            return calls.fail(call, error)
-        }
         guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
         guard request.ignoreValue else { return proposer.submit(call, payload) }
         charge(call, keptBytes: valueBytes(of: request.key, call))
@@ -104,17 +99,29 @@ final class KVHandler: CallHandler {
 
     private func deleteRange(_ call: Call, _ message: UnsafeRawBufferPointer) {
         guard let payload = proposer.prepare(call, .deleteRange, message),
-            let request: DeleteRangeRequest = calls.decode(call, CommandHeader.body(of: payload))
+            let request: DeleteRangeRequest = calls.decode(call, CommandHeader.body(of: payload)),
+            accepts(call, request, returnsValues: request.prevKv, Keyspace.check)
         else { return }
-        do throws(KeyspaceError) {
-            try Keyspace.check(request)
-            if request.prevKv { try calls.require(.read, call) }
-        } catch {
-            return calls.fail(call, error)
-        }
         guard request.prevKv else { return proposer.submit(call, payload) }
         let equivalent = TxnRequest(success: [RequestOp(request: .requestDeleteRange(request))])
         submit(call, payload, .deleteRange, checking: equivalent)
+    }
+
+    /// Fails the call if a write is invalid, or returns values that its caller may not read.
+    private func accepts<Request>(
+        _ call: Call,
+        _ request: Request,
+        returnsValues: Bool,
+        _ check: (Request) throws(KeyspaceError) -> Void
+    ) -> Bool {
+        do throws(KeyspaceError) {
+            try check(request)
+            if returnsValues { try calls.require(.read, call) }
+            return true
+        } catch {
+            calls.fail(call, error)
+            return false
+        }
     }
 
     private func range(_ call: Call, _ message: ByteSlice) {

@@ -16,13 +16,14 @@ actor ObjectDigests {
         }
     }
 
-    private static let pollInterval = Duration.milliseconds(20)
-
     /// How long the results outlive the last read.
     private static let retention = Duration.seconds(24 * 3_600)
 
     private var results: [Version: Result<UInt64, any Error>] = [:]
     private var queued: Set<Version> = []
+
+    /// The requests that wait, each of which is told of every finished read.
+    private var waiters: Set<AsyncStream<Void>.Continuation> = []
 
     /// The last batch of reads; each waits for the one before it.
     private var reader: Task<Void, Never>?
@@ -40,9 +41,7 @@ actor ObjectDigests {
         var digests: [String: UInt64] = [:]
         for object in objects {
             let version = Version(object, in: store)
-            while queued.contains(version), .now < deadline {
-                try await Task.sleep(for: Self.pollInterval)
-            }
+            try await wait(for: version, until: deadline)
             switch results[version] {
             case nil: return nil
             case .success(let digest): digests[object.key] = digest
@@ -52,6 +51,20 @@ actor ObjectDigests {
             }
         }
         return digests
+    }
+
+    private func wait(for version: Version, until deadline: ContinuousClock.Instant) async throws {
+        guard queued.contains(version) else { return }
+        let (reads, waiter) = AsyncStream.makeStream(of: Void.self)
+        let timer = Task {
+            try await Task.sleep(until: deadline)
+            waiter.finish()
+        }
+        waiters.insert(waiter)
+        for await _ in reads where !queued.contains(version) { break }
+        waiters.remove(waiter)
+        timer.cancel()
+        try Task.checkCancellation()
     }
 
     private func enqueue(_ objects: [ObjectInfo], in store: any ObjectStore) {
@@ -75,5 +88,6 @@ actor ObjectDigests {
         let version = Version(object, in: store)
         results[version] = await Task { @concurrent in try await store.digest(of: object) }.result
         queued.remove(version)
+        for waiter in waiters { waiter.yield() }
     }
 }
