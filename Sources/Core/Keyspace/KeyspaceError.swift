@@ -59,4 +59,7 @@ public enum KeyspaceError: Error, Sendable, Equatable {
 
     /// This replica cannot supply a value that the request needs.
     case value(ValueError)
+
+    /// Unlike all other cases, the write was applied, at this revision; only its response failed.
+    case responseLost(revision: Int64, ValueError)
 }

@@ -9,12 +9,16 @@ public struct OmittedValues: Sendable, Equatable {
     private let events: [WatchEvent]
     private var history = KeyHistory()
 
-    init(of events: [WatchEvent]) { self.events = events }
+    /// A `source` takes precedence over that of `reading(from:)`.
+    init(of events: [WatchEvent], in source: (any ValueSource)?) {
+        self.events = events
+        history.source = source
+    }
 
     /// Returns a copy that reads through the keyspace's source, and keeps none of its keys alive.
     public func reading(from keyspace: Keyspace) -> OmittedValues {
         var copy = self
-        copy.history.source = keyspace.history.source
+        copy.history.source = history.source ?? keyspace.history.source
         copy.history.residency.layout = keyspace.history.residency.layout
         return copy
     }

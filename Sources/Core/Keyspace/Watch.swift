@@ -21,7 +21,7 @@ struct Watch: Sendable {
     /// Whether events were sent since the last progress interval.
     var hadEvents = false
 
-    /// Whether the watch began on another replica, so that it may read `RetainedChanges`.
+    /// Whether the watch began on another replica, so that it may read recently compacted history.
     var isResumed = false
 
     /// The loads that have failed since the watch last caught up or received events.

@@ -80,6 +80,11 @@ extension WatchHub {
         {
             return advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
         }
+        if watches.elements[ticket.watch]?.isResumed == true,
+            let (pass, copy) = pinned.pass(from: next, pace: pace)
+        {
+            return advance(ticket, through: pass, in: copy, &budget, into: &deliveries)
+        }
         let limit = pace.eventsPerPassMax
         guard let changes = try? keyspace.watchChanges(from: next, through: position, limit: limit)
         else { return cancel(ticket, compactedAt: keyspace.compactRevision, into: &deliveries) }
@@ -146,7 +151,7 @@ extension WatchHub {
             )
             var delivery = WatchDelivery(stream: id, response: response)
             if found.omitsValues {
-                delivery.omitted = OmittedValues(of: found.events)
+                delivery.omitted = OmittedValues(of: found.events, in: found.source)
             } else {
                 delivery.loadedBytes = found.evictedBytes
             }
@@ -207,6 +212,9 @@ struct WatchPass: Sendable {
         /// The last revision scanned for this watch.
         var end: Revision
 
+        /// Set if the events are from `PinnedHistory`, whose values the current files may lack.
+        var source: (any ValueSource)?
+
         var needsLoad: Bool { evictedBytes > 0 && !omitsValues }
     }
 
@@ -215,7 +223,7 @@ struct WatchPass: Sendable {
         from next: Revision,
         in keyspace: Keyspace
     ) -> Found {
-        var found = Found(end: end)
+        var found = Found(end: end, source: keyspace.history.source)
         for change in changes[changes.firstPlace { $0.revision >= next }...] {
             for event in change.events {
                 found.comparisons += 1

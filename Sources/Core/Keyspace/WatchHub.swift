@@ -24,6 +24,9 @@ public struct WatchHub: Sendable {
     /// `prepareCompaction` extends these, and the owner drops them once no handoff can need them.
     public var retained = RetainedChanges()
 
+    /// The owner adds to this before a compaction, and expires it.
+    public var pinned = PinnedHistory()
+
     /// The revision through which live watches have received all events.
     public internal(set) var position = Revision.zero
 
@@ -112,7 +115,7 @@ public struct WatchHub: Sendable {
         audiences = WatchAudiences()
         futures = []
         queue += loads.abandon()
-        retained = RetainedChanges()
+        (retained, pinned) = (RetainedChanges(), PinnedHistory())
         position = keyspace.revision
         for (number, start) in waiting { place(number, from: start) }
     }

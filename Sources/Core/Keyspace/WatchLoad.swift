@@ -5,9 +5,24 @@ public struct WatchLoad: Sendable {
     let number: UInt64
     let events: [WatchEvent]
 
+    /// Those of the events that have a source of their own.
+    var pinned: [WatchPass.Found] = []
+
     /// Reads through the source of a copy that was made when the load was taken.
     public func read(from keyspace: Keyspace) -> LoadedValues {
         var values = LoadedValues(number: number)
+        for found in pinned {
+            read(found.events, from: keyspace.reading(from: found.source), into: &values)
+        }
+        read(events, from: keyspace, into: &values)
+        return values
+    }
+
+    private func read(
+        _ events: [WatchEvent],
+        from keyspace: Keyspace,
+        into values: inout LoadedValues
+    ) {
         // Files are in position order, so neighbours share a block.
         let versions = (events.map(\.version) + events.compactMap(\.previous))
             .sorted { $0.position < $1.position }
@@ -25,7 +40,6 @@ public struct WatchLoad: Sendable {
                 )
             }
         }
-        return values
     }
 }
 

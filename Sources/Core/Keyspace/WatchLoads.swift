@@ -51,9 +51,12 @@ struct WatchLoads: Sendable {
     mutating func take() -> WatchLoad? {
         let number = lastNumber + 1
         guard
-            let load = live.start(as: number) ?? catchUp.start(as: number)
+            var load = live.start(as: number) ?? catchUp.start(as: number)
                 ?? retention.start(as: number)
         else { return nil }
+        if case .running(number) = catchUp {
+            load.pinned = deliveries.map(\.found).filter { $0.source != nil }
+        }
         lastNumber = number
         return load
     }

@@ -144,6 +144,22 @@ import Testing
         #expect(try client.call(.put, PutRequest(key: pairs[0].key)).status == .ok)
     }
 
+    @Test func aWriteWhosePreviousValueIsLostSaysThatItWasApplied() throws {
+        lose(pairs[0])
+        let reply = try client.call(.put, PutRequest(key: pairs[0].key, prevKv: true))
+        #expect(reply.status == .unavailable)
+        let text = "martlet: the write was applied at revision 39, but this member cannot read"
+        #expect(reply.ending?.message.hasPrefix(text) == true)
+    }
+
+    @Test func keysCountTowardsTheLimitOfAResponse() throws {
+        let key = ByteSlice([UInt8](repeating: 1, count: 100_000))
+        let _: PutResponse = try client.call(.put, PutRequest(key: key))
+        let keys = RangeRequest(key: "\0", rangeEnd: "a", keysOnly: true)
+        let reads = Array(repeating: RequestOp(request: .requestRange(keys)), count: 50)
+        #expect(try client.call(.txn, TxnRequest(success: reads)).status == .resourceExhausted)
+    }
+
     @Test func operandsBehindAFalseComparisonAreCheckedToo() throws {
         lose(pairs[0])
         let isSet = Compare(

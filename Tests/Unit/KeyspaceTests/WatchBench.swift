@@ -88,6 +88,18 @@ extension WatchBench {
         _ = keyspace.evictOldest(of: layout.history, before: end, byteCount: .max, stepsMax: .max)
     }
 
+    /// Compacts, after which only the pinned copy can read the evicted values.
+    mutating func pinAndCompact(until deadline: PinnedHistory.Deadline) {
+        _ = collect()
+        hub.pinned.pin(
+            keyspace.reading(from: Source(self)),
+            through: keyspace.revision,
+            until: deadline
+        )
+        compact(keyspace.revision.number)
+        evicted = [:]
+    }
+
     mutating func takeLoads() { while let load = hub.takeLoad() { loads.append(load) } }
 
     mutating func finishLoad(at index: Int) {

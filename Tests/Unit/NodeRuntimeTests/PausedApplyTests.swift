@@ -41,12 +41,16 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func aResponseThatCannotBeReadLeavesTheOutcomeUnknown(isTooLarge: Bool) throws {
+    func aResponseThatCannotBeReadNamesTheRevisionOfItsWrite(isTooLarge: Bool) throws {
         let cluster = try ValueCluster { if isTooLarge { $0.values.responseBytesMax = 10 } }
         cluster.fill()
         cluster.leader.failsReads = !isTooLarge
         let put = cluster.put(PutRequest(key: "k0", value: "new", prevKv: true))
-        #expect(cluster.refusal(of: put) == .timedOut)
+        let revision: Int64? =
+            if case .applied(.failure(.responseLost(let number, _))) = cluster.result(of: put) {
+                number
+            } else { nil }
+        #expect(revision == cluster.leader.machine.keyspace.revision.number)
         #expect(try cluster.leader.value(of: "k0") == "new")
     }
 

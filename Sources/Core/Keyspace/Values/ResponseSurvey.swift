@@ -3,7 +3,7 @@ public import MartletKeyspaceModel
 internal import MartletModel
 
 extension Keyspace {
-    /// The bytes of the stored values that a transaction returns in its larger branches.
+    /// The memory of the keys and values that a transaction returns in its larger branches.
     ///
     /// It is `.max` if that takes more than `stepsMax` keys to find. Only a sort by value reads values.
     public func returnedBytesMax(
@@ -15,15 +15,18 @@ extension Keyspace {
         return survey.budget.isExceeded ? .max : byteCount
     }
 
-    /// The bytes of the stored values that a transaction returns in the branches that it would take now.
+    /// The memory of the keys and values that a transaction returns in the branches that it would take now.
     public func returnedBytes(of request: TxnRequest) throws(KeyspaceError) -> Int {
         var survey = ResponseSurvey(compares: true, budget: .unlimited)
         return try survey.measure(request, in: self)
     }
 }
 
-/// Adds up the lengths that the index has of a response's values, in the state before the transaction.
+/// Adds up the lengths that the index has of a response's pairs, in the state before the transaction.
 private struct ResponseSurvey {
+    /// The memory of a pair besides its key and value: its entry in the response, and its framing.
+    private static let pairOverheadBytes = 200
+
     let compares: Bool
     var budget: StepBudget
 
@@ -46,7 +49,7 @@ private struct ResponseSurvey {
         var byteCount = 0
         for operation in operations {
             switch operation.request {
-            case .requestRange(let range) where !range.keysOnly:
+            case .requestRange(let range):
                 byteCount += try measure(range, in: keyspace)
             case .requestPut(let put) where put.prevKv:
                 byteCount += try measure(RangeRequest(key: put.key), in: keyspace)
@@ -54,7 +57,7 @@ private struct ResponseSurvey {
                 let range = RangeRequest(key: deletion.key, rangeEnd: deletion.rangeEnd)
                 byteCount += try measure(range, in: keyspace)
             case .requestTxn(let nested): byteCount += try measure(nested, in: keyspace)
-            case .requestRange, .requestPut, .requestDeleteRange, nil: break
+            case .requestPut, .requestDeleteRange, nil: break
             }
         }
         return byteCount
@@ -67,10 +70,14 @@ private struct ResponseSurvey {
         // An invalid revision fails the transaction itself, and this replica may only lag behind it.
         let latest = keyspace.revision
         let revision = (try? keyspace.revisionToRead(by: range, seeing: latest)) ?? latest
+        func cost(of version: KeyVersion) -> Int {
+            Self.pairOverheadBytes + version.key.count
+                + (range.keysOnly ? 0 : version.value.byteCount)
+        }
         guard !range.rangeEnd.isEmpty else {
-            return keyspace.history.version(of: range.key, at: revision)?.value.byteCount ?? 0
+            return keyspace.history.version(of: range.key, at: revision).map(cost) ?? 0
         }
         return try keyspace.select(range, at: revision, seeing: latest, &budget).versions
-            .reduce(0) { $0 + $1.value.byteCount }
+            .reduce(0) { $0 + cost(of: $1) }
     }
 }

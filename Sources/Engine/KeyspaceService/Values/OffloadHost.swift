@@ -14,21 +14,12 @@ public struct ValueEnvironment: Sendable {
     /// Threads for committed commands and the watches that these wait for, which must not queue behind long reads.
     public var appliers: any Workers
 
-    /// One thread for the largest responses, because each thread's heap keeps what was freed in it.
-    public var bulk: any Workers
-
     /// Makes a source that retains the manifest; it is called on the shard, and so must do no I/O.
     public var open: Opener
 
-    public init(
-        readers: any Workers,
-        appliers: any Workers,
-        bulk: (any Workers)? = nil,
-        open: @escaping Opener
-    ) {
+    public init(readers: any Workers, appliers: any Workers, open: @escaping Opener) {
         self.readers = readers
         self.appliers = appliers
-        self.bulk = bulk ?? appliers
         self.open = open
     }
 }

@@ -7,9 +7,6 @@ struct OffloadedCommand: Sendable {
     struct Outcome: Sendable {
         var keyspace: Keyspace
         var result: Result<KeyspaceResponse, KeyspaceError>
-
-        /// False if the result lacks values that the request asks for, and so must not be sent.
-        var isComplete: Bool
     }
 
     let command: KeyspaceCommand
@@ -24,12 +21,13 @@ struct OffloadedCommand: Sendable {
         let attempt = apply(returnsValues: hasWaiter)
         guard hasWaiter, case .failure(let error) = attempt else { return attempt }
         return apply(returnsValues: false).map { outcome in
-            // The error tells the client that nothing has changed.
-            guard outcome.keyspace.revision == keyspace.revision else { return outcome }
-            let result: Result<KeyspaceResponse, KeyspaceError> = outcome.result.flatMap { _ in
-                .failure(.value(error))
-            }
-            return Outcome(keyspace: outcome.keyspace, result: result, isComplete: true)
+            let revision = outcome.keyspace.revision
+            let failure: KeyspaceError =
+                revision == keyspace.revision
+                ? .value(error) : .responseLost(revision: revision.number, error)
+            var outcome = outcome
+            if case .success = outcome.result { outcome.result = .failure(failure) }
+            return outcome
         }
     }
 
@@ -41,7 +39,7 @@ struct OffloadedCommand: Sendable {
                 by: header.login,
                 returnsValues: returnsValues
             )
-            return Outcome(keyspace: next, result: result, isComplete: returnsValues)
+            return Outcome(keyspace: next, result: result)
         }
     }
 }

@@ -30,9 +30,6 @@ public struct ResponseMemory {
     /// The most that a response may load now; a command does not know which reservation is its own.
     public var loadedBytesMax: Int { service.settings.values.responseBytesMax + reserved.count }
 
-    /// Whether responses must be built on `ValueEnvironment.bulk` for now.
-    public var needsBulkThread: Bool { reserved.count > service.settings.values.responseBytesMax }
-
     /// Nil while other responses hold too much.
     public func reserve(_ byteCount: Int) -> Reservation? {
         guard let node = service.host?.ledger.responses else { return nil }

@@ -5,8 +5,5 @@ enum JobPool: Sendable {
     case workers
     case readers
 
-    /// See `ValueEnvironment.bulk`.
-    case bulk
-
     init(reading keyspace: Keyspace) { self = keyspace.evictedByteCount > 0 ? .readers : .workers }
 }

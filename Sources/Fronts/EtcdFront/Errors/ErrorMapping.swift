@@ -44,6 +44,7 @@ enum ErrorMapping {
         case .importing(let error): status(of: error)
         case .access(let refusal): status(of: refusal)
         case .value(.evicted), .value(.unreadable): unreadableValue
+        case .responseLost(let revision, let cause): responseLost(at: revision, cause)
         case .value(.tooLarge(let bytesMax)):
             GRPCStatus(
                 .resourceExhausted,
@@ -54,10 +55,25 @@ enum ErrorMapping {
         }
     }
 
+    /// Clients take `Unavailable` for an unknown outcome, and most other codes for a write without effect.
+    private static func responseLost(at revision: Int64, _ error: ValueError) -> GRPCStatus {
+        let cause =
+            switch error {
+            case .tooLarge(let bytesMax): "its response has more than \(bytesMax) bytes of values"
+            case .evicted, .unreadable:
+                "this member cannot read a value for its response; run 'martlet doctor' "
+                    + "(docs/operations/damaged-data.md)"
+            }
+        return GRPCStatus(
+            .unavailable,
+            "martlet: the write was applied at revision \(revision), but \(cause)"
+        )
+    }
+
     static func responseTooLarge(_ byteCount: Int, limit: Int) -> GRPCStatus {
         GRPCStatus(
             .resourceExhausted,
-            "martlet: the request was not executed, because it would return \(byteCount) bytes of values "
+            "martlet: the request was not executed, because it would return \(byteCount) bytes "
                 + "and the limit is \(limit); use smaller ranges, or leave out prev_kv",
             reason: .messageTooLarge
         )

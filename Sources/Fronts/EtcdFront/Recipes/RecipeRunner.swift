@@ -170,7 +170,10 @@ final class RecipeRunner {
     }
 
     private func reject(_ id: SlotID, _ error: KeyspaceError) {
-        step(id, .rejected(.ofRecipe(ErrorMapping.status(of: error))))
+        let status = GRPCStatus.ofRecipe(ErrorMapping.status(of: error))
+        // The recipe must still withdraw what it wrote.
+        if case .responseLost = error { return step(id, .refused(status)) }
+        step(id, .rejected(status))
     }
 
     private func execute(_ effects: [RecipeEffect], of id: SlotID) {

@@ -10,14 +10,14 @@ internal import MartletKeyspaceModel
 struct LargeResponse {
     private enum Content {
         case range(RangeResponse, next: Int)
-        case encoded(ByteSlice, next: Int)
+        case encoded(SplicedMessage)
     }
 
     private var content: Content
 
     init(_ response: RangeResponse) { content = .range(response, next: 0) }
 
-    init(_ encoded: ByteSlice) { content = .encoded(encoded, next: 0) }
+    init(_ encoded: SplicedMessage) { content = .encoded(encoded) }
 
     /// gRPC's prefix and what comes before the keys; to be sent first.
     func opening() -> ByteSlice {
@@ -27,7 +27,7 @@ struct LargeResponse {
         case .range(let response, _):
             writer.integer(UInt32(clamping: response.encodedLength).bigEndian)
             RangeResponse(header: response.header).encode(into: &writer)
-        case .encoded(let bytes, _): writer.integer(UInt32(clamping: bytes.count).bigEndian)
+        case .encoded(let message): writer.integer(UInt32(clamping: message.count).bigEndian)
         }
         return writer.slice
     }
@@ -35,8 +35,10 @@ struct LargeResponse {
     /// The next bytes; nil once all have been given.
     mutating func piece() -> ByteSlice? {
         switch content {
-        case .range(let response, let next): piece(of: response, from: next)
-        case .encoded(let bytes, let next): piece(of: bytes, from: next)
+        case .range(let response, let next): return piece(of: response, from: next)
+        case .encoded(var message):
+            defer { content = .encoded(message) }
+            return message.take(Limits.pieceBytes)
         }
     }
 
@@ -53,13 +55,6 @@ struct LargeResponse {
         var writer = ByteWriter(capacity: bytes)
         RangeResponse(kvs: Array(response.kvs[start..<next])).encode(into: &writer)
         return writer.slice
-    }
-
-    private mutating func piece(of bytes: ByteSlice, from start: Int) -> ByteSlice? {
-        guard start < bytes.count else { return nil }
-        let next = min(bytes.count, start + Limits.pieceBytes)
-        content = .encoded(bytes, next: next)
-        return bytes[start..<next]
     }
 
     /// What comes after the keys.

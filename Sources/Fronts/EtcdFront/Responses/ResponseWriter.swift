@@ -44,7 +44,7 @@ final class ResponseWriter {
         begin(call, LargeResponse(response))
     }
 
-    /// Replies with a message that is rarely large; if it is, a worker encodes it whole.
+    /// Replies with a message that is rarely large; if it is, a worker encodes it.
     ///
     /// The request has been executed, so a full worker queue does not fail the call.
     func reply(_ call: Call, _ response: some WireMessage) {
@@ -54,9 +54,8 @@ final class ResponseWriter {
             return calls.fail(call, status)
         }
         if call.isDirect { return calls.reply(call, response) }
-        let isBulk = calls.machine(call)?.responseMemory.needsBulkThread == true
-        calls.offload(call, to: isBulk ? .bulk : .workers, as: .continuation) {
-            .success(response.encoded)
+        calls.offload(call, to: .workers, as: .continuation) {
+            .success(SplicedMessage(response))
         } then: { [unowned self] in
             begin(call, encoded: $0)
         }
@@ -90,8 +89,7 @@ final class ResponseWriter {
             guard error == .value(.evicted) else { return calls.fail(call, error) }
         }
         let keyspace = readable(machine, isWhole: true, isShort: !isSlow)
-        let isBulk = machine.responseMemory.needsBulkThread
-        reply(call, on: isBulk ? .bulk : JobPool(reading: keyspace)) {
+        reply(call, on: JobPool(reading: keyspace)) {
             Self.attempt { () throws(KeyspaceError) in try read(keyspace) }
         }
     }
@@ -106,11 +104,11 @@ final class ResponseWriter {
         }
         let limit = encodedBytesMax(call)
         calls.offload(call, to: pool) {
-            make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
+            make().flatMap { response -> Result<SplicedMessage, GRPCStatus> in
                 if let status = Self.sizeError(response.encodedLength, limit: limit) {
                     return .failure(status)
                 }
-                return .success(response.encoded)
+                return .success(SplicedMessage(response))
             }
         } then: { [unowned self] in
             begin(call, encoded: $0)
@@ -132,7 +130,7 @@ final class ResponseWriter {
         } then: { [unowned self] result in
             switch result {
             case .whole(let response): reply(call, range: response)
-            case .page(let encoded): begin(call, encoded: encoded)
+            case .page(let encoded): begin(call, encoded: SplicedMessage(encoded: encoded))
             case .long(let range):
                 calls.sendHeaders(call)
                 if calls.sendBody(call, range.opening(), beginsMessage: true) { pump(call, range) }
@@ -206,7 +204,7 @@ final class ResponseWriter {
         return lease != nil
     }
 
-    private func begin(_ call: Call, encoded: ByteSlice) {
+    private func begin(_ call: Call, encoded: SplicedMessage) {
         if hold(encoded.count, for: call) { begin(call, LargeResponse(encoded)) }
     }
 
@@ -296,7 +294,7 @@ final class ResponseWriter {
             guard calls.sendBody(call, result.piece.bytes) else { return }
             guard result.piece.isLast else { return pump(call, result.rest) }
             // One large value can fill the stream's queue, so the last fields wait for the client too.
-            pump(call, LargeResponse(result.rest.closing()))
+            pump(call, LargeResponse(SplicedMessage(encoded: result.rest.closing())))
         }
     }
 

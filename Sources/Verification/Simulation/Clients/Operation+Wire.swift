@@ -63,6 +63,7 @@ extension OperationOutcome {
                 self = .notApplied(at: now)
             } else if message == "etcdserver: request timed out"
                 || message.hasSuffix("(a write may have been applied)")
+                || message.hasPrefix("martlet: the write was applied at revision")
             {
                 self = .unknown
             } else {
