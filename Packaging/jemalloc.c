@@ -5,6 +5,4 @@ const char *malloc_conf =
     // Free pages return to the system within a second, also on an idle node.
     "background_thread:true,dirty_decay_ms:1000,"
     // Larger blocks return at once. Requests are smaller, and would pay a fault for each page.
-    "oversize_threshold:33554432,"
-    // Otherwise each block of 16 KiB or more takes another page.
-    "cache_oblivious:false";
+    "oversize_threshold:33554432";

@@ -35,7 +35,8 @@ def site(make_cluster):
         )
 
 
-def test_a_compaction_does_not_overtake_a_watch(site):
+@pytest.mark.parametrize("size", [pytest.param(1, marks=pytest.mark.long), 1_100_000])
+def test_a_compaction_does_not_overtake_a_watch(site, size):
     create = rpc.WatchCreateRequest(key=b"k", prev_kv=True)
     responses = site.client.watch.Watch(iter([rpc.WatchRequest(create_request=create)]), timeout=200)
     assert next(responses).created
@@ -44,6 +45,8 @@ def test_a_compaction_does_not_overtake_a_watch(site):
     with ThreadPoolExecutor() as pool:
         stopping = pool.submit(lambda: (site.holder.stop(), time.sleep(0.5)))
         while not stopping.done():
+            # The watch needs none of these bytes, but they are part of the history that it must pass.
+            site.direct.put(b"other", bytes(size))
             last = site.direct.put(b"k", b"v").header.revision
             site.direct.kv.Compact(rpc.CompactionRequest(revision=last))
     events = []

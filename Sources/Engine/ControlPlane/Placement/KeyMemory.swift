@@ -108,11 +108,6 @@ public final class KeyMemory: Sendable {
         state = Mutex(State(limits: [(node, limitBytes)]))
     }
 
-    /// The bytes of views, and of the keyspaces that are placed on this node; it takes constant time.
-    public var byteCount: Int {
-        state.withLock { $0.everywhere.bytes + ($0.placed[node]?.bytes ?? 0) }
-    }
-
     public var usage: Usage {
         state.withLock { state in
             var totals = Totals()

@@ -20,8 +20,6 @@ public final class ValueLedger: Sendable {
 
     public init() {}
 
-    var cachedBytes: Int { total.withLock { $0.cachedBytes } }
-
     /// Replaces one shard's part, and returns the node's total.
     func replace(_ old: ValueFootprint, with new: ValueFootprint) -> ValueFootprint {
         total.withLock {
