@@ -46,6 +46,9 @@ struct MemoryMonitor {
             page.write(.keyMemory, UInt64(keys.bytes))
             page.write(.keyMemoryRejections, keys.rejectionCount)
         }
+        let states = shard.partitions.resources.stateMemory
+        page.write(.partitionState, UInt64(states.usedBytes))
+        page.write(.partitionStateRejections, states.rejectionCount)
         page.write(.replicas, UInt64(shard.assignedReplicaCount))
         page.write(.replicaCapacity, UInt64(budget.replicaCapacity))
     }
@@ -67,6 +70,8 @@ extension MemoryBudget {
             ("records", recordBytes), ("keys", keyBytes), ("keyspace_log", logBytes),
             ("value_cache", valueCacheBytes), ("etcd_requests", etcdRequestBytes),
             ("etcd_responses", etcdResponseBytes), ("kafka_buffers", kafkaBufferBytes),
+            ("logs", allLogsBytes), ("partition_state", partitionStateBytes),
+            ("coordinators", coordinatorBytes),
         ]
     }
 }
