@@ -290,7 +290,6 @@ extension ShardContext {
         switch pool {
         case .workers: environment.workers
         case .readers: environment.readers
-        case .bulk: shard.keyspaces.host?.values.bulk ?? environment.readers
         }
     }
 
