@@ -83,7 +83,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if byteCount > KeyspaceCommand.sharedBytesMax {
             command.detachSmallPuts(byteCount: byteCount)
         }
-        var waiter = pause.waiter(of: committed)
+        let waiter = pause.waiter(of: committed)
         let result: Result<KeyspaceResponse, KeyspaceError>
         let before = inspect { ($0.isImporting, $0.revision, $0.leaseCount) }
         if let outcome = pause.outcome {
@@ -96,8 +96,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
                 keyspace = outcome.keyspace
             }
             result = outcome.result
-            // This is the only refusal after which a client must assume that its write took effect.
-            if !outcome.isComplete { refuse(waiter.take(), .timedOut) }
         } else if let stage = prepare(command, committed, hasWaiter: waiter != nil, in: replica) {
             return pause.hold(committed, at: stage, in: replica)
         } else {
@@ -128,6 +126,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     ) {
         let (header, service) = (committed.header, service)
         let (wasImporting, revision, leaseCount) = before
+        service.pins.noteApplied(byteCount: committed.body.count)
         hasChanges = true
         if values.usesFiles { values.didApply(command, byteCount: committed.body.count) }
         if header.kind == .useValueFiles { values.join(keyspace, in: replica) }
@@ -230,6 +229,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             && account?.isSettled != false && clock.isIdle && !watches.awaitsValues
             && pause.isIdle && values.storage.isIdle(at: context.tick) && !needsFiles(replica)
             && leases.deadline(keyspace, in: replica, service) != context.now
+            && watches.pinned.isEmpty
     }
 
     public func nextDeadline(in replica: Replica) -> Instant? {
@@ -288,6 +288,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
         }
         pause.tick(replica)
+        service.expirePins(in: &watches.pinned)
         let loadRetryTicks = UInt64(max(1, engine.context.settings.storageRetryTicks))
         if engine.context.tick.number.isMultiple(of: loadRetryTicks) { watches.retryFailedLoads() }
         if needsFiles(replica) { proposeLayout(in: replica) }
@@ -402,6 +403,9 @@ extension KeyspaceMachine {
         let isReady = watches.prepareCompaction(at: revision, retains: retains, in: keyspace)
         startWatchLoads(in: replica)
         if retains { retainedUntil = service.engine.context.requestDeadline }
+        if retains, isReady {
+            service.pin(readable(admits: false), through: revision, in: &watches.pinned)
+        }
         account?.view?.follow(keyspace)
         return isReady
     }
@@ -429,10 +433,7 @@ extension KeyspaceMachine {
         )
         let (slot, index) = (replica.slot, committed.index)
         service.cache.counters.offloadedCommands += 1
-        let isBulk = hasWaiter && responseMemory.needsBulkThread
-        host.offload(to: isBulk ? host.values.bulk : host.values.appliers, job.run) {
-            service,
-            result in
+        host.offload(to: host.values.appliers, job.run) { service, result in
             service.deliver(to: slot) { $0.pause.didRun(index, result, in: $1) }
         }
     }

@@ -51,6 +51,7 @@ public final class KeyspaceService {
     let output: any KeyspaceOutput
     private var machines = ReplicaStates<KeyspaceMachine>()
     var handoffAllowance = HandoffAllowance()
+    var pins = HistoryPins()
     let plane: ControlPlane
 
     /// Without one, revisions are not dated.
@@ -106,9 +107,6 @@ public final class KeyspaceService {
     }
 
     public var valueUsage: ValueUsage { cache.usage }
-
-    /// The memory of keys and cached values on all of the node's shards.
-    public var nodeMemoryBytes: Int { (memory?.byteCount ?? 0) + (host?.ledger.cachedBytes ?? 0) }
 
     /// Whether snapshots at a clean stop would make the next start much faster.
     public var needsCheckpoint: Bool { cache.storedBytes > settings.values.checkpointBytesMin }
