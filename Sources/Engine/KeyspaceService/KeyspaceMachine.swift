@@ -37,6 +37,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     let values: ReplicaValues
     private var nextLayoutProposal = Tick.zero
+
+    /// Nil if a check could do nothing.
+    private var nextHistoryCheck: Tick?
     private var pause: ApplyPause
     public let responseMemory: ResponseMemory
 
@@ -234,12 +237,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func nextDeadline(in replica: Replica) -> Instant? {
         let context = service.engine.context
-        var ticks = [values.storage.saveAt, watches.retained.isEmpty ? nil : retainedUntil]
-        if let policy = service.historyPolicy,
-            policy.needsCheck(keyspace, history, isLeader: replica.isLeader)
-        {
-            ticks.append(policy.nextCheck(of: replica.id, from: context.tick.next))
-        }
+        let retention = watches.retained.isEmpty ? nil : retainedUntil
+        let ticks = [values.storage.saveAt, retention, nextHistoryCheck]
         let local = ticks.compactMap { $0 }.min().map(context.earliestTime)
         return [local, leases.deadline(keyspace, in: replica, service)].compactMap { $0 }.min()
     }
@@ -294,13 +293,17 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if needsFiles(replica) { proposeLayout(in: replica) }
         values.tick(replica)
         expireRetainedChanges(in: replica)
-        if let policy = service.historyPolicy, service.plane.cluster.knowsAllNodes,
-            policy.nextCheck(of: replica.id, from: engine.context.tick) == engine.context.tick
-        {
-            expireHistory(policy, in: replica)
-        }
+        if let policy = service.historyPolicy { checkHistory(policy, in: replica) }
         clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
         account?.tick(keyspace)
+    }
+
+    private func checkHistory(_ policy: HistoryPolicy, in replica: Replica) {
+        let tick = service.engine.context.tick
+        let due = nextHistoryCheck ?? policy.nextCheck(of: replica.id, from: tick)
+        if tick >= due, service.plane.cluster.knowsAllNodes { expireHistory(policy, in: replica) }
+        let isNeeded = policy.needsCheck(keyspace, history, isLeader: replica.isLeader)
+        nextHistoryCheck = isNeeded ? policy.nextCheck(of: replica.id, from: tick.next) : nil
     }
 
     /// Keeps them for a request timeout after the compaction, and after the last silent member's return.

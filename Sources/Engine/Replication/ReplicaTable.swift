@@ -101,9 +101,12 @@ public final class ReplicaTable: Sequence {
         timers.schedule(replica.slot, by: deadline)
     }
 
-    /// Wakes the replicas whose deadline has come.
-    func touchDue(at now: Instant) {
-        while let slot = timers.popDue(at: now) { self[slot: slot].map(touch) }
+    /// Wakes the replicas whose deadline has come, earliest first.
+    func touchDue(at now: Instant, countMax: Int) {
+        for _ in 0..<countMax {
+            guard let slot = timers.popDue(at: now) else { return }
+            self[slot: slot].map(touch)
+        }
     }
 
     /// Calls `tick` for each awake replica; those for which it returns false go to sleep.

@@ -42,7 +42,7 @@ public protocol ReplicatedStateMachine: AnyObject {
 
     /// When an idle machine needs its next tick; nil if only an input can give it work.
     ///
-    /// It is asked whenever the replica goes to sleep. The tick may come earlier.
+    /// It is asked whenever the replica goes to sleep. The tick may come earlier, or later if very many are due.
     func nextDeadline(in replica: Replica) -> Instant?
 
     /// Whether a new leader must add the time that the group has slept to the group time.

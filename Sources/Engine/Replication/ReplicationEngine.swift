@@ -278,7 +278,8 @@ extension ReplicationEngine {
     /// `isStarved` says that this shard gets much less CPU time than another node does.
     public func finishTick(snapshotBytesPerSecond: Int, isStarved: Bool) {
         snapshotSender.beginTick(bytesPerSecond: snapshotBytesPerSecond)
-        replicas.touchDue(at: context.now)
+        // After a pause, all deadlines may have passed; their work must not delay Raft's timers.
+        replicas.touchDue(at: context.now, countMax: 2 * context.settings.electionsInFlightMax)
         replicas.tickAwake { replica in
             tick(replica)
             return !replica.isIdle || !(replica.raft.isQuiescent || replica.isAwaitingTurn)
