@@ -115,7 +115,11 @@ public final class Shard {
             scrubber: scrubber,
             eraser: .init(engine, partitions: partitions, output: output, settings: settings)
         )
-        engine.sleep.restore(held.sleepRecords)
+        open(recovered, slept: held.sleepRecords)
+    }
+
+    private func open(_ recovered: [RecoveredReplica], slept: [SleepReport.Record]) {
+        engine.sleep.restore(slept)
         for replica in recovered { manager.open(replica) }
         let control = recovered.first { $0.id == .control }
         controlPlane.didRecover(controlLog: control?.restored.entries ?? [])

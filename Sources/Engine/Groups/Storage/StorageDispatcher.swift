@@ -5,6 +5,7 @@ internal import MartletPartitionService
 internal import MartletRaftCore
 internal import MartletReplication
 internal import MartletSegments
+internal import MartletValueFiles
 
 /// Passes each result of the storage threads to the component that asked for it.
 struct StorageDispatcher {
@@ -42,8 +43,7 @@ struct StorageDispatcher {
             keyspaces.didDeleteFiles(numbers, of: group)
         case .valueFilesNotDeleted(let group, _): keyspaces.didFailToDeleteFiles(of: group)
         case .snapshotSaved(let group, let metadata, let byteCount, let segments, let files):
-            with(group) { keyspaces.didSave(files, in: $0) }
-            didSave(metadata, of: group, byteCount: byteCount, segments: segments)
+            didSave(metadata, of: group, byteCount: byteCount, segments: segments, files: files)
         case .recordsFlushed(let group, let metadata, let segments):
             with(group) {
                 _ = partitions.didSave(metadata, segments: segments, snapshotBytes: nil, in: $0)
@@ -92,9 +92,11 @@ struct StorageDispatcher {
         _ metadata: SnapshotMetadata,
         of group: GroupID,
         byteCount: Int,
-        segments: SegmentManifest
+        segments: SegmentManifest,
+        files: ValueManifest
     ) {
         with(group) { replica in
+            keyspaces.didSave(files, in: replica)
             if !partitions.didSave(
                 metadata,
                 segments: segments,
