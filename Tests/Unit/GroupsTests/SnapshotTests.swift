@@ -179,7 +179,8 @@ import Testing
         cluster.tick(2)
         cluster[late].isCutOff = true
         for request: UInt64 in 1...10 { cluster.put("a", "1", at: leader, as: request) }
-        cluster.tick(2)
+        // The log is kept for it until its node is silent.
+        cluster.tick(12)
         let index = cluster[leader].shard.status(.defaultKeyspace)?.appliedIndex ?? .zero
         let mark = SnapshotMetadata(
             index: index,

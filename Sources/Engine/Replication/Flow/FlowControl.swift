@@ -48,10 +48,10 @@ public final class FlowControl {
 
     init(_ context: ReplicationContext) { self.context = context }
 
-    /// Sizes the window so that all shards of a node together retain about `byteCount` bytes at most.
+    /// Sizes the window so that a node's shards retain at most `byteCount` bytes, or twice a small count.
     public func limitMemory(to byteCount: Int, shardCount: Int) {
         let share = byteCount / shardCount / FlowPolicy.retainedWindowsMax
-        let floor = min(byteCount / 2, Self.windowBytesMin)
+        let floor = min(byteCount / shardCount / 2, Self.windowBytesMin)
         policy.windowBytes = min(max(share, floor), Self.windowBytesMax)
     }
 
