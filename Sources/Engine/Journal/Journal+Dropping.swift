@@ -26,7 +26,7 @@ extension Journal {
     public func drop(_ groups: [DroppedGroup]) throws(StorageError) -> Bool {
         try checkAlive()
         var batch = JournalBatch()
-        for dropping in groups where !dropped.contains(dropping.group) {
+        for dropping in groups where !lastBatches.isDropped(dropping.group) {
             let group = dropping.group
             guard holdsEntries(of: group) || lastMarkers[group] != nil || lastStates[group] != nil
             else { continue }
@@ -39,9 +39,11 @@ extension Journal {
                 return false
             }
             try sync()
-            dropped.formUnion(batch.markers.map(\.group))
+            for marker in batch.markers { lastBatches.markDropped(marker.group) }
         }
         for dropping in groups {
+            // The seals of older versions link deleted groups long after their tombstones have gone.
+            if dropping.change == .max { lastBatches.markDropped(dropping.group) }
             lastStates[dropping.group] = nil
             damagedGroups.remove(dropping.group)
             released[dropping.group] = LogIndex(.max)
@@ -59,17 +61,30 @@ extension Journal {
         }
     }
 
+    /// Forgets the dropped groups that only retired files mentioned, as a restart would.
+    func forgetUnmentionedGroups() {
+        guard let oldest = files.first?.stretches.first?.firstBatch else { return }
+        for group in lastBatches.removeDropped(before: oldest) {
+            (lastStates[group], lastMarkers[group], released[group]) = (nil, nil, nil)
+            disorderedGroups.remove(group)
+        }
+    }
+
     /// Writes a reset marker for each dropped group that `batch` recreates, voiding its old records.
     func beginAnew(groupsIn batch: JournalBatch) throws(StorageError) {
-        for state in batch.states where dropped.contains(state.group) { try reset(state.group) }
-        for marker in batch.markers where dropped.contains(marker.group) { try reset(marker.group) }
+        for state in batch.states where lastBatches.isDropped(state.group) {
+            try reset(state.group)
+        }
+        for marker in batch.markers where lastBatches.isDropped(marker.group) {
+            try reset(marker.group)
+        }
     }
 
     private func reset(_ group: GroupID) throws(StorageError) {
         var beginning = JournalBatch()
         beginning.markers = [SnapshotMarker(ofReturned: group)]
         try writeRolling(RecordCodec.encode(beginning))
-        dropped.remove(group)
+        lastBatches.markReturned(group)
         lastMarkers[group] = SnapshotMarker(ofReturned: group)
         released[group] = nil
         for fileIndex in files.indices { files[fileIndex].lastIndexes[group] = nil }
@@ -117,6 +132,7 @@ extension SnapshotStore {
         let folder = folder(of: group)
         slottedFiles[group] = nil
         rollbacks[group] = nil
+        publications[group] = nil
         torn.remove(group)
         overwritten.remove(group)
         replacing.remove(group)

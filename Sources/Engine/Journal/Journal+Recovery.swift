@@ -63,12 +63,12 @@ extension Journal {
         let recovered = try groups.checked(in: directory, toleratesDamage: !damages.isEmpty)
         try makeDurable(log)
         groups.breakLinks()
-        lastBatches = groups.lastBatches
+        lastBatches = LatestBatches(groups.lastBatches)
         mayLackGroups = groups.mayLackGroups
         for group in recovered {
             lastStates[group.group] = group.state
             lastMarkers[group.group] = group.marker
-            if group.isDropped { dropped.insert(group.group) }
+            if group.isDropped { lastBatches.markDropped(group.group) }
             if group.isDamaged { damagedGroups.insert(group.group) }
         }
         if !damages.isEmpty || files.last?.header.format != FileHeader.format { leaveLastFile() }

@@ -68,8 +68,6 @@ public final class Journal<Storage: Disk> {
     /// This is empty after a restart. A marked snapshot may be corrupt, so the caller must read it
     /// and call `release` again.
     var released: [GroupID: LogIndex] = [:]
-    /// The dropped groups whose tombstones may still be in some file.
-    var dropped: Set<GroupID> = []
 
     /// The number of the oldest file to keep, or zero before any file has been released.
     private var oldestNeeded: UInt64 = 0
@@ -86,8 +84,7 @@ public final class Journal<Storage: Disk> {
     /// The damage that recovery tolerated (`JournalSettings.isRepairable`), even if since repaired.
     public internal(set) var damages: [StorageError] = []
 
-    /// The target of each group's next link: its latest batch number, or `Limits.brokenLink`.
-    var lastBatches: [GroupID: UInt64] = [:]
+    var lastBatches = LatestBatches()
 
     /// Whether lost batches may have held records of groups that are missing from `lastBatches`.
     var mayLackGroups = false
@@ -143,7 +140,7 @@ public final class Journal<Storage: Disk> {
     /// If this throws `StorageError.full`, the batch has no effect and can be retried.
     public func append(_ batch: JournalBatch) throws(StorageError) {
         try checkAlive()
-        if !dropped.isEmpty { try beginAnew(groupsIn: batch) }
+        if lastBatches.droppedCount > 0 { try beginAnew(groupsIn: batch) }
         try writeRolling(RecordCodec.encode(batch), entries: batch.entries)
         record(batch)
     }
@@ -190,8 +187,7 @@ public final class Journal<Storage: Disk> {
         guard !isSealed, nextBatchNumber > 1, syncedBatchNumber + 1 == nextBatchNumber else {
             return
         }
-        let isCounted = lastBatches.count <= Limits.censusGroupsMax
-        try writeRolling(RecordCodec.census(of: isCounted ? lastBatches.keys.sorted() : []))
+        try writeRolling(RecordCodec.census(of: lastBatches.census))
         isSealed = true
     }
 
@@ -224,10 +220,11 @@ public final class Journal<Storage: Disk> {
         for _ in 0..<count {
             let file = files.removeFirst()
             precondition(file.header.number < oldestNeeded, "recovery would miss a retired file")
-            leaving.formUnion(dropped.filter { file.lastIndexes[$0] != nil })
+            leaving.formUnion(file.lastIndexes.keys.filter(lastBatches.isDropped))
             try retire(file)
         }
         forgetDropped(among: leaving)
+        forgetUnmentionedGroups()
     }
 
     private func isPinned(_ file: JournalFile) -> Bool {

@@ -7,7 +7,7 @@ struct SnapshotScan {
     let path: String
     private var descriptor: SnapshotDescriptor?
 
-    /// The group's `SnapshotStore.publications` count when the scan started.
+    /// The group's `SnapshotStore.publications` entry when the scan started.
     private var publications: UInt64?
     private var isRead = false
     private var position = 0

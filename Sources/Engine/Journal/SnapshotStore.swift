@@ -23,8 +23,11 @@ public final class SnapshotStore<Storage: Disk> {
     public let directory: String
     let settings: JournalSettings
 
-    /// The number of publish attempts per group, from which a scan detects a replaced file.
-    private(set) var publications: [GroupID: UInt64] = [:]
+    /// The number of each group's latest publish attempt, from which a scan detects a replaced file.
+    var publications: [GroupID: UInt64] = [:]
+
+    /// Shared by all groups, so that one that is dropped and returns repeats no number.
+    private var lastPublication: UInt64 = 0
 
     /// The file that takes each group's next small snapshot; only files created by this process.
     var slottedFiles: [GroupID: SlottedFile] = [:]
@@ -408,7 +411,8 @@ public final class SnapshotStore<Storage: Disk> {
     /// Syncs, renames and closes the snapshots' files; after an error the caller must discard them.
     func publish(_ snapshots: [UnfinishedSnapshot]) throws(StorageError) {
         for snapshot in snapshots { try completeRollback(of: snapshot.group) }
-        for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
+        lastPublication += 1
+        for snapshot in snapshots { publications[snapshot.group] = lastPublication }
         let named = snapshots.filter(\.isFirst)
         let replaces = try named.map { (snapshot) throws(StorageError) in
             try names(in: folder(of: snapshot.group)).contains { snapshot.target.hasSuffix($0) }

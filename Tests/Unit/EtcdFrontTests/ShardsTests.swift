@@ -251,6 +251,21 @@ import Testing
         #expect(node.fronts.flatMap(\.traffic.groups).isEmpty)
     }
 
+    @Test func theResolverForgetsDroppedKeyspaces() throws {
+        let node = node()
+        let client = try clients(of: node)[0]
+        let resolver = KeyspaceResolver(node.front.context)
+        var resolvedCount = 0
+        for _ in 0..<20 {
+            _ = try create("a", client)
+            resolver.resolve("a") { if case .success = $0 { resolvedCount += 1 } }
+            node.pass(milliseconds: 100)
+            try #require(client.call(.dropKeyspace, DropKeyspaceRequest(name: "a")).status == .ok)
+        }
+        #expect(resolvedCount == 20)
+        #expect((1...5).contains(resolver.confirmed.count))
+    }
+
     @Test func scrapesThatArriveTogetherAreAllAnswered() throws {
         let node = node()
         var pages: [String] = []

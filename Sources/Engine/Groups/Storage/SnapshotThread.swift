@@ -206,6 +206,7 @@ public final class SnapshotThread<Storage: Disk> {
             forgetBundles(of: group)
             flushed[group] = nil
             suspects.remove(group)
+            untidy.remove(group)
         }
         do throws(StorageError) {
             try partitions.drop(groups, with: snapshots)

@@ -16,7 +16,7 @@ final class KeyspaceResolver {
     private let context: ShardContext
 
     /// The groups that their owners are known to serve.
-    private var confirmed: Set<GroupID> = []
+    private(set) var confirmed: Set<GroupID> = []
 
     /// The results of `lookUp` as of `metadataVersion`, so that a call need not build a qualified name.
     private var groups: [Name: GroupID] = [:]
@@ -59,9 +59,17 @@ final class KeyspaceResolver {
             guard let group else {
                 return completion(.failure(ErrorMapping.unknown(keyspace: name.local)))
             }
-            confirmed.insert(group)
+            noteConfirmed(group)
             completion(.success(group))
         }
+    }
+
+    /// Forgets deleted keyspaces once they are the majority, which takes constant time on average.
+    private func noteConfirmed(_ group: GroupID) {
+        if let image = context.shard.metadata, confirmed.count > 2 * image.keyspaces.count {
+            confirmed = confirmed.filter { !image.hasGiven($0) || image.keyspace(of: $0) != nil }
+        }
+        confirmed.insert(group)
     }
 
     /// A valid name has no slash, so it cannot select the keyspace of another tenant.
