@@ -14,6 +14,7 @@ public final class SnapshotThread<Storage: Disk> {
     let chunkBytes: Int
     private let scrubber: Scrubber<Storage>
     private var valueScrubber: ValueScrubber<Storage>
+    private var sleepFile: SleepFile<Storage>
 
     /// Of this pass: groups, and which of their segments is next; the last comes first.
     private var unscrubbed: [(group: GroupID, number: Int)] = []
@@ -68,6 +69,7 @@ public final class SnapshotThread<Storage: Disk> {
         values = ValueStore(on: snapshots.disk, in: snapshots.directory, settings: valueFiles)
         valueScrubber = ValueScrubber(values)
         scrubber = Scrubber(snapshots)
+        sleepFile = SleepFile(on: snapshots.disk, besides: snapshots.directory)
         partitions = PartitionStorage(
             on: snapshots.disk,
             in: snapshots.directory,
@@ -91,6 +93,7 @@ public final class SnapshotThread<Storage: Disk> {
         case .drop(let group): drop([group])[0]
         case .examine(let read): .examined(read.run(on: snapshots.disk, in: snapshots.directory))
         case .reclaim: reclaim()
+        case .saveSleep(let report): sleepFile.save(report)
         }
     }
 
