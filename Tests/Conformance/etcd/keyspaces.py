@@ -75,9 +75,6 @@ class Keyspaces:
                     raise
                 time.sleep(0.1)
 
-    def create_later(self, name):
-        return self._calls["CreateKeyspace"].future(self._request(name), timeout=60)
-
     def drop(self, name):
         self._calls["DropKeyspace"](self._request(name), timeout=10)
 
