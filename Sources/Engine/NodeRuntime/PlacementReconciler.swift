@@ -2,6 +2,7 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
+internal import MartletSessions
 internal import MartletTelemetry
 
 /// On the control leader, plans the cluster's placement on a worker and proposes the moves in batches.
@@ -28,6 +29,7 @@ final class PlacementReconciler {
         var full: [NodeID]
     }
 
+    private let load: LoadMonitor
     private let workers: any Workers
     private let mailbox: ShardMailbox
     private let observer: (any ShardObserver)?
@@ -47,10 +49,19 @@ final class PlacementReconciler {
     private var ticks = 0
     private var planAgeRounds = 0
 
+    /// The load history's interval at the last plan.
+    private var plannedInterval = 0
+
     /// The log index that must be applied before the next round, so that it sees the last batch.
     private var awaitedIndex: LogIndex? = .zero
 
-    init(workers: any Workers, mailbox: ShardMailbox, observer: (any ShardObserver)?) {
+    init(
+        load: LoadMonitor,
+        workers: any Workers,
+        mailbox: ShardMailbox,
+        observer: (any ShardObserver)?
+    ) {
+        self.load = load
         self.observer = observer
         self.workers = workers
         self.mailbox = mailbox
@@ -100,14 +111,20 @@ final class PlacementReconciler {
         }
         let batch = scheduler.nextBatch(in: image)
         for planned in batch { startedMoves[planned.reason, default: 0] += 1 }
+        load.history.noteStarted(batch)
         if let first = batch.first {
             observer?.report(.movesStarted(count: batch.count, reason: first.reason.text))
             return propose(.movesStarted(batch.map(\.move)), to: shard)
         }
         let pause = (image.partitionCount + image.keyspaces.count) / Self.groupsPerRound
         let isOutdated =
-            scheduler.isEmpty && shard.metadataVersion != basis?.version && planAgeRounds > pause
+            scheduler.isEmpty && (shard.metadataVersion != basis?.version || hasNewLoad)
+            && planAgeRounds > pause
         if isOutdated || planAgeRounds > Self.planLifetimeRounds { plan(shard, image, premises) }
+    }
+
+    private var hasNewLoad: Bool {
+        load.history.intervalCount != plannedInterval && load.history.hasLoad
     }
 
     private func plan(_ shard: Shard, _ image: MetadataImage, _ premises: Premises) {
@@ -115,8 +132,10 @@ final class PlacementReconciler {
             observer?.report(.nodeDead(image.node(node)?.name ?? node.hex))
         }
         (result, scheduler, planAgeRounds) = (nil, MoveScheduler(), 0)
-        let (observations, mailbox) = (shard.observations, mailbox)
-        let ticket = workers.submit(.continuation) {
+        var observations = shard.observations
+        if hasNewLoad { observations.load = load.history }
+        plannedInterval = load.history.intervalCount
+        let ticket = workers.submit(.continuation) { [observations, mailbox] in
             let plan = PlacementPlanner.plan(image, observations)
             mailbox.post(.task { $0.reconciler?.receive(plan) })
         }

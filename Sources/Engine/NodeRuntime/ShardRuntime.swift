@@ -29,6 +29,7 @@ public final class ShardRuntime {
     public let quotas: QuotaEnforcer
     public let pipeline: RequestPipeline
     private let tracer: RequestTracer
+    private let load: LoadMonitor
 
     /// When the next tick is due, counted from the end of the last one.
     private var nextTick: Instant?
@@ -89,6 +90,7 @@ public final class ShardRuntime {
         )
         pipeline = context.pipeline
         tracer = context.tracer
+        load = context.load
         peers = context.peers
         fronts = node.fronts.map { $0(context) }
         guard id == .home else { return }
@@ -96,6 +98,7 @@ public final class ShardRuntime {
         scraper = MetricsScraper(shard, of: node, peers: peers, workers: environment.workers)
         shard.controlPlane.upgrade.isHolding = node.settings.holdsFeatureLevel
         reconciler = PlacementReconciler(
+            load: load,
             workers: environment.workers,
             mailbox: mailbox,
             observer: environment.observer
@@ -172,6 +175,9 @@ public final class ShardRuntime {
         region?.tick(shard)
         identity?.tick(shard, random: environment.random)
         trash?.tick(shard, wallClock: environment.wallClock)
+        if let report = load.tick(at: now, fronts: fronts) {
+            node.execute(on: .home) { $0.load.submit(report) }
+        }
         reconciler?.tick(shard)
         scraper?.tick()
         metrics.follow(shard.peers)

@@ -45,6 +45,9 @@ public struct FrontContext {
     /// This shard's tracer, which all its fronts share.
     public let tracer: RequestTracer
 
+    /// This shard's measurements of load.
+    public let load: LoadMonitor
+
     /// The node's latest slow requests; any thread may read them.
     public var slowRequests: SlowRequestLog { tracer.slowRequests }
 
@@ -90,6 +93,7 @@ public struct FrontContext {
             transmit: { shard.send($0, to: $1) },
             requestTurn: { host.requestTurn() }
         )
+        load = LoadMonitor(shard: shard, peers: peers, clock: clock)
         tracer = RequestTracer(
             shard: shard,
             tracing: tracing,

@@ -80,6 +80,7 @@ struct ReportInputs: Sendable {
         all += KeyShares.conditions(of: shards.compactMap(\.keyShares), keyMemory, image.tenancy)
         for shard in shards {
             all += shard.conditions + (shard.mirrors?.conditions(atMs: timeMilliseconds) ?? [])
+            all += shard.hotSpots?.conditions ?? []
         }
         if let id = query.tenant {
             guard let tenant = image.tenancy[id]?.name else { return [] }

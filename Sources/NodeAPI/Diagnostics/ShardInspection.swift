@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletGroups
 internal import MartletModel
@@ -26,6 +27,7 @@ struct ShardInspection: Sendable {
     private(set) var conditions: [Condition] = []
     private(set) var mirrors: MirrorInspection?
     private(set) var keyShares: KeyShares?
+    private(set) var hotSpots: HotSpots?
     private(set) var isStorageFull = false
     private(set) var damagedGroupCount = 0
 
@@ -40,6 +42,7 @@ struct ShardInspection: Sendable {
             conditions = ShardConditions(context: context, image: image).all
             mirrors = MirrorInspection(shard, image)
             keyShares = KeyShares(shard, image)
+            hotSpots = HotSpots(context, image, for: query.tenant ?? .default)
         }
         isStorageFull = shard.isStorageFull
         if query.includes(.host) {

@@ -30,6 +30,9 @@ public struct ClusterFacts: Sendable {
     /// Whether these are only one tenant's conditions.
     private(set) var isOfTenant = false
 
+    /// Whether findings name the keys that the nodes have reported.
+    var showsKeys = true
+
     /// Why something is nil.
     public var failure: String?
 

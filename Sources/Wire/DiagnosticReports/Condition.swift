@@ -53,6 +53,11 @@ public struct Condition: Codable, Sendable, Equatable {
     /// The tenant that may see it, and by whose names it speaks; nil if it is only for cluster admins.
     public var tenant: String?
 
+    /// The key that it is about, quoted and escaped, if the caller may read it.
+    ///
+    /// It is stored data, and so is kept out of `finding`, which debug bundles contain.
+    public var key: String?
+
     public init(_ check: Check, _ severity: Severity, _ finding: String, fix: String) {
         self.check = check.rawValue
         self.severity = severity

@@ -36,6 +36,8 @@ final class Assignment {
 
         /// Whether replicas may move for balance.
         var isBalanced: Bool { status == .healthy && !isManual }
+
+        var isLeaderAdjustable: Bool { status != .offline && status != .moving && !isManual }
     }
 
     let topology: Topology
@@ -151,6 +153,16 @@ final class Assignment {
             || nodes.contains { $0 != source && rule.mayLead[$0] && topology.nodes[$0].isAvailable }
     }
 
+    /// Whether the group is unchanged so far, and its replica on `source` may go to `target`.
+    func canMove(_ group: Int, from source: Int, to target: Int) -> Bool {
+        groups[group].reason == nil && !groups[group].nodes.contains(target)
+            && allowsZone(of: target, for: group, from: source) && fits(group, on: target)
+    }
+
+    func canLead(_ node: Int, _ rule: GroupRule) -> Bool {
+        topology.nodes[node].isAvailable && rule.mayLead[node] && rule.isAllowed[node]
+    }
+
     /// By node, its groups that may move for balance.
     ///
     /// Consecutive partitions are far apart in each list, so that any prefix samples all topics evenly.
@@ -184,6 +196,20 @@ final class Assignment {
             to: topology.ids(of: group.nodes)
         )
         return PlannedMove(move: move, reason: reason)
+    }
+
+    /// The moves of an exchange, which must all start at the same time.
+    func linkedMoves(of indexes: [Int], because reason: MoveReason) -> [PlannedMove] {
+        indexes.map { index in
+            guard let planned = move(of: index) else {
+                preconditionFailure("an exchange changes all its groups")
+            }
+            return PlannedMove(
+                move: planned.move,
+                reason: reason,
+                isPairedWithNext: index != indexes.last
+            )
+        }
     }
 
     private func note(_ reason: MoveReason, in group: Int) {

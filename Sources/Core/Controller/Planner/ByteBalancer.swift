@@ -9,7 +9,7 @@ struct ByteBalancer {
     private static let attemptsMax = 256
 
     private let assignment: Assignment
-    private let sizes: [Int]
+    let sizes: [Int]
     private let candidates: [[Int]]
     private var totals: [Int]
     private let threshold: Int
@@ -49,6 +49,18 @@ struct ByteBalancer {
         return swaps
     }
 
+    /// The net bytes that may go from one node to another without provoking a swap back.
+    ///
+    /// They either narrow the gap between the two, or leave all nodes well within the threshold.
+    func toleratedShift(from source: Int, to target: Int) -> ClosedRange<Int> {
+        let all = assignment.availableNodes.map { totals[$0] }
+        let (least, most) = (all.min() ?? 0, all.max() ?? 0)
+        let (from, to) = (totals[source], totals[target])
+        let slack = (threshold / 4 * 3 - (most - least)) / 2
+        let (low, high) = slack < 0 ? (min(from, to), max(from, to)) : (least - slack, most + slack)
+        return max(from - high, low - to)...min(from - low, high - to)
+    }
+
     private func widestPair(besides exhausted: Set<[Int]>) -> (heavy: Int, light: Int)? {
         let nodes = assignment.availableNodes.filter { assignment.room[$0] > 0 }
             .sorted { (totals[$0], $0) < (totals[$1], $1) }
@@ -75,10 +87,6 @@ struct ByteBalancer {
     }
 
     private func movable(from source: Int, to target: Int) -> [Int] {
-        candidates[source].filter {
-            assignment.groups[$0].reason == nil && !assignment.groups[$0].nodes.contains(target)
-                && assignment.allowsZone(of: target, for: $0, from: source)
-                && assignment.fits($0, on: target)
-        }
+        candidates[source].filter { assignment.canMove($0, from: source, to: target) }
     }
 }

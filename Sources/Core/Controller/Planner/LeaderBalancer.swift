@@ -18,12 +18,14 @@ struct LeaderBalancer {
 
     /// Takes leadership from nodes that are dead, drained or outside the leader region.
     mutating func applyRules() {
-        for index in assignment.groups.indices where isAdjustable(index) {
+        for index in assignment.groups.indices where assignment.groups[index].isLeaderAdjustable {
             let group = assignment.groups[index]
             let leader = assignment.topology.nodes[group.nodes[0]]
             // A node that is down for a moment keeps its groups.
-            guard leader.liveness != .down, !canLead(group.nodes[0], group.rule) else { continue }
-            var eligible = group.nodes.filter { canLead($0, group.rule) }
+            guard leader.liveness != .down, !assignment.canLead(group.nodes[0], group.rule) else {
+                continue
+            }
+            var eligible = group.nodes.filter { assignment.canLead($0, group.rule) }
             if eligible.isEmpty, !leader.isAvailable {
                 eligible = group.nodes.filter { assignment.topology.nodes[$0].isAvailable }
             }
@@ -40,7 +42,9 @@ struct LeaderBalancer {
         let counts = sources.map { leads[$0] }
         guard (counts.max() ?? 0) - (counts.min() ?? 0) > tolerance else { return }
         offers = Array(repeating: [], count: nodeCount * nodeCount)
-        for group in assignment.groups.indices where isAdjustable(group) { offer(group) }
+        for group in assignment.groups.indices where assignment.groups[group].isLeaderAdjustable {
+            offer(group)
+        }
         while let source = sources.max(by: { leads[$0] < leads[$1] }) {
             let limit = leads[source] - tolerance
             guard
@@ -57,15 +61,6 @@ struct LeaderBalancer {
         }
     }
 
-    private func isAdjustable(_ group: Int) -> Bool {
-        let status = assignment.groups[group].status
-        return status != .offline && status != .moving && !assignment.groups[group].isManual
-    }
-
-    private func canLead(_ node: Int, _ rule: GroupRule) -> Bool {
-        assignment.topology.nodes[node].isAvailable && rule.mayLead[node] && rule.isAllowed[node]
-    }
-
     private mutating func transfer(_ group: Int, to node: Int, because reason: MoveReason) {
         leads[assignment.groups[group].nodes[0]] -= 1
         leads[node] += 1
@@ -74,7 +69,7 @@ struct LeaderBalancer {
 
     private mutating func offer(_ group: Int) {
         let (nodes, rule) = (assignment.groups[group].nodes, assignment.groups[group].rule)
-        for node in nodes.dropFirst() where canLead(node, rule) {
+        for node in nodes.dropFirst() where assignment.canLead(node, rule) {
             offers[nodes[0] * nodeCount + node].append(group)
         }
     }

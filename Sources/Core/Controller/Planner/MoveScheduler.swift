@@ -29,8 +29,11 @@ public struct MoveScheduler: Sendable {
         let window = queue.prefix(Limits.movesExaminedMax)
         var (batch, waiting): ([PlannedMove], [PlannedMove]) = ([], [])
         var index = 0
-        while index < window.count, batch.count < Limits.movesPerBatchMax - 1 {
-            let step = queue[index...].prefix(queue[index].isPairedWithNext ? 2 : 1)
+        while index < window.count {
+            let step = queue[index...].prefix(
+                queue[index...].prefix(while: \.isPairedWithNext).count + 1
+            )
+            guard batch.count + step.count <= Limits.movesPerBatchMax else { break }
             let reason = queue[index].reason
             index += step.count
             // Repairs have slots of their own, so that a long rebalance cannot delay them.

@@ -20,6 +20,9 @@ public struct ClusterObservations: Sendable, Equatable {
     /// What every node sets aside for the views of services.
     public var viewBytes = 0
 
+    /// Empty except in the reconciler's first plan of each interval, which paces the moves for load.
+    public var load = LoadHistory()
+
     public init(
         down: [NodeID] = [],
         dead: [NodeID] = [],
@@ -48,6 +51,8 @@ public enum MoveReason: Sendable, Comparable {
     case replicaBalance
     case byteBalance
     case leaderBalance
+    case leaderLoad
+    case replicaLoad
 
     /// The reason in words, for operators.
     public var text: String {
@@ -63,6 +68,8 @@ public enum MoveReason: Sendable, Comparable {
         case .replicaBalance: "replica balance"
         case .byteBalance: "byte balance"
         case .leaderBalance: "leader balance"
+        case .leaderLoad: "leader load"
+        case .replicaLoad: "replica load"
         }
     }
 }
@@ -102,7 +109,7 @@ public struct PlannedMove: Sendable, Equatable {
     public var move: ReplicaMove
     public var reason: MoveReason
 
-    /// Whether the next move is the other half of a swap, and must start at the same time.
+    /// Whether the next move belongs to the same exchange, and must start at the same time.
     var isPairedWithNext = false
 }
 

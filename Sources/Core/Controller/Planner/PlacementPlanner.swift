@@ -43,12 +43,14 @@ public struct PlacementPlanner {
                 : (image.node(node.id)?.replicaCapacity ?? .max) - image.replicaCount(on: node.id)
         }
         var byReason: [MoveReason: [PlannedMove]] = [:]
+        var assignments: [Assignment] = []
         for kind in GroupKind.allCases {
             let assignment = assignment(of: kind, room: room)
             for move in self.moves(in: assignment, isStable: isStable) {
                 byReason[move.reason, default: []].append(move)
             }
             room = assignment.room
+            assignments.append(assignment)
             for group in assignment.groups
             where group.status == .moving && assignment.blockedTargets(of: group).isEmpty
                 && group.current.allSatisfy({ topology.nodes[$0].liveness == .up })
@@ -57,6 +59,13 @@ public struct PlacementPlanner {
             }
         }
         plan.moves = byReason.sorted { $0.key < $1.key }.flatMap(\.value)
+        // Load comes last, and only in a cluster that is otherwise at rest.
+        if isStable, plan.isEmpty, observations.load.hasLoad,
+            !assignments.contains(where: { $0.groups.contains { $0.status == .moving } }),
+            var balancer = LoadBalancer(assignments, image, topology, observations)
+        {
+            plan.moves = balancer.run()
+        }
         return plan
     }
 
@@ -100,15 +109,8 @@ public struct PlacementPlanner {
         var leaders = LeaderBalancer(assignment)
         leaders.applyRules()
         if isStable { leaders.balance() }
-        var moves: [PlannedMove] = []
-        for swap in swaps {
-            guard let large = assignment.move(of: swap.large),
-                let small = assignment.move(of: swap.small)
-            else { preconditionFailure("a swap changes both groups") }
-            moves.append(
-                PlannedMove(move: large.move, reason: .byteBalance, isPairedWithNext: true)
-            )
-            moves.append(PlannedMove(move: small.move, reason: .byteBalance))
+        var moves = swaps.flatMap {
+            assignment.linkedMoves(of: [$0.large, $0.small], because: .byteBalance)
         }
         let swapped = Set(swaps.flatMap { [$0.large, $0.small] })
         for index in assignment.groups.indices {

@@ -14,6 +14,7 @@ public enum PeerMessageKind: UInt8, Sendable {
     case metering = 0xe8
     case diagnostics = 0xe9
     case tunnel = 0xea
+    case rates = 0xeb
     case endOffsets = 0xec
     case commitBarrier = 0xee
     case cache = 0xf1

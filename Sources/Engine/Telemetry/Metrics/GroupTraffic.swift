@@ -17,6 +17,9 @@ public struct GroupTraffic: Sendable, Equatable {
 
     public init() {}
 
+    /// The requests whose latency was observed; for a partition, the appended batches.
+    public var timedRequests: UInt64 { latencyCounts.wrappedSum() }
+
     /// Nil until the first observation.
     public var latency: Histogram? {
         guard latencyCounts != SIMD8() else { return nil }

@@ -1,5 +1,7 @@
+internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 internal import MartletTelemetry
@@ -19,6 +21,12 @@ extension ShardContext {
         }
     }
 
+    /// Counts a request towards the hot keys; `key` is evaluated only for a sample of them.
+    func countKey(_ key: @autoclosure () -> ByteSlice?, of call: Call, byteCount: Int = 0) {
+        let sampler = environment.load.keys
+        if sampler.countRequest() { sampler.sample(key(), in: call.group, byteCount: byteCount) }
+    }
+
     func countResponse(of call: Call, byteCount: Int) {
         traffic.update(call.group) { $0.bytesOut &+= UInt64(byteCount) }
     }
@@ -36,6 +44,18 @@ extension ShardContext {
             code == .unavailable || code == .deadlineExceeded || code == .internalError
             || code == .dataLoss
         if isFailure, call.isTimed { traffic.update(call.group) { $0.errors &+= 1 } }
+    }
+}
+
+extension TxnRequest {
+    /// The key that the transaction compares first, or else that of its first put or read.
+    var leadingKey: ByteSlice? {
+        if let first = compare.first { return first.key }
+        switch success.first?.request {
+        case .requestPut(let put): return put.key
+        case .requestRange(let range): return range.rangeEnd.isEmpty ? range.key : nil
+        case .requestDeleteRange, .requestTxn, nil: return nil
+        }
     }
 }
 

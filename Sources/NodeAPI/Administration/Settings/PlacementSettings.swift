@@ -86,6 +86,22 @@ extension ClusterSetting {
             documentation: "The least difference between two nodes' data sizes that is rebalanced.",
             rule: number(1...Int64.max)
         ),
+        ClusterSetting(
+            name: BalancerSettings.minLoadSetting,
+            kind: .long,
+            defaultValue: "\(BalancerSettings().minLoad)",
+            documentation:
+                "The least excess of a node's load per second over the mean that is rebalanced.",
+            rule: number(1...Int64.max)
+        ),
+        ClusterSetting(
+            name: BalancerSettings.loadIntervalSetting,
+            kind: .long,
+            defaultValue: "\(BalancerSettings().loadIntervalMilliseconds)",
+            documentation:
+                "How often load is measured and rebalanced; it must last for five intervals.",
+            rule: number(100...3_600_000)
+        ),
     ]
 }
 

@@ -38,7 +38,9 @@ public struct DebugBundle: Sendable {
         let basicFormat = Date.ISO8601FormatStyle(dateSeparator: .omitted, timeSeparator: .omitted)
         name = "martlet-bundle-" + basicFormat.format(createdAt)
         self.facts = facts
-        add("doctor.json", ["checks": Checks.run(on: facts)])
+        var shareable = facts
+        shareable.showsKeys = false
+        add("doctor.json", ["checks": Checks.run(on: shareable)])
         add("members.json", facts.members.map { MemberDocument($0, facts) })
         add("health.json", facts.health.map { HealthDocument($0, facts) })
         add("traffic.json", facts.traffic?.limited(to: 100))

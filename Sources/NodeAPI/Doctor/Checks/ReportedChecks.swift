@@ -35,9 +35,11 @@ extension Checks {
                 }
                 let status: CheckResult.Status =
                     condition.severity == .critical ? .critical : .warning
-                let key = prefix + (condition.subject ?? condition.finding)
+                let name = facts.showsKeys ? condition.key : nil
+                let finding = condition.finding + (name.map { ": \($0)" } ?? "")
+                let key = prefix + (condition.subject ?? finding)
                 guard status > found[key]?.verdict.status ?? .ok else { continue }
-                let verdict = Verdict(status, prefix + condition.finding, fix: fix)
+                let verdict = Verdict(status, prefix + finding, fix: fix)
                 found[key] = (verdict, condition.subject == nil ? 1 : 0)
             }
         }
