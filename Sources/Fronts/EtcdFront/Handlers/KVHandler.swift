@@ -91,6 +91,7 @@ final class KVHandler: CallHandler {
             accepts(call, request, returnsValues: request.prevKv, Keyspace.check)
         else { return }
         guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
+        calls.context.countKey(request.key, of: call, byteCount: payload.count)
         guard request.ignoreValue else { return proposer.submit(call, payload) }
         charge(call, keptBytes: valueBytes(of: request.key, call))
         let equivalent = TxnRequest(success: [RequestOp(request: .requestPut(request))])
@@ -150,6 +151,7 @@ final class KVHandler: CallHandler {
             if call.method == .rangeStream { return try stream(call, request, machine) }
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
+            calls.context.countKey(request.rangeEnd.isEmpty ? request.key : nil, of: call)
             let short = try machine.inspect { (keyspace) throws(KeyspaceError) in
                 try keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
             }
@@ -210,6 +212,7 @@ final class KVHandler: CallHandler {
         } catch {
             return calls.fail(call, error)
         }
+        calls.context.countKey(request.leadingKey, of: call, byteCount: message.count)
         if Keyspace.isReadOnly(request) {
             guard calls.admit(call, RequestCost(.interactive, .read)) else { return }
             if request.isSerializable { return read(call, request) }
