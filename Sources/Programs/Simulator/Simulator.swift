@@ -37,6 +37,8 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "Measure the placement planner on 100 nodes and 200,000 partitions instead.")
     var plannerBenchmark = false
 
+    @OptionGroup var scale: ScaleArguments
+
     @Option(help: "The largest number of shards on a node.")
     var shards: Int?
 
@@ -92,6 +94,7 @@ struct Simulator: AsyncParsableCommand {
                 return options
             }
         }
+        try scale.apply(to: &campaign)
         if traces { return campaign.printTraces(from: seed, count: seeds ?? 1) }
         let count = seeds ?? (minutes == nil ? 1 : nil)
         let (tally, cost) = await campaign.run(from: seed, count: count, minutes: minutes)

@@ -205,6 +205,16 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// Once faults end, watches catch up and overdue leases end.
     case catchUp = "V3"
 
+    /// After an outage and under load, a requested group serves within a bounded time.
+    case responsiveness = "V4"
+
+    /// An outage causes about one election per group that it affects, and a saturating load causes
+    /// no election and no snapshot transfer.
+    case stability = "V5"
+
+    /// Without requests, every group returns to its preferred leader and its replicas stop ticking.
+    case quiescence = "V6"
+
     /// A keyspace begins empty, in a group that none ever had; it holds what was written to it and
     /// nothing else, and is gone for good once it was dropped.
     case keyspaceIsolation = "G1"

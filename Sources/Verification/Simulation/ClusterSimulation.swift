@@ -103,7 +103,7 @@ public final class ClusterSimulation {
         faults.start()
         if context.options.endsInForcedRecovery {
             ForcedRecoveryPhase(host, faults: faults, network: clientNetwork).start()
-        } else {
+        } else if context.options.scale == nil {
             recovery.start()
         }
         DataDirectory.$fileSystem.withValue(SimulatedFiles(host.cluster)) {

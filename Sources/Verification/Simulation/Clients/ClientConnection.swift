@@ -105,6 +105,7 @@ final class ClientConnection: SimulationComponent {
         let count = network.nextReadSize(of: outbound.count)
         let bytes = Array(outbound.prefix(count))
         outbound.removeFirst(count)
+        shard.cpu.charge { $0.frame + count * $0.byte }
         if !bytes.isEmpty { channel.send(bytes) }
         if !outbound.isEmpty { return scheduleWrite(after: network.nextDelay()) }
         guard !isClientOpen else { return }
@@ -116,7 +117,7 @@ final class ClientConnection: SimulationComponent {
         guard !isReadScheduled else { return }
         isReadScheduled = true
         // Taking output lets the session write more, which a paused process cannot do.
-        schedule(after: network.nextDelay(), on: node) { self.read() }
+        schedule(after: shard.cpu.backlog + network.nextDelay(), on: node) { self.read() }
     }
 
     /// Hands the session's output to the client.
@@ -139,6 +140,7 @@ final class ClientConnection: SimulationComponent {
 
     private func deliver(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
+        shard.cpu.charge { $0.frame + bytes.count * $0.byte }
         context.mix(ByteSlice(bytes))
         onBytes(bytes)
     }

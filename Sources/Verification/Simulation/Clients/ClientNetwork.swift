@@ -45,6 +45,8 @@ final class ClientNetwork: SimulationComponent, NodeObserver, Workload {
         }
     }
 
+    func resetAll() { for connection in connections.joined() { connection.reset() } }
+
     /// Breaks the reference cycles of open connections at the end of a run.
     func shutDown() {
         for connection in connections.joined() { connection.discard() }

@@ -28,6 +28,8 @@ final class SimulationContext {
     let wakeUps = WakeUps()
     let storeRequests = StoreRequests()
     var phase = Phase.faulty
+    /// Nil while work takes no time.
+    var costs: WorkCosts?
     /// Decides which faults happen, and when.
     var faultRandom: SeededGenerator
     /// Decides how long turns, mailboxes and disks take.

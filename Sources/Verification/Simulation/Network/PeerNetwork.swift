@@ -26,22 +26,22 @@ final class PeerNetwork: SimulationComponent {
         connections = SimulatedConnections(context.options)
     }
 
-    func send(_ frame: ByteSlice, from source: SimulatedNode, to id: NodeID) {
+    func send(_ frame: ByteSlice, from source: SimulatedNode, to id: NodeID, after delay: UInt64) {
         guard let target = cluster.node(id) else { return }
         let delaysNotes = options.streams.isOn || options.hasCache && options.has(.heavyTails)
         guard delaysNotes, isFaulty, containsNote(frame) else {
-            return transmit(frame, from: source, to: target)
+            return transmit(frame, from: source, to: target, after: delay)
         }
         // Transaction markers travel as notes. Some reach their partition much later than the others,
         // or again, when the producer is in its next transaction or the coordinator has moved.
         let isLate = faultRandom.happens(permille: options.streams.isOn ? 100 : 10)
-        if !isLate { transmit(frame, from: source, to: target) }
+        if !isLate { transmit(frame, from: source, to: target, after: delay) }
         guard isLate || faultRandom.happens(permille: options.streams.repeatsPermille) else {
             return
         }
         mark(.noteDelayed)
         schedule(after: min(faultRandom.heavyTailed(300_000_000), 30_000_000_000)) {
-            self.transmit(frame, from: source, to: target)
+            self.transmit(frame, from: source, to: target, after: delay)
         }
     }
 
@@ -53,10 +53,14 @@ final class PeerNetwork: SimulationComponent {
         return false
     }
 
-    private func transmit(_ frame: ByteSlice, from source: SimulatedNode, to target: SimulatedNode)
-    {
+    private func transmit(
+        _ frame: ByteSlice,
+        from source: SimulatedNode,
+        to target: SimulatedNode,
+        after delay: UInt64
+    ) {
         let (from, to) = (source.index, target.index)
-        for arrival in links.arrivals(from: from, to: to, bytes: frame.count, at: now) {
+        for arrival in links.arrivals(from: from, to: to, bytes: frame.count, at: now + delay) {
             context.schedule(at: arrival, on: target) { try self.receive(frame, from, to) }
         }
     }
@@ -125,6 +129,7 @@ final class PeerNetwork: SimulationComponent {
         let sender = cluster.nodes[source]
         let laneCount = min(sender.volumes.count, process.runtime.shardCount)
         let lane = laneCount == 1 ? 0 : Self.sendingShard(of: bytes) % laneCount
+        process.shards[lane].cpu.noteUnread(bytes)
         process.runtime.receive(frame, from: sender.id, isVerified: !isGarbled, on: ShardID(lane))
     }
 

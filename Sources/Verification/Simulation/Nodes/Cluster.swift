@@ -7,18 +7,23 @@ internal import MartletNodeSettings
 final class Cluster: SimulationComponent {
     let context: SimulationContext
     let nodes: [SimulatedNode]
+    private let nodesByID: [NodeID: SimulatedNode]
 
     init(_ context: SimulationContext) {
         self.context = context
         nodes = (0..<context.options.nodes).map {
             SimulatedNode(index: $0, options: context.options)
         }
+        nodesByID = Dictionary(uniqueKeysWithValues: nodes.map { ($0.id, $0) })
     }
 
     /// The nodes that form the cluster at the start.
     ///
     /// The others are spares until they are added.
     var founders: ArraySlice<SimulatedNode> { nodes.prefix(options.founders) }
+
+    /// The shards of all running nodes.
+    var shards: [ShardHost] { nodes.flatMap { $0.process?.shards ?? [] } }
 
     var awakeNodes: [SimulatedNode] { nodes.filter { $0.isAwake(at: now) } }
 
@@ -36,7 +41,7 @@ final class Cluster: SimulationComponent {
     /// The metadata on the leader of the control group.
     var leaderMetadata: MetadataImage? { leader(of: .control)?.metadata }
 
-    func node(_ id: NodeID) -> SimulatedNode? { nodes.first { $0.id == id } }
+    func node(_ id: NodeID) -> SimulatedNode? { nodesByID[id] }
 
     func node(named host: some StringProtocol) -> SimulatedNode? {
         nodes.first { $0.hostName == host }

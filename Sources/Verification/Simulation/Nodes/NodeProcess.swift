@@ -79,6 +79,7 @@ final class NodeProcess {
     /// Tells the runtime which peers have connected or disconnected since the last call.
     func reportConnections(_ network: PeerNetwork) {
         let peers = network.connectedPeers(of: home.node)
+        guard peers != connectedPeers else { return }
         for peer in peers where !connectedPeers.contains(peer) {
             runtime.report(.connected(to: peer))
         }

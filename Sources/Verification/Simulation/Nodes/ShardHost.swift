@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEnvironment
@@ -18,6 +19,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     let nodeHost: NodeHost
     private(set) var recovery: ShardRecovery
     let mailbox: ShardMailbox
+    let cpu: SimulatedCPU
     var observed = ObservedShard()
     /// Until this time the thread does not run, while the node's other shards do.
     var stalledUntil: UInt64 = 0
@@ -35,6 +37,8 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     /// Nil only during initialization, because its environment refers to this object.
     private var runtime: ShardRuntime?
     private var submitted: [(ShardRuntime) -> Void] = []
+    /// The tasks that became due while the CPU was busy.
+    private var runQueue = Deque<SimulationContext.Action>()
     private var isDrainScheduled = false
 
     init(_ recovery: ShardRecovery, of node: SimulatedNode, in process: NodeRuntime, host: NodeHost)
@@ -44,6 +48,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
         self.recovery = recovery
         id = recovery.id
         nodeHost = host
+        cpu = SimulatedCPU(context)
         mailbox = process.mailbox(of: id)
         let wake = { @Sendable [wakeUps = context.wakeUps, index = node.index, id] in
             wakeUps.add(node: index, shard: id)
@@ -81,6 +86,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     func terminate(in tasks: TaskScheduler) {
         isAlive = false
         submitted = []
+        runQueue = []
         // The crash may have happened within a turn, which must not be reentered.
         schedule(after: 0) { tasks.enter(self.discardSessions) }
     }
@@ -91,19 +97,33 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 
     /// Schedules work on the shard's thread.
     ///
-    /// A pause or a stall delays it and a crash cancels it.
+    /// A pause, a stall or earlier work delays it, and a crash cancels it.
     func run(after delay: UInt64, _ action: @escaping SimulationContext.Action) {
         runInBackground(after: delay) { [self] in
             if isFaulty, now < stalledUntil { return run(after: stalledUntil - now, action) }
-            isOnThread = true
-            defer { isOnThread = false }
-            try action()
+            if runQueue.isEmpty, cpu.backlog == 0 { return try runOnThread(action) }
+            runQueue.append(action)
+            if runQueue.count == 1 { scheduleRunQueue() }
         }
+    }
+
+    private func scheduleRunQueue() {
+        runInBackground(after: cpu.backlog) { [self] in
+            if cpu.backlog == 0 { try runOnThread(runQueue.removeFirst()) }
+            if !runQueue.isEmpty { scheduleRunQueue() }
+        }
+    }
+
+    private func runOnThread(_ action: SimulationContext.Action) throws {
+        isOnThread = true
+        defer { isOnThread = false }
+        try action()
     }
 
     /// Schedules work on another thread of the process, which a stall of the shard does not delay.
     func runInBackground(after delay: UInt64, _ action: @escaping SimulationContext.Action) {
         guard isAlive else { return }
+        let delay = isOnThread ? delay + cpu.backlog : delay
         schedule(after: delay, on: node) { if self.isAlive { try action() } }
     }
 
@@ -118,6 +138,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
     /// Creates the session of a new client connection, or nil if the shard accepts none yet.
     func makeSession(on port: ClientNetwork.Port) -> (any ProtocolSession)? {
         guard let runtime, shard.isReady else { return nil }
+        cpu.charge { $0.connection }
         return SimulatedFronts.makeSession(on: port, of: runtime, options: options)
     }
 
@@ -168,7 +189,11 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
         for group in nodeHost.monitors.catalog.keyspaceGroups where owns(group) {
             shard.keyspace(group)?.watches.pace = options.watchPace
         }
-        run(after: node.clock.trueDuration(options.shard.tickNanoseconds)) { self.tick() }
+        let interval = node.clock.trueDuration(options.shard.tickNanoseconds)
+        if context.costs == nil { run(after: interval) { self.tick() } }
+        // As on an event loop, the interval begins when the tick's work ends.
+        defer { if context.costs != nil { run(after: interval) { self.tick() } } }
+        shard.load.cpuShare = cpu.measureShare()
         if id == .home, options.changesMembers || !options.features.isEmpty {
             node.process?.reportConnections(nodeHost.network)
             node.process?.peers.passTick(of: shard)
@@ -194,7 +219,7 @@ private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, Wall
         )
     }
 
-    var now: Instant { host.node.clock.reading(at: host.now) }
+    var now: Instant { host.node.clock.reading(at: host.now + host.cpu.backlog) }
 
     var milliseconds: Int64 { host.context.wallMilliseconds }
 

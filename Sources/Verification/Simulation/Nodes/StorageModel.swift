@@ -94,7 +94,8 @@ final class StorageModel: SimulationComponent, ShardStorage {
         let completion = journal.begin(job)
         guard !crashIfPowerFailed(), !crashBeforeSync(job) else { return }
         if let completion { return finishJournalJob(completion) }
-        host.runInBackground(after: nextLatency()) { self.sync(job) }
+        let transfer = context.costs?.diskTime(of: job) ?? 0
+        host.runInBackground(after: nextLatency() + transfer) { self.sync(job) }
     }
 
     private func sync(_ job: JournalJob) {

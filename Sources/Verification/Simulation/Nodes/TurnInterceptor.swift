@@ -32,6 +32,7 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
             context.mix(fact.fingerprint)
             if let probe = fact.mark { mark(probe) }
         }
+        host.cpu.chargeTurn(effects, of: shard, hasReadMailbox: host.hasReadMailbox)
         frames = (effects.frames.count, 0)
         host.observed.beginTurn(metadataVersion: shard.metadataVersion)
         context.verify {
@@ -52,7 +53,9 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
         let isPastHalf = 2 * frames.sent >= frames.count
         guard host.isAlive, !(isPastHalf && nodeHost.crashIfArmed(host.node, at: .halfOfFrames))
         else { return }
-        nodeHost.network.send(frame.joined, from: host.node, to: target)
+        let bytes = frame.joined
+        host.cpu.charge { $0.cost(ofFrame: bytes) }
+        nodeHost.network.send(bytes, from: host.node, to: target, after: host.cpu.backlog)
         frames.sent += 1
         if frames.sent == frames.count { _ = nodeHost.crashIfArmed(host.node, at: .framesSent) }
     }

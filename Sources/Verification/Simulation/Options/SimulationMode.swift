@@ -22,6 +22,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case replacements
     case combined
     case placement
+    case scale
+    case saturation
 
     /// By default, half of the seeds use value files and a quarter run erasure passes.
     public func options(
@@ -31,7 +33,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     ) -> SimulationOptions {
         var options = scenario(seed: seed)
         var random = SeededGenerator(seed: seed, subsystem: "storage")
-        let drawn = (files: random.happens(permille: 500), erasure: random.happens(permille: 250))
+        var drawn = (files: random.happens(permille: 500), erasure: random.happens(permille: 250))
+        if options.scale != nil { drawn = (false, false) }
         if usesValueFiles ?? (drawn.files || self == .values) {
             options.addValueFiles()
             if [.core, .membership, .starts, .trash, .registry].contains(self) {
@@ -68,6 +71,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .replacements: SimulationOptions(replacementSeed: seed)
         case .combined: SimulationOptions(combinedSeed: seed)
         case .placement: SimulationOptions(placementSeed: seed)
+        case .scale: SimulationOptions(scaleSeed: seed)
+        case .saturation: SimulationOptions(saturationSeed: seed)
         }
     }
 
@@ -96,6 +101,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
             "With topics, while nodes are replaced in overlapping steps over slow transfers."
         case .combined: "With topics, node replacements and authentication on both ports."
         case .placement: "With up to 15 nodes that join, leave, are drained and lose racks."
+        case .scale: "With many groups whose work takes time: a restart, a lost zone, a reconnect."
+        case .saturation: "Without faults and with saturating producers: no leader may move."
         }
     }
 }

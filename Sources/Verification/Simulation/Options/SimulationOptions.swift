@@ -60,6 +60,8 @@ public struct SimulationOptions: Sendable {
     var disruptsStarts = false
     /// Whether `ForcedRecoveryPhase` replaces `RecoveryPhase`.
     var endsInForcedRecovery = false
+    /// Set if `ScaleWorkload` replaces it.
+    public internal(set) var scale: ScaleOptions?
     /// Whether the nodes encrypt their disks.
     var encrypts = false
     /// The number of racks that the nodes are spread over; zero: they name none.
