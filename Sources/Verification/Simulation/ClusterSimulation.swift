@@ -65,7 +65,7 @@ public final class ClusterSimulation {
             QueueWorkload(clientNetwork, monitor: monitors.streams),
             LockServiceWorkload(clientNetwork, monitors: monitors),
             TenantsWorkload(clientNetwork),
-            DamageSweep(host),
+            DamageSweep(host), SleepingLeaseWorkload(host),
             TimestampWorkload(clientNetwork, monitor: monitors.streams),
             SalvageWorkload(clientNetwork, monitor: monitors.streams, tiering: tiering),
         ]
