@@ -2,7 +2,7 @@ internal import ArgumentParser
 internal import Glibc
 internal import MartletSimulation
 
-/// The arguments of the modes `scale` and `saturation`.
+/// The arguments for runs that have many groups, or behave as if they had.
 struct ScaleArguments: ParsableArguments {
     @Option(
         name: .customLong("set"),
@@ -18,7 +18,20 @@ struct ScaleArguments: ParsableArguments {
     @Flag(help: "Print the figures of each step of --scale or --saturation.")
     var figures = false
 
+    @Option(help: "Pace the elections of shards with more groups than this, in any mode.")
+    var electionsInFlight: Int?
+
     func apply(to campaign: inout Campaign) throws {
+        if let count = electionsInFlight {
+            guard count > 0 else {
+                throw ValidationError("--elections-in-flight must be at least 1.")
+            }
+            campaign.options = { [options = campaign.options] seed in
+                var options = options(seed)
+                options.limitElections(to: count)
+                return options
+            }
+        }
         guard figures || !settings.isEmpty else { return }
         guard var sample = campaign.options(1).scale else {
             throw ValidationError("--set and --figures need --scale or --saturation.")

@@ -22,7 +22,9 @@ struct WorkCosts: Sendable {
     var record = 2_000
     /// A tick of one awake replica.
     var tick = 500
-    /// The factor on the last three costs, by which one group loads a shard like many.
+    /// The news of a group's leader, for a node without a replica.
+    var announcement = 100
+    /// The factor on the last four costs, by which one group loads a shard like many.
     var groupWeight = 1
 
     /// What its sender and its receiver each pay for a frame.
@@ -31,7 +33,8 @@ struct WorkCosts: Sendable {
         guard var reader = try? PeerFrameReader(bytes, isSound: true) else { return cost }
         while let item = try? reader.next() {
             switch item {
-            case .nodeHeartbeat, .watermark, .leads, .note: continue
+            case .nodeHeartbeat, .watermark, .note: continue
+            case .leads: cost += announcement * groupWeight
             default: cost += message * groupWeight
             }
         }

@@ -22,6 +22,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case replacements
     case combined
     case placement
+    case hotspots
     case scale
     case saturation
 
@@ -71,6 +72,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .replacements: SimulationOptions(replacementSeed: seed)
         case .combined: SimulationOptions(combinedSeed: seed)
         case .placement: SimulationOptions(placementSeed: seed)
+        case .hotspots: SimulationOptions(hotspotsSeed: seed)
         case .scale: SimulationOptions(scaleSeed: seed)
         case .saturation: SimulationOptions(saturationSeed: seed)
         }
@@ -101,6 +103,8 @@ public enum SimulationMode: String, CaseIterable, Sendable {
             "With topics, while nodes are replaced in overlapping steps over slow transfers."
         case .combined: "With topics, node replacements and authentication on both ports."
         case .placement: "With up to 15 nodes that join, leave, are drained and lose racks."
+        case .hotspots:
+            "With a skewed, even or light load, of which only the first moves partitions."
         case .scale: "With many groups whose work takes time: a restart, a lost zone, a reconnect."
         case .saturation: "Without faults and with saturating producers: no leader may move."
         }

@@ -6,6 +6,9 @@ internal import MartletModel
 struct ScaleMonitor {
     struct Figures {
         var elections = 0
+        /// The terms that ended without a leader.
+        var failedElections = 0
+        var stepDowns: [String: Int] = [:]
         var snapshotTransfers = 0
         var longestTurnNanoseconds: UInt64 = 0
     }
@@ -17,12 +20,19 @@ struct ScaleMonitor {
 
     var figures = Figures()
     private var elections: Set<Election> = []
+    private var lastTerms: [GroupID: Term] = [:]
 
     mutating func observe(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
         figures.longestTurnNanoseconds = max(figures.longestTurnNanoseconds, host.cpu.backlog)
         for case .receive(_, _, 0, _, _) in effects.snapshotJobs { figures.snapshotTransfers += 1 }
+        for case .lostLeadership(_, _, let reason) in effects.events {
+            figures.stepDowns[reason.rawValue, default: 0] += 1
+        }
         for case .becameLeader(let group, let term) in effects.events {
             figures.elections += 1
+            if let last = lastTerms.updateValue(term, forKey: group), term > last {
+                figures.failedElections += Int(term.number - last.number) - 1
+            }
             guard elections.insert(Election(group: group, term: term)).inserted else {
                 throw Violation(.electionSafety, "group \(group) has two leaders in term \(term)")
             }
@@ -38,6 +48,7 @@ struct ReplicaCensus: CustomStringConvertible {
     private var leaderless: [GroupID] = []
     /// The groups whose preferred leader runs, but does not lead.
     private var misplaced: [GroupID] = []
+    private var waiting: [GroupID] = []
     private var moving: [GroupID] = []
 
     init(_ cluster: Cluster) {
@@ -47,6 +58,7 @@ struct ReplicaCensus: CustomStringConvertible {
                 replicaCount += 1
                 all.insert(replica.id)
                 if replica.isAwake { awake.append(replica.id) }
+                if replica.isAwaitingTurn { waiting.append(replica.id) }
                 guard replica.isLeader else { continue }
                 led.insert(replica.id)
                 if replica.placement.move != nil { moving.append(replica.id) }
@@ -62,7 +74,7 @@ struct ReplicaCensus: CustomStringConvertible {
     }
 
     func isIdle(by scale: ScaleOptions) -> Bool {
-        leaderless.isEmpty && moving.isEmpty && !awake.contains(.control)
+        leaderless.isEmpty && moving.isEmpty && waiting.isEmpty && !awake.contains(.control)
             && 100 * awake.count <= scale.awakePercentMax * replicaCount
             && 100 * misplaced.count <= scale.misplacedPercentMax * groupCount
     }
@@ -71,6 +83,7 @@ struct ReplicaCensus: CustomStringConvertible {
         [
             ("awake replicas", awake), ("groups without a leader", leaderless),
             ("not on their preferred leader", misplaced), ("moving", moving),
+            ("replicas that wait for a turn", waiting),
         ].map { "\($1.count) \($0) \($1.prefix(4))" }.joined(separator: ", ")
     }
 }

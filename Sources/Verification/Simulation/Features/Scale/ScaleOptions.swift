@@ -57,7 +57,8 @@ public struct ScaleOptions: Sendable {
             ("turn-ns", \.costs.turn, 0), ("frame-ns", \.costs.frame, 0),
             ("connection-ns", \.costs.connection, 0), ("byte-ns", \.costs.byte, 0),
             ("disk-byte-ns", \.costs.diskByte, 0), ("message-ns", \.costs.message, 0),
-            ("record-ns", \.costs.record, 0), ("tick-ns", \.costs.tick, 0),
+            ("record-ns", \.costs.record, 0), ("announcement-ns", \.costs.announcement, 0),
+            ("tick-ns", \.costs.tick, 0),
             ("group-weight", \.costs.groupWeight, 1), ("disk-us", \.diskMicroseconds, 1),
             ("budget-divisor", \.budgetDivisor, 1), ("write-bytes", \.writeBytes, 0),
             ("window", \.window, 1), ("load-seconds", \.loadSeconds, 1),
@@ -104,6 +105,7 @@ extension SimulationOptions {
         scale.nodes = random.pick([3, 3, 6, 9])
         scale.costs.groupWeight = 50
         self.init(seed: seed, scale: scale)
+        limitElections(to: 16)
     }
 
     /// Three nodes without faults, whose producers send more than they can take.
@@ -133,6 +135,9 @@ extension SimulationOptions {
         resize(to: scale)
     }
 
+    /// Paces the elections of every shard that has more than `count` groups.
+    public mutating func limitElections(to count: Int) { shard.electionsInFlightMax = count }
+
     /// Replaces `scale`, and the options that follow from it.
     public mutating func resize(to scale: ScaleOptions) {
         self.scale = scale
@@ -140,7 +145,7 @@ extension SimulationOptions {
         diskLatency = UInt64(scale.diskMicroseconds) * 1_000
         let budgets: [WritableKeyPath<ShardSettings, Int>] = [
             \.recordMemoryBytes, \.snapshotBytes, \.raft.inflightBytesMax, \.raft.appendBytesMax,
-            \.raft.uncommittedBytesMax, \.raft.applyBytesMax,
+            \.raft.uncommittedBytesMax, \.raft.applyBytesMax, \.loadedBytesPerSecond,
         ]
         for budget in budgets {
             shard[keyPath: budget] = ShardSettings()[keyPath: budget] / scale.budgetDivisor

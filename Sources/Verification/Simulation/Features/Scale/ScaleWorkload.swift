@@ -124,8 +124,10 @@ final class ScaleWorkload: SimulationComponent, SimulatedFeature, TurnObserver {
         case .zoneLoss:
             let leader = cluster.leader(of: .control) ?? cluster.nodes[0]
             let rack = options.rack(ofNode: faultRandom.pick([leader.index, leader.index + 1]))
-            let lost = cluster.nodes.filter { options.rack(ofNode: $0.index) == rack }
-            let count = countLeaders { _, node in options.rack(ofNode: node.index) == rack }
+            let lost = cluster.nodes.filter { options.rack(ofNode: $0.index) == rack }.prefix(
+                (scale.nodes - 1) / 2
+            )
+            let count = countLeaders { _, node in lost.contains(node) }
             for node in lost { host.crash(node, losesPower: true) }
             return (0, count)
         case .zoneReturn:
@@ -219,7 +221,8 @@ final class ScaleWorkload: SimulationComponent, SimulatedFeature, TurnObserver {
     private func checkBounds(of step: ScaleStep, affectedGroups: Int) {
         let isPrompt = clients.slowest.nanoseconds / 1_000_000 <= scale.serveMillisecondsMax
         require(isPrompt, .responsiveness, figures)
-        let electionsMax = affectedGroups * scale.electionsPercentMax / 100
+        let fixedGroups = step == .load ? 0 : host.monitors.catalog.fixedGroups.count
+        let electionsMax = affectedGroups * scale.electionsPercentMax / 100 + fixedGroups
         let text = "at most \(electionsMax) elections are expected; \(figures)"
         require(monitor.figures.elections <= electionsMax, .stability, text)
         require(step != .load || monitor.figures.snapshotTransfers == 0, .stability, figures)
@@ -236,6 +239,8 @@ final class ScaleWorkload: SimulationComponent, SimulatedFeature, TurnObserver {
     private var figures: String {
         """
         \(monitor.figures.elections) elections in \(ReplicaCensus(cluster).groupCount) groups, \
+        \(monitor.figures.failedElections) failed, \
+        step-downs \(monitor.figures.stepDowns.map { "\($0) \($1)" }.sorted()), \
         \(monitor.figures.snapshotTransfers) snapshot transfers, slowest of \(clients.writeCount) writes \
         \(clients.slowest.nanoseconds / 1_000_000) ms (\(clients.slowest.group)), \
         longest turn \(monitor.figures.longestTurnNanoseconds / 1_000_000) ms
