@@ -16,6 +16,8 @@ struct WorkCosts: Sendable {
     var byte = 1
     /// A byte that the journal's thread writes.
     var diskByte = 1
+    /// What the first node's disk adds to that, so that it can be the last under load.
+    var slowDiskByte = 0
     /// A group's message that is sent or received.
     var message = 1_000
     /// An entry or a vote that is handed to the journal.
@@ -46,9 +48,11 @@ struct WorkCosts: Sendable {
             + Self.payloadBytes(of: batch) * byte
     }
 
-    func diskTime(of job: JournalJob) -> UInt64 {
+    func diskTime(of job: JournalJob, on node: SimulatedNode) -> UInt64 {
         guard case .append(let batch) = job else { return 0 }
-        return UInt64(Self.payloadBytes(of: batch) * diskByte)
+        return UInt64(
+            Self.payloadBytes(of: batch) * (diskByte + (node.index == 0 ? slowDiskByte : 0))
+        )
     }
 
     private static func payloadBytes(of batch: JournalBatch) -> Int {

@@ -94,7 +94,7 @@ final class StorageModel: SimulationComponent, ShardStorage {
         let completion = journal.begin(job)
         guard !crashIfPowerFailed(), !crashBeforeSync(job) else { return }
         if let completion { return finishJournalJob(completion) }
-        let transfer = context.costs?.diskTime(of: job) ?? 0
+        let transfer = context.costs?.diskTime(of: job, on: node) ?? 0
         host.runInBackground(after: nextLatency() + transfer) { self.sync(job) }
     }
 

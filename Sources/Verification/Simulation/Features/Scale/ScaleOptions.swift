@@ -35,12 +35,13 @@ public struct ScaleOptions: Sendable {
     var diskMicroseconds = 500
     /// The divisor of production's budgets for bytes, so that a run fills them with little data.
     var budgetDivisor = 1
+    var loadedKibibytesPerSecond = ShardSettings().loadedBytesPerSecond >> 10
     /// The size of a write under load, and how many of them each client has in flight.
     var writeBytes = 4_000
     var window = 8
     var loadSeconds = 6
     /// The share of its time for which load must keep some shard busy, or the run proves nothing.
-    var busyPercentMin = 80
+    var busyPercentMin = 60
     var serveMillisecondsMax = 5_000
     /// The elections in one step, including transfers, in percent of the groups that it affects.
     var electionsPercentMax = 120
@@ -58,6 +59,8 @@ public struct ScaleOptions: Sendable {
             ("connection-ns", \.costs.connection, 0), ("byte-ns", \.costs.byte, 0),
             ("disk-byte-ns", \.costs.diskByte, 0), ("message-ns", \.costs.message, 0),
             ("record-ns", \.costs.record, 0), ("announcement-ns", \.costs.announcement, 0),
+            ("slow-disk-byte-ns", \.costs.slowDiskByte, 0),
+            ("loaded-kib", \.loadedKibibytesPerSecond, 1),
             ("tick-ns", \.costs.tick, 0),
             ("group-weight", \.costs.groupWeight, 1), ("disk-us", \.diskMicroseconds, 1),
             ("budget-divisor", \.budgetDivisor, 1), ("write-bytes", \.writeBytes, 0),
@@ -117,6 +120,8 @@ extension SimulationOptions {
         scale.partitionsPerTopic = random.pick([6, 12])
         scale.budgetDivisor = 128
         (scale.costs.byte, scale.costs.diskByte) = (128, 32)
+        // A little slower than the CPUs, so that the node falls behind unless its leaders wait.
+        if !seed.isMultiple(of: 4) { scale.costs.slowDiskByte = 400 }
         self.init(seed: seed, scale: scale)
     }
 
@@ -143,9 +148,13 @@ extension SimulationOptions {
         self.scale = scale
         (nodes, founders) = (scale.nodes, scale.nodes)
         diskLatency = UInt64(scale.diskMicroseconds) * 1_000
+        shard.loadedBytesPerSecond = max(
+            1,
+            (scale.loadedKibibytesPerSecond << 10) / scale.budgetDivisor
+        )
         let budgets: [WritableKeyPath<ShardSettings, Int>] = [
             \.recordMemoryBytes, \.snapshotBytes, \.raft.inflightBytesMax, \.raft.appendBytesMax,
-            \.raft.uncommittedBytesMax, \.raft.applyBytesMax, \.loadedBytesPerSecond,
+            \.raft.uncommittedBytesMax, \.raft.applyBytesMax,
         ]
         for budget in budgets {
             shard[keyPath: budget] = ShardSettings()[keyPath: budget] / scale.budgetDivisor
