@@ -48,7 +48,8 @@ struct Entry {
     /// Reuses the allocation unless that would waste much of it.
     mutating func setValue(_ value: ByteSlice) {
         let needed = Int(keyCount) + value.count
-        if needed <= bytes.capacity, bytes.capacity <= needed + max(32, needed / 8) {
+        // The allocator would round a new array up by as much.
+        if needed <= bytes.capacity, bytes.capacity <= needed + max(32, needed / 4 + 8) {
             bytes.removeLast(bytes.count - Int(keyCount))
         } else {
             let key = key
