@@ -56,7 +56,7 @@ class Records(Workload):
 
 
 class Poller(Workload):
-    """Reads one key as fast as it can."""
+    """Reads one key over and over."""
 
     def start(self, login=None, **options):
         client = self.cluster.etcd(**options)
@@ -67,7 +67,7 @@ class Poller(Workload):
             with suppress(grpc.RpcError):
                 client.get(KEY, serializable=True)
 
-        self._repeat(read, 0)
+        self._repeat(read, 0.005)
         return self
 
 
@@ -122,7 +122,7 @@ def test_doctor_names_a_hot_key_but_a_bundle_does_not(single, tmp_path):
         files = read_bundle(path)
         return "one key of keyspace default" in files["doctor.json"] and files
 
-    configure(single, 1_000)
+    configure(single, 500)
     with Poller(single).start():
         wait_for_check(single, CHECK, "warning", SHOWN)
         assert "canary" not in str(wait_until(bundled, "a bundle with the finding"))
@@ -130,7 +130,7 @@ def test_doctor_names_a_hot_key_but_a_bundle_does_not(single, tmp_path):
 
 @pytest.mark.long
 def test_a_cluster_admin_sees_only_its_own_tenants_keys(tenants):
-    configure(tenants.admin, 2_000)
+    configure(tenants.admin, 1_000)
     with Poller(tenants.create_tenant("acme")).start():
         checks = wait_for_check(tenants.admin, CHECK, "warning", "tenant acme: one key of keyspace default")
         assert "canary" not in str(checks)
@@ -140,7 +140,7 @@ def test_a_cluster_admin_sees_only_its_own_tenants_keys(tenants):
 
 @pytest.mark.long
 def test_a_keyspace_with_its_own_users_hides_its_keys(single):
-    configure(single, 1_000)
+    configure(single, 500)
     single.cli("keyspace", "create", "private")
     with single.etcd(keyspace="private") as client:
         client.auth.UserAdd(rpc.AuthUserAddRequest(name="root", password="secret"))

@@ -40,5 +40,7 @@ import Testing
         #expect(found.key == "hot" && (8_000...12_000).contains(found.requestsPerSecond))
         #expect(hotKeys { "\($0 % 8)" } == [])
         #expect(hotKeys(minLoad: 1 << 30) { _ in "hot" } == [])
+        sampler.endInterval(milliseconds: 1_000, minLoad: 1)
+        #expect((0..<100).count { _ in sampler.countRequest() } > 30)
     }
 }

@@ -26,7 +26,7 @@ public final class HotKeySampler {
         var credit: Int
     }
 
-    private static let requestsPerSample = 32
+    private static let requestsPerSampleMax = 32
     private static let candidatesMax = 8
 
     /// Longer keys are never reported.
@@ -40,6 +40,7 @@ public final class HotKeySampler {
 
     private var candidates: [Candidate] = []
     private var sampledLoad = 0
+    private var requestsPerSample = HotKeySampler.requestsPerSampleMax
     private var countdown = 1
     private var generator: UInt64 = 0
 
@@ -49,7 +50,7 @@ public final class HotKeySampler {
         guard countdown == 0 else { return false }
         // A fixed stride would see only one key of a client that cycles through several.
         generator = generator &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-        countdown = 1 + Int(generator >> 33) % (2 * Self.requestsPerSample - 1)
+        countdown = 1 + Int(generator >> 33) % (2 * requestsPerSample - 1)
         return true
     }
 
@@ -73,10 +74,16 @@ public final class HotKeySampler {
 
     /// A key is hot with over a third of the interval's load, and `minLoad` bytes per second.
     func endInterval(milliseconds: Int, minLoad: Int) {
-        func rate(_ sampled: Int) -> Int { sampled * Self.requestsPerSample * 1_000 / milliseconds }
+        func rate(_ sampled: Int) -> Int { sampled * requestsPerSample * 1_000 / milliseconds }
         hotKeys = candidates.filter {
             $0.samples >= Self.samplesMin && $0.load > sampledLoad / 3 && rate($0.load) >= minLoad
         }.map { HotKey(group: $0.group, key: $0.key, requestsPerSecond: rate($0.samples)) }
         (candidates, sampledLoad) = ([], 0)
+        // With a low threshold or a short interval, a hot key would have too few samples.
+        let requestsMin = min(minLoad, 1 << 40) / GroupRate.requestBytes * milliseconds / 1_000
+        requestsPerSample = max(
+            1,
+            min(requestsMin / (8 * Self.samplesMin), Self.requestsPerSampleMax)
+        )
     }
 }
