@@ -172,7 +172,7 @@ def test_one_coordinators_transactional_ids_fit_a_sixteenth_of_a_listing(make_cl
     """A coordinator is chosen by the low four bits of each byte, which "a" and "q" have in common."""
     names = ("".join(letters) for letters in itertools.product("aq", repeat=10))
     # With less memory, the coordinator's budget would be reached first.
-    with make_cluster(1, flags=["--memory", "2GiB"]).raw_kafka() as connection:
+    with make_cluster(1, flags=["--memory", "4GiB"]).raw_kafka() as connection:
         assert settled(lambda *_: init_producer(connection, "a" * 10, 32_000), connection, 0) == 0
         codes = [init_producer(connection, name, 32_000) for name in itertools.islice(names, 530)]
     assert codes == [0] * 521 + [POLICY_VIOLATION] * 9

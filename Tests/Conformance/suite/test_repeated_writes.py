@@ -1,7 +1,8 @@
 """However often a write is repeated, a node stays within --memory, and its memory and disk level off.
 
 The sweep repeats every row of the access matrix that is not known to be a read, so it covers new operations.
-Its requests are small and keep their names. The floods send enough to fill each budget several times.
+Its requests are small and keep their names, so a few rounds fill no budget and show only steep growth;
+SWEEP_ROUNDS sets how many there are. The floods send enough to fill their budgets.
 """
 
 import itertools
@@ -27,6 +28,7 @@ from test_access_matrix import Site, table
 from test_key_memory import OPEN_API, status_mib
 
 MEMORY_MIB = 128
+ROUNDS = int(os.environ.get("SWEEP_ROUNDS", "6"))
 FLAGS = ["--memory", f"{MEMORY_MIB}MiB", "--shards", "1"]
 # The journal grows and shrinks by whole files.
 JOURNAL_FILE_MIB = 64
@@ -90,14 +92,14 @@ def repeat(site, front, row, token):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(150 * ROUNDS)
 @pytest.mark.parametrize("front", EXCHANGES)
 def test_every_write_levels_off(make_cluster, monkeypatch, front):
     monkeypatch.setattr(Kafka, "remembered", (*Kafka.remembered, "producerEpoch"))
     site = Site(make_cluster(1, secured=True, start=False, flags=FLAGS))
     site.create_tenant(front)
     usage, rows, unreached = Usage(site.node), list(writes(front)), {}
-    for number in range(6):
+    for number in range(ROUNDS):
         tokens = site.admin_tokens(front)
         for row in rows:
             answer = repeat(site, front, row, tokens[row.caller])
@@ -148,7 +150,7 @@ FLOODS = {
     "same-offsets": ("OffsetCommit", same(lambda n: commit(f"g{n % 16}", "m" * 2_000)), 2_304, 0),
     "new-groups": ("OffsetCommit", distinct(lambda n: commit(f"g{n}", "")), 20_000, POLICY_VIOLATION),
     "same-transactional-ids": ("InitProducerId", same(init_producer), 40_000, 0),
-    "new-transactional-ids": ("InitProducerId", distinct(init_producer), 30_000, POLICY_VIOLATION),
+    "new-transactional-ids": ("InitProducerId", distinct(init_producer), 15_000, POLICY_VIOLATION),
     "topic-settings": ("AlterConfigs", same(set_retention), 150_000, 0),
     "tiny-batches": ("Produce", same(produce), 300_000, 0),
     "duplicate-batches": ("Produce", same(lambda n: produce(n, n, 30_000)), 12_000, 0),

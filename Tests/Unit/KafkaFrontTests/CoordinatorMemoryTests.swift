@@ -8,7 +8,7 @@ import Testing
 struct CoordinatorMemoryTests {
     @Test func aSoleTenantStopsAtTheBudgetAndKeepsWhatItHas() throws {
         var settings = KafkaFrontSettings()
-        settings.groups.stateBytesMax = 40_000
+        settings.groups.stateBytesMax = 32_000
         let broker = Broker(settings: settings)
         let client = Client(broker)
         let _: FindCoordinatorResponse = try client.ask(
@@ -16,10 +16,10 @@ struct CoordinatorMemoryTests {
             version: 4
         )
         broker.pass(milliseconds: 1_000)
-        // Each ID is counted as 1,000 bytes, and "a" and "q" select the same coordinator.
+        // Each ID is counted as 800 bytes, and "a" and "q" select the same coordinator.
         func start(_ number: Int) throws -> KafkaErrorCode {
             let id =
-                String(repeating: "a", count: number) + String(repeating: "q", count: 488 - number)
+                String(repeating: "a", count: number) + String(repeating: "q", count: 96 - number)
             let response: InitProducerIDResponse = try client.ask(
                 InitProducerIDRequest(transactionalID: ByteSlice(id), transactionTimeoutMs: 1_000),
                 version: 2
