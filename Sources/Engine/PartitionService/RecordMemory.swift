@@ -13,6 +13,9 @@ internal import MartletStreams
 /// Where many partitions share the memory, a snapshot costs the disk as much as a flush, so most short flushes
 /// go without one (ADR 22). The partition then owes a snapshot, which a later flush takes.
 public final class RecordMemory {
+    /// The longest log that counts as part of its replica's fixed memory.
+    private static let freeLogBytes = 4 << 10
+
     private let engine: ReplicationEngine
     private let table: PartitionTable
     private let resources: NodeResources
@@ -131,7 +134,8 @@ public final class RecordMemory {
         // The log also holds deleted records, duplicates and other commands. A short tail, and the
         // empty entries of elections, are part of what every replica costs.
         let unsaved = replica.snapshots.bytesSince > 0 ? replica.snapshots.unsavedLogBytes : 0
-        let tail = replica.logMemoryBytes > 4 << 10 ? min(replica.logMemoryBytes, share) : 0
+        let logBytes = replica.logMemoryBytes
+        let tail = logBytes > Self.freeLogBytes ? min(logBytes, share) : 0
         charge(max(machine.partition.byteCount, unsaved, tail), to: machine)
     }
 

@@ -79,6 +79,37 @@ import Testing
         #expect(stepDowns(cluster[1]) == [.diskSlow])
     }
 
+    @Test func nodesThatTakeTurnsAtBeingLateAreNotStarved() {
+        let cluster = makeCluster { _ in }
+        func run(ticks: Int, late: [UInt64]) {
+            for node: UInt64 in 1...3 { cluster[node].pace = late.contains(node) ? 3 : 1 }
+            for _ in 0..<ticks {
+                cluster.produce(1, to: partition, at: 1)
+                cluster.tick()
+            }
+        }
+        run(ticks: 6, late: [1, 2, 3])
+        run(ticks: 30, late: [])
+        for turn: UInt64 in 0..<12 { run(ticks: 18, late: [turn % 3 + 1]) }
+        #expect(cluster.members.allSatisfy { stepDowns($0).isEmpty })
+        run(ticks: 150, late: [1])
+        #expect(stepDowns(cluster[1]) == [.cpuStarved])
+    }
+
+    @Test func recurringSlownessMustLastLonger() {
+        let cluster = makeCluster { _ in }
+        produce(cluster, ticks: 20, last: 1)
+        #expect(stepDowns(cluster[1]) == [.diskSlow])
+        cluster[1].isDiskHanging = false
+        cluster.finishAppend(at: 1)
+        cluster.tick(600)
+        cluster[1].facts = []
+        produce(cluster, ticks: 20, last: 1)
+        #expect(cluster[1].shard.status(partition)?.isLeader == true)
+        produce(cluster, ticks: 50, last: 1)
+        #expect(stepDowns(cluster[1]) == [.diskSlow])
+    }
+
     @Test func anIsolatedLeaderReportsTheLostQuorum() {
         let cluster = makeCluster { _ in }
         cluster[1].isCutOff = true

@@ -16,11 +16,16 @@ struct PeerLiveness {
         /// Its start that it was last heard in; nil if it never was.
         var boots: UInt64?
 
-        /// The number of its heartbeats since `countAnew`.
+        /// The number of its heartbeats during `countedTicks`.
         var heartbeatCount = 0
     }
 
+    /// The ticks over which paces are compared, and the punctual ones that end a comparison.
+    private static let paceTicks = 60
+
     private var peers: [Peer]
+    private var countedTicks = 0
+    private var punctualTicks = paceTicks
 
     init(_ nodes: [NodeID]) { peers = nodes.map { Peer(node: $0) } }
 
@@ -57,16 +62,25 @@ struct PeerLiveness {
         return wasSilent ? .isBack : .none
     }
 
-    mutating func countAnew() {
-        for index in peers.indices { peers[index].heartbeatCount = 0 }
+    /// Counts a tick of this shard against the peers' heartbeats, from the first late one on.
+    ///
+    /// Nodes that compete for cores take turns at being late, so a few punctual ticks restart nothing.
+    mutating func countTick(isLate: Bool) {
+        punctualTicks = isLate ? 0 : punctualTicks + 1
+        countedTicks += 1
+        if punctualTicks >= Self.paceTicks {
+            countedTicks = 0
+            for index in peers.indices { peers[index].heartbeatCount = 0 }
+        } else if countedTicks >= 2 * Self.paceTicks {
+            countedTicks /= 2
+            for index in peers.indices { peers[index].heartbeatCount /= 2 }
+        }
     }
 
-    /// Whether a peer has sent over 1.5 times this node's `heartbeats` heartbeats since `countAnew`.
+    /// Whether a peer has sent over 1.5 heartbeats for each counted tick of this shard.
     ///
     /// Idle peers send half as many heartbeats, so beside them this node must be twice as slow.
-    func isOutpaced(heartbeats: Int) -> Bool {
-        peers.contains { 2 * $0.heartbeatCount > 3 * heartbeats }
-    }
+    var isOutpaced: Bool { peers.contains { 2 * $0.heartbeatCount > 3 * countedTicks } }
 
     /// The nodes that were heard of until now, and not for `ticks`.
     mutating func fallenSilent(at now: Tick, after ticks: Int) -> [NodeID] {
