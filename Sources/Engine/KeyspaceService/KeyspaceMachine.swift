@@ -228,10 +228,11 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func isIdle(in replica: Replica) -> Bool {
         let context = service.engine.context
-        return !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
+        return !hasChanges && !inspect({ $0.isCompacting }) && !watches.hasBacklog
+            && !quota.isExceeded
             && account?.isSettled != false && clock.isIdle && !watches.awaitsValues
             && pause.isIdle && values.storage.isIdle(at: context.tick) && !needsFiles(replica)
-            && leases.deadline(keyspace, in: replica, service) != context.now
+            && leaseDeadline(in: replica) != context.now
             && watches.pinned.isEmpty
     }
 
@@ -240,7 +241,13 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         let retention = watches.retained.isEmpty ? nil : retainedUntil
         let ticks = [values.storage.saveAt, retention, nextHistoryCheck]
         let local = ticks.compactMap { $0 }.min().map(context.earliestTime)
-        return [local, leases.deadline(keyspace, in: replica, service)].compactMap { $0 }.min()
+        return [local, leaseDeadline(in: replica)].compactMap { $0 }.min()
+    }
+
+    private func leaseDeadline(in replica: Replica) -> Instant? {
+        guard replica.isLeader else { return nil }
+        let (leases, service) = (leases, service)
+        return inspect { leases.deadline($0, in: replica, service) }
     }
 
     public var keepsTimeAsleep: Bool { inspect { $0.nextExpiry != nil } }
@@ -279,7 +286,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func tick(_ replica: Replica) {
         let engine = service.engine
-        leases.tick(keyspace, in: replica, service)
+        if replica.isLeader { leases.tick(keyspace, in: replica, service) }
         let retryTicks = engine.context.settings.requestTimeoutTicks
         if quota.isAlarmDue(keyspace.alarms, at: engine.context.tick, retryTicks: retryTicks) {
             let member = engine.context.node.number

@@ -282,7 +282,7 @@ extension ReplicationEngine {
         replicas.touchDue(at: context.now, countMax: 2 * context.settings.electionsInFlightMax)
         replicas.tickAwake { replica in
             tick(replica)
-            return !replica.isIdle || !(replica.raft.isQuiescent || replica.isAwaitingTurn)
+            return !(replica.raft.isQuiescent || replica.isAwaitingTurn) || !replica.isIdle
         }
         snapshotSender.finishTick()
         journal.tick()
@@ -313,8 +313,9 @@ extension ReplicationEngine {
         // A shard that may not send yet must not time out waiting for answers.
         guard peers.isEnabled, !replica.isRestoring, !replica.isAwaitingTurn else { return }
         let (cluster, own) = (context.cluster, context.replicaID)
-        if replica.isIdle, cluster.hasDesiredMembers(replica),
-            replica.raft.canQuiesce(excusing: { $0 != own && cluster.isSilent(NodeID($0.number)) })
+        if replica.isLeader, cluster.hasDesiredMembers(replica),
+            replica.raft.canQuiesce(excusing: { $0 != own && cluster.isSilent(NodeID($0.number)) }),
+            replica.isIdle
         {
             replica.raft.quiesce()
         } else {
@@ -324,7 +325,7 @@ extension ReplicationEngine {
 
     /// After a start, thousands of replicas wait for elections; most ticks leave them nothing to do.
     private func needsStep(_ replica: Replica) -> Bool {
-        !replica.isIdle || replica.raft.hasReady
+        replica.raft.hasReady || !replica.isIdle
             || replica.reportedLeadership != Leadership(replica.raft)
             || replica.snapshots.isSnapshotRequested || replica.snapshots.isFlushRequested
             || replica.machine.needsStep
