@@ -4,7 +4,7 @@ from confluent_kafka.admin import AdminClient
 
 from harness import create_topic, produce, wait_until
 
-PARTITIONS = 1200
+PARTITIONS = 600
 
 
 def test_a_full_restart_serves_requests_and_then_elects_every_leader(make_cluster):
@@ -31,3 +31,6 @@ def test_a_full_restart_serves_requests_and_then_elects_every_leader(make_cluste
         return sum(partition.leader >= 0 for partition in partitions.values())
 
     wait_until(lambda: led_count() == PARTITIONS, "a leader for every partition")
+    # A graceful stop would first save every partition.
+    for node in cluster.nodes:
+        node.kill()

@@ -129,7 +129,7 @@ import Testing
         let fixture = try Fixture(partitions: 60)
         for node: UInt64 in [2, 3] { fixture.cluster[node].isCutOff = true }
         let shard = fixture.cluster[1].shard
-        try fixture.run(ticks: 45) {
+        try fixture.run(ticks: 60) {
             fixture.partitions.allSatisfy { shard.leader(of: $0.group) == nil }
         }
         try fixture.run(ticks: 1_000) { shard.engine.pacer.waitingCount == 60 }
@@ -138,6 +138,16 @@ import Testing
 
         for member in fixture.cluster.members { member.isCutOff = false }
         #expect(try fixture.settle() <= 10 * Self.window)
+    }
+
+    @Test func repeatedShortSilencesDeposeFewLeaders() throws {
+        let fixture = try Fixture()
+        for round in 0..<10 {
+            for member in fixture.cluster.members { member.isCutOff = round.isMultiple(of: 2) }
+            fixture.cluster.tick(round.isMultiple(of: 2) ? 15 : 5)
+        }
+        try fixture.settle()
+        #expect(fixture.electionCount < 80)
     }
 
     @Test func othersCampaignIfThePreferredLeaderDoesNot() throws {

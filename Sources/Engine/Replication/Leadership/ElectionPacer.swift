@@ -28,6 +28,11 @@ public final class ElectionPacer {
         /// The same for a standby replica that the peers pass over while they work on others.
         static let electionsOnStandbyMax = 120
 
+        /// Election timeouts of unbroken silence after which sleeping groups no longer count on a peer.
+        ///
+        /// That is just before the peer is reported as down.
+        static let electionsUntilAbsent = 4
+
         /// The ticks that other nodes are given to notice a silence, before which they ignore pre-votes.
         static let ticksToAgreeOnSilence = 3
 
@@ -52,12 +57,17 @@ public final class ElectionPacer {
     private var peerProgressAt = Tick.zero
     private var firstStandby: (group: GroupID, since: Tick)?
 
-    /// When to look for sleeping groups that have lost their majority, in ascending order.
-    private var quorumChecks: [Tick] = []
+    /// The silent peers, and from when they count as absent.
+    private var absences: [(node: NodeID, from: Tick)] = []
+
+    /// The number of background turns, which shrinks while the shard's ticks are late.
+    private var backgroundWindow: Int
+    private var tickedAt = Instant.zero
 
     init(_ context: ReplicationContext, peers: PeerMessenger) {
         self.context = context
         self.peers = peers
+        backgroundWindow = context.settings.electionsInFlightMax
         queue = ElectionQueue(context.replicas)
         candidates = CandidateChoice(context)
     }
@@ -85,10 +95,8 @@ public final class ElectionPacer {
     public func tick(awaitsControlLeader: Bool) {
         requestedTurns.removeAll(where: isOver)
         backgroundTurns.removeAll(where: isOver)
-        if let due = quorumChecks.first, context.tick >= due {
-            quorumChecks.removeFirst()
-            checkQuorums()
-        }
+        if isActive, absences.contains(where: { $0.from == context.tick }) { checkQuorums() }
+        adaptWindow()
         beginRequestedTurns()
         guard peers.isEnabled, !awaitsControlLeader, context.tick >= backgroundResumesAt else {
             return
@@ -98,6 +106,16 @@ public final class ElectionPacer {
     }
 
     private var electionTicks: Int { context.settings.raft.electionTicks }
+
+    /// Additive increase and multiplicative decrease, for machines on which a full window takes too long.
+    private func adaptWindow() {
+        let limit = context.settings.electionsInFlightMax
+        let step = max(1, limit / 16)
+        let isLate = context.now > tickedAt + 3 * context.settings.tickNanoseconds
+        tickedAt = context.now
+        backgroundWindow =
+            isLate ? max(step, backgroundWindow / 2) : min(limit, backgroundWindow + step)
+    }
 
     private func isOver(_ turn: Turn) -> Bool {
         let replica = turn.replica
@@ -125,7 +143,7 @@ public final class ElectionPacer {
         where priority != .requested && priority != .standby {
             // The front is taken even if the window is full, which discards the entries that have left.
             while let replica = queue.first(priority), budget > 0,
-                backgroundTurns.count < context.settings.electionsInFlightMax
+                backgroundTurns.count < backgroundWindow
             {
                 budget -= 1
                 if let lower = demotion(of: replica, from: priority) {
@@ -184,9 +202,10 @@ public final class ElectionPacer {
 
     /// Does the work of CheckQuorum for sleeping groups, so that none names a leader that cannot serve.
     private func checkQuorums() {
-        for replica in context.replicas
-        where replica.hasKnownLeader && mayPostpone(replica) && !candidates.hasLiveMajority(replica)
-        {
+        let absent = absences.filter { $0.from <= context.tick }.map { ReplicaID($0.node.number) }
+        for replica in context.replicas where replica.hasKnownLeader && mayPostpone(replica) {
+            let voters = replica.raft.configuration.voters
+            guard 2 * voters.count(where: absent.contains) >= voters.count else { continue }
             replica.raft.forgetLeader()
             context.replicas.touch(replica)
             enqueue(replica)
@@ -219,12 +238,12 @@ public final class ElectionPacer {
 extension ElectionPacer {
     /// A peer has fallen silent or has restarted.
     public func didLose(_ node: NodeID, hasRestarted: Bool) {
+        absences.removeAll { $0.node == node }
         if hasRestarted {
             candidates.noteRestart(of: node)
-        } else if isActive {
+        } else {
             backgroundResumesAt = context.tick + Limits.ticksToAgreeOnSilence
-            let due = context.tick + Limits.electionsPerTurn * electionTicks
-            if quorumChecks.last != due { quorumChecks.append(due) }
+            absences.append((node, context.tick + Limits.electionsUntilAbsent * electionTicks))
         }
         let lost = ReplicaID(node.number)
         for replica in context.replicas where replica.raft.configuration.includes(lost) {
@@ -234,8 +253,8 @@ extension ElectionPacer {
                 continue
             }
             if replica.raft.leader == lost {
+                if hasRestarted || replica.raft.isQuiescent { context.replicas.touch(replica) }
                 if hasRestarted { replica.raft.forgetLeader() } else { replica.raft.lost(lost) }
-                context.replicas.touch(replica)
                 enqueue(replica)
             } else if replica.isLeader || replica.isAwaitingTurn {
                 replica.raft.markInactive(lost)
@@ -248,6 +267,7 @@ extension ElectionPacer {
     ///
     /// Groups were not kept awake for it, so it has missed their latest entries.
     public func didRegain(_ node: NodeID) {
+        absences.removeAll { $0.node == node }
         for replica in context.replicas
         where replica.raft.configuration.includes(ReplicaID(node.number)) {
             if replica.isAwaitingTurn { enqueue(replica) } else { wakeLeader(replica) }

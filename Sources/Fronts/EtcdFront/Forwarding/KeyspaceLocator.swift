@@ -64,7 +64,7 @@ struct KeyspaceLocator {
     /// The other nodes that have the keyspace, best first; among equals, the leader saves a hop.
     func holders(of group: GroupID) -> [NodeID] {
         guard let placement = placement(of: group) else { return [] }
-        let leader = shard.seekLeader(of: group)?.node
+        let leader = shard.leader(of: group)?.node
         return placement.holders.filter { $0 != shard.node }
             .map { (rank(of: $0, in: placement), $0 == leader ? 0 : 1, $0) }
             .sorted { $0 < $1 }
