@@ -61,7 +61,7 @@ public final class PeerMonitor {
     ///
     /// When all nodes share the same busy cores, another leader would be no better.
     public var isStarved: Bool {
-        engine.lateTicks >= Limits.lateTicksMax && liveness.isOutpaced(heartbeats: engine.lateTicks)
+        engine.lateTicks >= Limits.lateTicksMax && liveness.isOutpaced
     }
 
     public var hasPeerUnderDiskPressure: Bool { !diskPressure.isEmpty }
@@ -123,7 +123,7 @@ public final class PeerMonitor {
 
     func tick() {
         let tick = engine.context.tick
-        if engine.lateTicks == 0 { liveness.countAnew() }
+        liveness.countTick(isLate: engine.lateTicks > 0)
         if engine.replicas.hasAwake { noteBusy() }
         if cluster.isHome, tick.number % UInt64(heartbeatTicks) == 0 {
             for peer in cluster.peers { disks.sendHeartbeat(to: peer) }
