@@ -31,6 +31,3 @@ def test_a_full_restart_serves_requests_and_then_elects_every_leader(make_cluste
         return sum(partition.leader >= 0 for partition in partitions.values())
 
     wait_until(lambda: led_count() == PARTITIONS, "a leader for every partition")
-    # A graceful stop would first save every partition.
-    for node in cluster.nodes:
-        node.kill()

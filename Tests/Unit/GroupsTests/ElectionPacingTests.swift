@@ -150,6 +150,18 @@ import Testing
         #expect(fixture.electionCount < 80)
     }
 
+    @Test func awakeGroupsThatLoseTheirLeaderWaitToo() throws {
+        let fixture = try Fixture()
+        for partition in fixture.partitions where partition.replicas.first == NodeID(3) {
+            fixture.cluster.produce(1, to: partition.group, at: 3)
+        }
+        fixture.cluster.stop(3)
+        #expect(fixture.cluster[1].shard.awakeGroupCount >= 80)
+        fixture.cluster.tick(13)
+        #expect(fixture.cluster[1].shard.awakeGroupCount <= 10 * Self.window)
+        try fixture.settle()
+    }
+
     @Test func othersCampaignIfThePreferredLeaderDoesNot() throws {
         let fixture = try Fixture(partitions: 60)
         try fixture.restartAll()

@@ -64,6 +64,9 @@ public final class ElectionPacer {
     private var backgroundWindow: Int
     private var tickedAt = Instant.zero
 
+    /// The replicas that this tick has found awake and leaderless without a turn.
+    private var unpacedCount = 0
+
     init(_ context: ReplicationContext, peers: PeerMessenger) {
         self.context = context
         self.peers = peers
@@ -97,6 +100,7 @@ public final class ElectionPacer {
         backgroundTurns.removeAll(where: isOver)
         if isActive, absences.contains(where: { $0.from == context.tick }) { checkQuorums() }
         adaptWindow()
+        unpacedCount = 0
         beginRequestedTurns()
         guard peers.isEnabled, !awaitsControlLeader, context.tick >= backgroundResumesAt else {
             return
@@ -166,7 +170,7 @@ public final class ElectionPacer {
     }
 
     private func beginTurn(of replica: Replica, as priority: ElectionPriority) -> Turn {
-        replica.pacing.leaderlessTicks = 0
+        replica.pacing = PacingState(hasHadTurn: true)
         resume(replica)
         if candidates.hasLiveLeader(replica) {
             replica.raft.contactLeader()
@@ -326,13 +330,20 @@ extension ElectionPacer {
             return prioritize(replica, isOneOfMany: false)
         }
         guard isPaced(replica), !replica.raft.isQuiescent, !candidates.hasLiveLeader(replica) else {
-            return replica.pacing.leaderlessTicks = 0
+            return replica.pacing = PacingState()
         }
         replica.pacing.leaderlessTicks += 1
-        guard replica.pacing.leaderlessTicks > Limits.electionsPerAttempt * electionTicks,
+        if replica.pacing.leaderlessTicks > Limits.electionsPerAttempt * electionTicks,
             !replica.waitsForLeader
-        else { return }
-        guard candidates.hasLiveMajority(replica) else { return replica.pacing.stage = .suspended }
-        queue.append(replica, as: .overdue)
+        {
+            guard candidates.hasLiveMajority(replica) else {
+                return replica.pacing.stage = .suspended
+            }
+            queue.append(replica, as: .overdue)
+        } else if !replica.pacing.hasHadTurn {
+            // Overload can depose the leaders of all awake groups, whose elections would then sustain it.
+            unpacedCount += 1
+            if unpacedCount > context.settings.electionsInFlightMax { enqueue(replica) }
+        }
     }
 }

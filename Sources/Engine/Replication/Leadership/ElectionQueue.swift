@@ -42,6 +42,9 @@ struct PacingState {
 
     var stage = Stage.running
 
+    /// Whether the replica has had a turn, and no live leader since.
+    var hasHadTurn = false
+
     /// The ticks without a live leader since the replica's last turn.
     var leaderlessTicks = 0
 }
