@@ -60,8 +60,8 @@ public final class ElectionPacer {
     /// The silent peers, and from when they count as absent.
     private var absences: [(node: NodeID, from: Tick)] = []
 
-    /// The number of background turns, which shrinks while the shard's ticks are late.
-    private var backgroundWindow: Int
+    /// The number of turns of each kind, which shrinks while the shard's ticks are late.
+    private var window: Int
     private var tickedAt = Instant.zero
 
     /// The replicas that this tick has found awake and leaderless without a turn.
@@ -70,7 +70,7 @@ public final class ElectionPacer {
     init(_ context: ReplicationContext, peers: PeerMessenger) {
         self.context = context
         self.peers = peers
-        backgroundWindow = context.settings.electionsInFlightMax
+        window = context.settings.electionsInFlightMax
         queue = ElectionQueue(context.replicas)
         candidates = CandidateChoice(context)
     }
@@ -117,8 +117,8 @@ public final class ElectionPacer {
         let step = max(1, limit / 16)
         let isLate = context.now > tickedAt + 3 * context.settings.tickNanoseconds
         tickedAt = context.now
-        backgroundWindow =
-            isLate ? max(step, backgroundWindow / 2) : min(limit, backgroundWindow + step)
+        window =
+            isLate ? max(step, window / 2) : min(limit, window + step)
     }
 
     private func isOver(_ turn: Turn) -> Bool {
@@ -134,7 +134,7 @@ public final class ElectionPacer {
     }
 
     private func beginRequestedTurns() {
-        while peers.isEnabled, requestedTurns.count < context.settings.electionsInFlightMax,
+        while peers.isEnabled, requestedTurns.count < window,
             let replica = queue.first(.requested)
         {
             requestedTurns.append(beginTurn(of: replica, as: .requested))
@@ -147,7 +147,7 @@ public final class ElectionPacer {
         where priority != .requested && priority != .standby {
             // The front is taken even if the window is full, which discards the entries that have left.
             while let replica = queue.first(priority), budget > 0,
-                backgroundTurns.count < backgroundWindow
+                backgroundTurns.count < window
             {
                 budget -= 1
                 if let lower = demotion(of: replica, from: priority) {
@@ -343,7 +343,7 @@ extension ElectionPacer {
         } else if !replica.pacing.hasHadTurn {
             // Overload can depose the leaders of all awake groups, whose elections would then sustain it.
             unpacedCount += 1
-            if unpacedCount > context.settings.electionsInFlightMax { enqueue(replica) }
+            if unpacedCount > window { enqueue(replica) }
         }
     }
 }
