@@ -38,7 +38,7 @@ def test_an_idle_node_returns_what_it_has_freed(make_cluster):
     wait_until(lambda: mebibytes(node) < full - 12, "the memory to return")
 
 
-@pytest.mark.parametrize("writes", [False, True])
+@pytest.mark.parametrize("writes", [pytest.param(False, marks=pytest.mark.long), True])
 def test_large_responses_take_their_size_once(make_cluster, writes):
     cluster = make_cluster(1, flags=["--memory", "256MiB", "--value-cache-bytes", "4MiB"])
     node, client = cluster.nodes[0], cluster.etcd()

@@ -388,7 +388,7 @@ def test_memory_that_one_shard_wrote_is_returned_when_another_evicts_it(make_clu
             cache.mset({f"k{next(numbers)}": b"x" * 8000 for _ in range(50)})
         return node.metric("process_resident_memory_bytes") - idle
 
-    # A heap that kept its pages would add the whole limit. The process may grow by a 16th between trims.
+    # A heap that kept its pages would add the whole limit.
     for cache in caches:
         write(cache, 250)
         wait_until(lambda cache=cache: write(cache, 10) < 1.4 * (32 << 20), "the memory to be returned", 15)
