@@ -55,6 +55,9 @@ public struct FeatureLevel: Identifier {
     /// Keyspaces that keep their values in files.
     public static let valueFiles = FeatureLevel(15)
 
+    /// Keyspaces that sleep with leases, requests for elections, and balancing by load; it shares level 15.
+    public static let scale = valueFiles
+
     public static let newest = valueFiles
 }
 

@@ -133,7 +133,7 @@ public final class KeyspaceService {
     /// Wakes the keyspaces whose deadlines a change in the cluster has moved; call it at each tick.
     public func followCluster() {
         let cluster = plane.cluster
-        let maySleep = cluster.knowsAllNodes && cluster.commonLevel >= .valueFiles
+        let maySleep = cluster.knowsAllNodes && cluster.commonLevel >= .scale
         if exchange(&letsLeasesSleep, with: maySleep), !maySleep {
             engine.wakeLeaders { $0.machine.keepsTimeAsleep }
         }
