@@ -11,7 +11,7 @@ extension ClusterSetting {
     /// The feature level below which a node would ignore the setting.
     public var level: FeatureLevel {
         if name == BalancerSettings.minLoadSetting || name == BalancerSettings.loadIntervalSetting {
-            return .valueFiles
+            return .scale
         }
         if name == ControlVoters.setting || name == Trash.retentionSetting { return .integrity }
         return Self.ofBroker.contains { $0.name == name } || name.hasPrefix("log.local.")
