@@ -15,6 +15,15 @@ public enum Limits {
     /// The maximum producers per partition, at about 200 bytes each.
     static let producersMax = 100_000
 
+    /// The memory that is counted for a producer, with its retained batches.
+    static let producerBytes = 256
+
+    /// The memory that is counted for an aborted transaction, with the spare capacity of its list.
+    static let abortedTransactionBytes = 48
+
+    /// The memory that is counted for a share group's progress, with its ID and a few ranges.
+    static let shareGroupBytes = 512
+
     /// The average bucket size at which the producer table doubles.
     static let producersPerBucket = 16
 

@@ -9,9 +9,9 @@ extension Partition {
     /// An estimate of the state's memory, which takes constant time.
     public func memoryBytes(of kind: PartitionStateKind) -> Int {
         switch kind {
-        case .producers: producers.count * 256
-        case .abortedTransactions: aborted.list.count * 48
-        case .shareGroups: shares.count * 512
+        case .producers: producers.count * Limits.producerBytes
+        case .abortedTransactions: aborted.list.count * Limits.abortedTransactionBytes
+        case .shareGroups: shares.count * Limits.shareGroupBytes
         }
     }
 

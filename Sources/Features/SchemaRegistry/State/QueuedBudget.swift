@@ -1,0 +1,60 @@
+internal import MartletController
+internal import MartletSessions
+internal import Synchronization
+
+/// A budget whose holders wait for room, each in the order of its requests.
+final class QueuedBudget: Sendable {
+    /// An amount that is held until this object is released.
+    final class Lease: Sendable {
+        private let release: @Sendable () -> Void
+
+        fileprivate init(release: @escaping @Sendable () -> Void) { self.release = release }
+
+        deinit { release() }
+    }
+
+    private struct Request {
+        let amount: Int
+        let holder: BudgetHolder
+        let continuation: CheckedContinuation<Void, Never>
+    }
+
+    private struct State {
+        var tally: BudgetTally
+        var waiting: [Request] = []
+
+        /// Charges the request if its holder has any room, and otherwise queues it.
+        mutating func admit(_ request: Request) -> Bool {
+            guard tally.available(to: request.holder) > 0 else {
+                waiting.append(request)
+                return false
+            }
+            tally.add(request.amount, for: request.holder)
+            return true
+        }
+    }
+
+    private let state: Mutex<State>
+
+    init(limit: Int) { state = Mutex(State(tally: BudgetTally(limit: limit))) }
+
+    var waitingCount: Int { state.withLock { $0.waiting.count } }
+
+    func lease(_ amount: Int, for holder: BudgetHolder) async -> Lease {
+        await withCheckedContinuation { continuation in
+            let request = Request(amount: amount, holder: holder, continuation: continuation)
+            let isAdmitted = state.withLock { $0.admit(request) }
+            BudgetDelay.threads.note(if: !isAdmitted)
+            if isAdmitted { continuation.resume() }
+        }
+        return Lease { self.release(amount, for: holder) }
+    }
+
+    private func release(_ amount: Int, for holder: BudgetHolder) {
+        let admitted = state.withLock { state in
+            state.tally.add(-amount, for: holder)
+            return exchange(&state.waiting, with: []).filter { state.admit($0) }
+        }
+        for request in admitted { request.continuation.resume() }
+    }
+}
