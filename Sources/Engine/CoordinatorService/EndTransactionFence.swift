@@ -54,7 +54,8 @@ final class EndTransactionFence {
             producers = [:]
             firstConnection = next
         }
-        producers[id] = Producer(
+        // A key must not keep its request in memory.
+        producers[producers[id] == nil ? id.compacted : id] = Producer(
             id: identity.producer,
             epoch: identity.epoch,
             connection: connection

@@ -44,7 +44,7 @@ public enum CoordinatorResource: Int, Sendable, CaseIterable {
         switch (self, item) {
         case (.groups, .group), (.shareGroups, .shareGroup), (.transactionalIDs, .transaction): 1
         case (.longGroupIDBytes, .group(let id)): id.count > Limits.shortNameBytesMax ? id.count : 0
-        // The applied state, the leader's proposed state and the budget each have a copy of the ID.
+        // The state, the budget, and the leader's groups or EndTxn fence each have a copy of the ID.
         case (.stateBytes, _): Footprint.entity + 3 * item.id.count
         case (.listedBytes, .group(let id)):
             id.count + Footprint.listEntry + Limits.shortNameBytesMax
