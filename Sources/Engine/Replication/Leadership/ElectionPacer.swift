@@ -271,10 +271,19 @@ extension ElectionPacer {
     ///
     /// Groups were not kept awake for it, so it has missed their latest entries.
     public func didRegain(_ node: NodeID) {
+        // The other nodes behind a healed partition are about to return too.
+        backgroundResumesAt = context.tick + Limits.ticksToAgreeOnSilence
         absences.removeAll { $0.node == node }
         for replica in context.replicas
         where replica.raft.configuration.includes(ReplicaID(node.number)) {
-            if replica.isAwaitingTurn { enqueue(replica) } else { wakeLeader(replica) }
+            // An attempt from the outage would race the first candidate.
+            let isAttempting =
+                isPaced(replica) && !replica.hasKnownLeader && !replica.waitsForLeader
+            if replica.isAwaitingTurn || isAttempting {
+                enqueue(replica)
+            } else {
+                wakeLeader(replica)
+            }
         }
     }
 
