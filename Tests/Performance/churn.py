@@ -10,9 +10,9 @@ import tempfile
 import time
 
 from harness import Cluster, Node, footprint
-from harness.churn import Churn
+from harness.churn import ROUNDS_AT_ONCE, Churn
 
-SAMPLES = 180
+SAMPLES = 60
 # Disk use moves in steps of a journal file.
 MARGINS = {"memory, MiB": 4, "descriptors": 8, "disk, MiB": 64, "files and folders": 32}
 
@@ -32,9 +32,11 @@ def run(cluster: Cluster, rounds: int, rate: float) -> dict[Node, list[list[floa
     churn, began = Churn(cluster), time.monotonic()
     samples = {node: [] for node in cluster.nodes}
     for step in range(SAMPLES):
-        for number in range(rounds * step // SAMPLES, rounds * (step + 1) // SAMPLES):
-            time.sleep(max(0, began + number / rate - time.monotonic()))
-            churn.run_round(number)
+        end = rounds * (step + 1) // SAMPLES
+        for start in range(rounds * step // SAMPLES, end, ROUNDS_AT_ONCE):
+            numbers = range(start, min(end, start + ROUNDS_AT_ONCE))
+            churn.run_rounds(numbers)
+            time.sleep(max(0, began + numbers.stop / rate - time.monotonic()))
         for node, series in samples.items():
             series.append(sample(node))
             # Scrapes keep state for each name too.

@@ -9,8 +9,7 @@ def test_churn_leaves_no_replica_folder_series_or_watch(make_cluster):
     churn = Churn(cluster)
     # The control group, the default keyspace, the coordinators and the lasting topic.
     lasting_groups = 19
-    for number in range(3):
-        churn.run_round(number)
+    churn.run_rounds(range(3))
 
     def is_clean(node):
         page = node.get("/metrics")[1]

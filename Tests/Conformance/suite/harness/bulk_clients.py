@@ -188,13 +188,12 @@ class BulkKafka:
         for broker in self._brokers:
             broker.socket.close()
 
-    def call(self, request: Request) -> bytes:
-        return self._complete([request])[0]
-
-    def run(self, requests: Iterable[Request]) -> None:
-        requests = list(requests)
+    def run(self, requests: Iterable[Request]) -> list[bytes]:
+        """Return the responses in the order in which the requests succeeded."""
+        requests, responses = list(requests), []
         for start in range(0, len(requests), IN_FLIGHT):
-            self._complete(requests[start : start + IN_FLIGHT])
+            responses += self._complete(requests[start : start + IN_FLIGHT])
+        return responses
 
     def _complete(self, pending: list[Request]) -> list[bytes]:
         responses, deadline = [], time.monotonic() + 300

@@ -1,7 +1,7 @@
 """Creates, uses and then deletes or abandons one of everything that a client can create."""
 
 import os
-from contextlib import closing
+from contextlib import ExitStack, closing
 
 from . import bulk_clients as bulk
 from .batches import batch, now
@@ -22,6 +22,7 @@ SETTINGS = {
     "transactional.id.expiration.ms": 60_000,
 }
 LASTING_TOPIC = "lasting"
+ROUNDS_AT_ONCE = 20
 
 
 class Churn:
@@ -37,43 +38,44 @@ class Churn:
         with closing(bulk.BulkKafka(cluster)) as kafka:
             kafka.run([bulk.create_topic(LASTING_TOPIC, 1), bulk.find_coordinator("group")])
 
-    def run_round(self, number: int) -> None:
-        name, nodes = f"churn-{number}", self._cluster.nodes
-        with (
-            closing(bulk.BulkGRPC(nodes[number % len(nodes)])) as etcd,
-            closing(bulk.BulkKafka(self._cluster)) as kafka,
-        ):
-            kafka.call(bulk.create_topic(name, 2))
-            etcd.run([bulk.named("Keyspaces/CreateKeyspace", name)])
-            for keyspace in ("default", name):
-                self._use_keyspace(etcd, keyspace, name.encode(), lease=number + 1)
-            self._use_topic(kafka, name)
-            if number % 2:
-                kafka.call(bulk.delete_group(name))
-                etcd.run([bulk.etcd_call("Lease/LeaseRevoke", rpc.LeaseRevokeRequest(ID=number + 1))])
-            kafka.call(bulk.delete_topic(name))
-            etcd.run([bulk.named("Keyspaces/DropKeyspace", name)])
-        if number % 100 == 99:
-            revision = self._client.put(b"compacted", b"").header.revision
-            self._client.kv.Compact(rpc.CompactionRequest(revision=revision))
+    def run_rounds(self, numbers: range) -> None:
+        """Run up to `ROUNDS_AT_ONCE` together. Every other one leaves its lease and group to expire."""
+        names, nodes = {number + 1: f"churn-{number}" for number in numbers}, self._cluster.nodes
+        tidy = list(names)[::2]
+        with ExitStack() as stack:
+            kafka = stack.enter_context(closing(bulk.BulkKafka(self._cluster)))
+            clients = [stack.enter_context(closing(bulk.BulkGRPC(nodes[n % len(nodes)]))) for n in numbers]
+            etcd = clients[0]
+            kafka.run(bulk.create_topic(name, 2) for name in names.values())
+            etcd.run(bulk.named("Keyspaces/CreateKeyspace", name) for name in names.values())
+            self._use_keyspaces(clients, names)
+            self._use_topics(kafka, list(names.values()))
+            etcd.run(bulk.etcd_call("Lease/LeaseRevoke", rpc.LeaseRevokeRequest(ID=n)) for n in tidy)
+            kafka.run(bulk.delete_group(names[n]) for n in tidy)
+            kafka.run(map(bulk.delete_topic, names.values()))
+            etcd.run(bulk.named("Keyspaces/DropKeyspace", name) for name in names.values())
+        revision = self._client.put(b"compacted", b"").header.revision
+        self._client.kv.Compact(rpc.CompactionRequest(revision=revision))
 
-    def _use_keyspace(self, etcd: bulk.BulkGRPC, keyspace: str, key: bytes, lease: int) -> None:
-        watch = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=key))
-        etcd.run([bulk.etcd_call("Lease/LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=60), keyspace)])
-        etcd.run([bulk.etcd_call("Watch/Watch", watch, keyspace)], streaming=True)
-        etcd.run(
-            [bulk.etcd_call("KV/Put", rpc.PutRequest(key=key, value=bytes(4096), lease=lease), keyspace)]
-        )
+    def _use_keyspaces(self, clients: list[bulk.BulkGRPC], names: dict[int, str]) -> None:
+        grants, puts, watches = [], [], []
+        for lease, name in names.items():
+            key = name.encode()
+            for calls, method, request in (
+                (grants, "Lease/LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=120)),
+                (puts, "KV/Put", rpc.PutRequest(key=key, value=bytes(1024), lease=lease)),
+                (watches, "Watch/Watch", rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=key))),
+            ):
+                calls += [bulk.etcd_call(method, request, keyspace) for keyspace in ("default", name)]
+        clients[0].run(grants)
+        clients[0].run(puts)
+        for index, client in enumerate(clients):
+            client.run(watches[index :: len(clients)], streaming=True)
 
-    def _use_topic(self, kafka: bulk.BulkKafka, name: str) -> None:
-        first = bulk.first_batch(kafka.call(bulk.init_producer(name)))
-        kafka.run(bulk.produce(name, partition, self._records) for partition in range(2))
-        kafka.run(
-            [
-                bulk.produce(LASTING_TOPIC, 0, first),
-                bulk.open_fetch_session(name),
-                bulk.commit_offset(name, name),
-                bulk.commit_offset(name, LASTING_TOPIC),
-                bulk.join_group(f"{name}-abandoned", name),
-            ]
-        )
+    def _use_topics(self, kafka: bulk.BulkKafka, names: list[str]) -> None:
+        producers = kafka.run(map(bulk.init_producer, names))
+        kafka.run(bulk.produce(LASTING_TOPIC, 0, bulk.first_batch(each)) for each in producers)
+        kafka.run(bulk.produce(name, partition, self._records) for name in names for partition in range(2))
+        kafka.run(map(bulk.open_fetch_session, names))
+        kafka.run(bulk.commit_offset(name, topic) for name in names for topic in (name, LASTING_TOPIC))
+        kafka.run(bulk.join_group(f"{name}-abandoned", name) for name in names)
