@@ -126,7 +126,7 @@ def pack(layout: str, *values: int | str | bytes) -> bytes:
     return b"".join(parts)
 
 
-UNKNOWN_TOPIC, TOPIC_EXISTS, GROUP_NOT_FOUND = 3, 36, 69
+OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, TOPIC_EXISTS, GROUP_NOT_FOUND = 1, 3, 36, 69
 
 
 def create_topic(name: str, partitions: int) -> Request:
@@ -144,7 +144,7 @@ def produce(topic: str, partition: int, records: bytes) -> Request:
 
 def open_fetch_session(topic: str) -> Request:
     body = pack("iiiibii", -1, 0, 0, 1, 0, 0, 0) + pack("isiiqqii", 1, topic, 1, 0, 0, -1, 1, 0)
-    return Request(1, 7, body, 24 + len(topic))
+    return Request(1, 7, body, 24 + len(topic), (0, OFFSET_OUT_OF_RANGE))
 
 
 def find_coordinator(group: str) -> Request:
@@ -196,7 +196,7 @@ class BulkKafka:
         return responses
 
     def _complete(self, pending: list[Request]) -> list[bytes]:
-        responses, deadline = [], time.monotonic() + 300
+        responses, errors, deadline = [], set(), time.monotonic() + 300
         while True:
             for broker in self._brokers:
                 sent, pending = pending, []
@@ -209,8 +209,9 @@ class BulkKafka:
                     if (code := struct.unpack_from(">h", response, request.error_at)[0]) in request.accepted:
                         responses.append(response)
                     else:
-                        assert time.monotonic() < deadline, f"API {request.api} fails with error {code}"
+                        errors.add((request.api, code))
                         pending.append(request)
                 if not pending:
                     return responses
+            assert time.monotonic() < deadline, f"requests keep failing with these APIs and codes: {errors}"
             time.sleep(0.1)

@@ -9,7 +9,7 @@ from .cluster import Cluster
 from .etcd import rpc
 from .system import wait_until
 
-# What clients abandon expires within two minutes instead of days.
+# What clients abandon expires within minutes instead of days.
 SETTINGS = {
     "group.initial.rebalance.delay.ms": 0,
     "log.retention.check.interval.ms": 10_000,
@@ -62,7 +62,7 @@ class Churn:
         for lease, name in names.items():
             key = name.encode()
             for calls, method, request in (
-                (grants, "Lease/LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=120)),
+                (grants, "Lease/LeaseGrant", rpc.LeaseGrantRequest(ID=lease, TTL=300)),
                 (puts, "KV/Put", rpc.PutRequest(key=key, value=bytes(1024), lease=lease)),
                 (watches, "Watch/Watch", rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=key))),
             ):
