@@ -5,6 +5,7 @@
 public struct SessionTable<Session> {
     private var slots: [Session?] = []
     private var freeNumbers: [UInt32] = []
+    private var ticks = SessionTicks()
     private let capacity: Int
 
     /// Creates a table that holds at most `capacity` sessions.
@@ -14,6 +15,14 @@ public struct SessionTable<Session> {
 
     /// A snapshot of the sessions in the order of their numbers, so they may close during iteration.
     public var sessions: [Session] { slots.compactMap { $0 } }
+
+    /// Includes a session in the next `takeDue`.
+    public mutating func requestTick(for number: UInt32) { ticks.request(Int(number)) }
+
+    /// The sessions that get this tick: those that requested it, and a share of the others in turn.
+    public mutating func takeDue() -> [Session] {
+        ticks.takeDue(of: slots.count).compactMap { slots[$0] }
+    }
 
     /// Adds a session and returns its number, or nil if the table is full.
     public mutating func insert(_ session: Session) -> UInt32? {

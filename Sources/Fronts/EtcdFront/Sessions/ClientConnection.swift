@@ -80,6 +80,7 @@ final class ClientConnection: FlushableSession {
         }
         self.transport = transport
         if isDirect { charges.openDirect() } else { charges.open() }
+        requestTick()
         return true
     }
 
@@ -104,7 +105,11 @@ final class ClientConnection: FlushableSession {
     func flush() {
         transport?.flush()
         countQueuedBytes()
+        if charges.queuedBytes > 0 { requestTick() }
     }
+
+    /// Without this, the next tick may be a second away.
+    func requestTick() { if let id { registry.requestTick(for: id) } }
 
     func tick() {
         transport?.tick()

@@ -89,6 +89,8 @@ final class ConnectionRegistry {
 
     func scheduleFlush(_ connection: ClientConnection) { flushList.schedule(connection) }
 
+    func requestTick(for id: ConnectionID) { table.requestTick(for: id.number) }
+
     /// Writes the output of every connection that has some.
     func flush() {
         flushList.flushAll()
@@ -98,8 +100,12 @@ final class ConnectionRegistry {
     /// Runs the connections' timeouts, and closes stalled ones, largest first, while their share is short.
     func tick() {
         var stalled: [ClientConnection] = []
-        for connection in all {
+        let mustEvict = budgets.tenantConnections.available(to: .unauthenticated) < 0
+        for connection in mustEvict ? all : table.takeDue() {
             connection.tick()
+            if connection.isDirect || connection.charges.queuedBytes > 0 {
+                connection.requestTick()
+            }
             if connection.charges.isStalled { stalled.append(connection) }
         }
         for connection in stalled.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })

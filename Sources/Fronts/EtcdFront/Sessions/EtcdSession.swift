@@ -167,6 +167,7 @@ public final class EtcdSession: ProtocolSession {
             requestMove?(target)
         } else if connection.affinity.wantsPause {
             isPausedForMove = http.queuedBytes == 0 && connection.hasOnlyShortCalls
+            connection.requestTick()
             if !isPausedForMove { connection.affinity.restart(afterAttempt: false) }
         }
     }

@@ -137,6 +137,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     public var acceptsInput: Bool {
         isReadPaused =
             !(isWriting || phase != .serving || channel?.isWritable == true && canStartRequest)
+        requestTickIfBlocked()
         return !isReadPaused
     }
 
@@ -210,6 +211,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     }
 
     public func flush() {
+        requestTickIfBlocked()
         guard !isWriting, client != nil else { return }
         if let typedCalls { return deliverReplies(to: typedCalls) }
         guard let channel else { return drain() }
@@ -369,11 +371,18 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         {
             return close()
         }
-        if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
+        if isBlocked { scheduleFlush() }
         if isWaitingForNode { lastActivity = now }
         // A client that reads slowly is not idle.
         let idleDeadline = max(lastActivity, lastWrite) + limits.idleNanoseconds
         if now >= (phase == .lingering ? lingerDeadline : idleDeadline) { close() }
+    }
+
+    /// Whether the session may have work that no event of its channel would resume.
+    private var isBlocked: Bool { isReadPaused || !backlog.isEmpty || channel == nil }
+
+    private func requestTickIfBlocked() {
+        if isBlocked, let client { context.sessions.requestTick(for: client) }
     }
 
     /// Whether the node, and not a client that has stopped reading, holds up a request or a response.

@@ -77,6 +77,8 @@ final class SessionRegistry {
 
     func scheduleFlush(_ session: KafkaSession) { flushList.schedule(session) }
 
+    func requestTick(for client: ClientConnection) { table.requestTick(for: client.slot) }
+
     func flushAll() { flushList.flushAll() }
 
     func addRequestBytes(_ byteCount: Int, for holder: BudgetHolder) {
@@ -95,7 +97,8 @@ final class SessionRegistry {
 
     func tick() {
         hasRequestedEviction = false
-        for session in all { session.tick() }
+        let mustEvict = shared.tenantConnections.available(to: .unauthenticated) < 0
+        for session in mustEvict ? all : table.takeDue() { session.tick() }
         abortSlowReaders()
         // No holder exceeds its share while half of the budget is free.
         guard buffers.usedBytes > buffers.limitBytes / 2 else { return }
