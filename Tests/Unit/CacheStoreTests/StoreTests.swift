@@ -6,6 +6,9 @@ import Testing
 
 @testable import MartletCacheStore
 
+/// With a short key and its header it takes 1 KiB from any allocator; 1,000 bytes take 1.25 KiB from jemalloc.
+private let kilobyteValue = ByteSlice([UInt8](repeating: 0, count: 980))
+
 extension Store {
     convenience init(kilobytes: Int, _ kind: EvictionPolicy.Kind = .lru) {
         self.init(limitBytes: kilobytes << 10, policy: EvictionPolicy(kind, seed: 1))
@@ -35,7 +38,7 @@ extension Store {
     }
 
     fileprivate func fill(_ prefix: String, _ numbers: Range<Int>, of tenant: TenantID = .default) {
-        let value = Value(ByteSlice([UInt8](repeating: 0, count: 1_000)))
+        let value = Value(kilobyteValue)
         for number in numbers {
             put(value, at: CacheKey(ByteSlice("\(prefix)\(number)")), of: tenant, now: 1_000)
         }
@@ -68,7 +71,7 @@ extension Store {
         store.fill("small", 0..<200, of: TenantID(7))
         store.fill("cold", 0..<4_000)
         let (view, value) = (
-            store.makeView(), Store.Value(ByteSlice([UInt8](repeating: 0, count: 1_000)))
+            store.makeView(), Store.Value(kilobyteValue)
         )
         var (globalCount, peak) = (0, 0)
         for number in 0..<1_500 {
