@@ -14,6 +14,9 @@ struct LoadBalancer {
     private static let leaderReliefDivisor = 64
     private static let replicaReliefDivisor = 8
 
+    /// An exchange that removes this fraction of a node's excess is never too small a share of it.
+    private static let excessSharesMin = 8
+
     /// The leadership or a replica of one group, with its load, going from one node to another.
     private struct Transfer {
         let group: Int
@@ -147,7 +150,7 @@ struct LoadBalancer {
             }
             return byTarget
         }
-        let relief = loads.tolerance / Self.leaderReliefDivisor
+        let relief = reliefMin(of: node, movesLeaders: true)
         let candidates = pool.leaderTransfers(from: node).filter { accepts($0.target, from: node) }
         return candidates.suffix(Self.hotGroupsMax).compactMap { hot in
             if let cold = coldest[hot.target][node],
@@ -167,7 +170,7 @@ struct LoadBalancer {
         let assignment = pool.assignment
         guard assignment.room[node] > 0, assignment.availableNodes.contains(node) else { return [] }
         let bytes = ByteBalancer(assignment, bytes: observations.groupSizes, minBytes: minBytes)
-        let relief = loads.tolerance / Self.replicaReliefDivisor
+        let relief = reliefMin(of: node, movesLeaders: false)
         var swaps: [Exchange] = []
         for target in assignment.availableNodes
         where assignment.room[target] > 0 && accepts(target, from: node) {
@@ -184,6 +187,22 @@ struct LoadBalancer {
             }
         }
         return swaps
+    }
+
+    /// The load that an exchange must take off a node.
+    ///
+    /// It is at least a busy group's share of the excess, so that a node with one immovable group
+    /// does not shed all its small ones in vain.
+    private func reliefMin(of node: Int, movesLeaders: Bool) -> Int {
+        let busy = pools.reduce(0) { count, pool in
+            count
+                + pool.held[node].count {
+                    pool.rates[$0].total > 0 && (!movesLeaders || pool.isLeader(node, of: $0))
+                }
+        }
+        let excess = loads.totals[node] - (loads.limit - loads.tolerance)
+        let divisor = movesLeaders ? Self.leaderReliefDivisor : Self.replicaReliefDivisor
+        return max(loads.tolerance / divisor, excess / max(busy, Self.excessSharesMin))
     }
 
     /// Whether `target` may gain load for the sake of `source`.
