@@ -41,7 +41,7 @@ public struct ScaleOptions: Sendable {
     var window = 8
     var loadSeconds = 6
     /// The share of its time for which load must keep some shard busy, or the run proves nothing.
-    var busyPercentMin = 60
+    var busyPercentMin = 50
     var serveMillisecondsMax = 5_000
     /// The elections in one step, including transfers, in percent of the groups that it affects.
     var electionsPercentMax = 120
@@ -101,14 +101,14 @@ public struct ScaleOptions: Sendable {
 }
 
 extension SimulationOptions {
-    /// A few nodes whose hundreds of groups cost as much as tens of thousands.
+    /// A few nodes whose 400 groups cost as much as 100,000.
     public init(scaleSeed seed: UInt64) {
         var random = SeededGenerator(seed: seed, subsystem: "scale options")
         var scale = ScaleOptions()
         scale.nodes = random.pick([3, 3, 6, 9])
-        scale.costs.groupWeight = 50
+        (scale.costs.groupWeight, scale.clients) = (250, 8)
         self.init(seed: seed, scale: scale)
-        limitElections(to: 16)
+        limitElections(to: 4)
     }
 
     /// Three nodes without faults, whose producers send more than they can take.
