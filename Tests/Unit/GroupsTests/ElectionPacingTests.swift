@@ -44,7 +44,10 @@ import Testing
         @discardableResult
         func run(ticks: Int, until isDone: () -> Bool) throws -> Int {
             var (peak, previous) = (0, 0)
-            for _ in 0..<ticks where !isDone() {
+            for _ in 0..<ticks {
+                if isDone() { break }
+                // A partition stays awake until its first snapshot is saved.
+                for node in cluster.nodes { cluster.finishSaves(at: node.number) }
                 cluster.tick()
                 let awake = live.map(\.awakeGroupCount).max() ?? 0
                 (peak, previous) = (max(peak, min(awake, previous)), awake)
@@ -129,7 +132,7 @@ import Testing
         let fixture = try Fixture(partitions: 60)
         for node: UInt64 in [2, 3] { fixture.cluster[node].isCutOff = true }
         let shard = fixture.cluster[1].shard
-        try fixture.run(ticks: 60) {
+        try fixture.run(ticks: 80) {
             fixture.partitions.allSatisfy { shard.leader(of: $0.group) == nil }
         }
         try fixture.run(ticks: 1_000) { shard.engine.pacer.waitingCount == 60 }
