@@ -200,7 +200,7 @@ import Testing
         }
         fixture.cluster.settle()
         try fixture.run(ticks: 80) { fixture.ledCount(on: 1) > 0 }
-        #expect(fixture.ledCount(on: 1) == MartletController.Limits.leadersReturnedAtOnce)
-        try fixture.run(ticks: 5) { fixture.ledCount(on: 1) == 200 }
+        #expect(fixture.ledCount(on: 1) == Self.window)
+        try fixture.run(ticks: 55) { fixture.ledCount(on: 1) == 200 }
     }
 }

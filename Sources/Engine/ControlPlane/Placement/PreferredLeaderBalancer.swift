@@ -55,7 +55,8 @@ final class PreferredLeaderBalancer {
     }
 
     private func startTransfers() {
-        while engine.transfers.inFlightCount < MartletController.Limits.leadersReturnedAtOnce,
+        let window = min(MartletController.Limits.leadersReturnedAtOnce, engine.pacer.window)
+        while engine.transfers.inFlightCount < window,
             let group = pending.popLast()
         {
             let isUrgent = urgent.remove(group) != nil

@@ -61,7 +61,7 @@ public final class ElectionPacer {
     private var absences: [(node: NodeID, from: Tick)] = []
 
     /// The number of turns of each kind, which shrinks while the shard's ticks are late.
-    private var window: Int
+    public private(set) var window: Int
     private var tickedAt = Instant.zero
 
     /// The replicas that this tick has found awake and leaderless without a turn.
