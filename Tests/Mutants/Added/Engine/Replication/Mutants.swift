@@ -157,6 +157,21 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// A repair keeps only the last batch of each copy.
     case repairDropsBatches
 
+    /// All groups of a shard campaign at once.
+    case electionsAreNotPaced
+
+    /// A group that a client needs elects its leader no sooner than the others.
+    case requestsWaitForTheirTurn
+
+    /// A replica with a distant deadline, such as a lease's, is ticked until then.
+    case deadlinesKeepReplicasAwake
+
+    /// The node that is last under load gives up its leaderships.
+    case loadCountsAsSlowness
+
+    /// A leader neither waits for a lagging follower nor keeps its log for it.
+    case followersAreLeftBehind
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,

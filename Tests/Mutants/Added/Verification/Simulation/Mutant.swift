@@ -104,6 +104,13 @@ extension Mutant {
             }
             return SimulationOptions(registrySeed: seed)
         }
+        switch groups {
+        case .electionsAreNotPaced, .requestsWaitForTheirTurn, .deadlinesKeepReplicasAwake:
+            return SimulationOptions(scaleSeed: seed)
+        case .loadCountsAsSlowness, .followersAreLeftBehind:
+            return SimulationOptions(saturationSeed: seed)
+        default: break
+        }
         if journal?.isOfReferences == true { return controlOfReferences(seed: seed) }
         var options =
             if isOfMembership {
