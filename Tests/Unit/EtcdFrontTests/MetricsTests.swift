@@ -121,7 +121,8 @@ import Testing
         ofProgram.writeProcess()
         let ofServer: [Metric] = [
             .peerSendFailures, .shardCPU, .memoryLimit, .memoryBudget, .replicas, .replicaCapacity,
-            .keyMemory, .keyMemoryRejections, .budgetDelays,
+            .keyMemory, .keyMemoryRejections, .budgetDelays, .partitionState,
+            .partitionStateRejections,
         ]
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let ofOthers = [

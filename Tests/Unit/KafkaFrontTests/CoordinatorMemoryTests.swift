@@ -11,6 +11,7 @@ struct CoordinatorMemoryTests {
         settings.groups.stateBytesMax = 32_000
         let broker = Broker(settings: settings)
         let client = Client(broker)
+        try broker.create("orders")
         let _: FindCoordinatorResponse = try client.ask(
             FindCoordinatorRequest(keyType: 1, coordinatorKeys: ["x"]),
             version: 4
