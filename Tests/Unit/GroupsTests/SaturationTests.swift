@@ -121,6 +121,8 @@ import Testing
     func theLastDiskStillTakesSnapshots(node: UInt64) {
         let cluster = makeCluster { ($0.snapshotEntries, $0.loadedBytesPerSecond) = (10, 1_000) }
         produce(cluster, ticks: 10, last: node)
+        // A follower learns of the last commit with the next heartbeat.
+        cluster.tick()
         #expect(cluster[node].shard.engine.replicas[partition]?.snapshots.isSaving == true)
         #expect(cluster[node].shard.partition(partition)?.highWatermark == Offset(20))
     }

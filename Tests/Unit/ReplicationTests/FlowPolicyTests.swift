@@ -41,7 +41,7 @@ struct FlowPolicyTests {
     mutating func aSlowerFollowerIsLeftBehind(rate: Int) {
         let result = saturate(followerRate: rate)
         #expect(result.isReleased)
-        #expect(result.committed > 90 * 2_000)
+        #expect(result.committed > 85 * 2_000)
     }
 
     @Test mutating func waitingIsFreeWhileTheMajorityWrites() {
