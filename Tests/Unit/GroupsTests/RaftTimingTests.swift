@@ -8,9 +8,10 @@ import Testing
     /// 10 ticks between heartbeats, and an election timeout of 100.
     private let slow = RaftTiming(heartbeatMilliseconds: 500, electionMilliseconds: 5_000)
 
-    private func cluster(_ timing: RaftTiming) -> ShardCluster {
+    private func cluster(_ timing: RaftTiming, quiesceTicks: Int = 0) -> ShardCluster {
         var settings = ShardSettings()
         settings.apply(timing)
+        settings.raft.quiesceTicks = quiesceTicks
         return ShardCluster(nodes: 3, settings: settings)
     }
 
@@ -42,15 +43,16 @@ import Testing
         #expect("\(settings)" == "\(ShardSettings())")
     }
 
-    /// A lease keeps the group awake; without one it is quiescent.
+    /// A recent write keeps the group awake; without one it is quiescent.
     @Test(arguments: [false, true], [5, 100])
     func aLeaderIsReplacedAfterTheElectionTimeout(isAwake: Bool, ticks: Int) {
         let heartbeat = ticks / 5
         let cluster = cluster(
-            RaftTiming(heartbeatMilliseconds: 50 * heartbeat, electionMilliseconds: 50 * ticks)
+            RaftTiming(heartbeatMilliseconds: 50 * heartbeat, electionMilliseconds: 50 * ticks),
+            quiesceTicks: isAwake ? 20 * ticks : 0
         )
         let leader = cluster.electLeader()
-        if isAwake { cluster.grant(1, ttl: 3_600, at: leader, as: 1) }
+        if isAwake { cluster.put("a", "1", at: leader, as: 1) }
         cluster.tick(3 * ticks)
         let before = terms(cluster)
         cluster.tick(3 * ticks)
