@@ -112,7 +112,8 @@ import Testing
         cluster.put(touch)
         #expect(slow.replica.raft.isApplyPaused)
         cluster.fill()
-        cluster.pass(ticks: 60)
+        // The leader keeps its log for a live follower for 200 ticks.
+        cluster.pass(ticks: 260)
         #expect(!slow.replica.raft.isApplyPaused)
         slow.holdsWorkers = false
         cluster.pass(ticks: 5)
