@@ -6,11 +6,11 @@ internal import MartletModel
 /// A slot has one timer, which only moves forward in the queue: a later deadline is set again when the earlier
 /// one fires. Renewing a lease therefore costs nothing here.
 struct WakeTimers {
-    private struct Timer: Comparable {
+    private struct Item: Comparable {
         let deadline: Instant
         let slot: Int
 
-        static func < (left: Timer, right: Timer) -> Bool {
+        static func < (left: Item, right: Item) -> Bool {
             (left.deadline, left.slot) < (right.deadline, right.slot)
         }
     }
@@ -18,7 +18,7 @@ struct WakeTimers {
     /// The replaced and cancelled timers that may remain, beyond one for each current timer.
     private static let staleCountMax = 64
 
-    private var heap = Heap<Timer>()
+    private var heap = Heap<Item>()
     private var deadlines: [Int: Instant] = [:]
 
     /// The size of the queue, including stale timers.
@@ -27,7 +27,7 @@ struct WakeTimers {
     mutating func schedule(_ slot: Int, by deadline: Instant) {
         if let current = deadlines[slot], current <= deadline { return }
         deadlines[slot] = deadline
-        heap.insert(Timer(deadline: deadline, slot: slot))
+        heap.insert(Item(deadline: deadline, slot: slot))
         if heap.count > 2 * deadlines.count + Self.staleCountMax { dropStale() }
     }
 
