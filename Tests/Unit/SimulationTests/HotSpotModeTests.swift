@@ -2,9 +2,8 @@ import MartletSimulation
 import Testing
 
 @Suite struct HotSpotModeTests {
-    /// Consecutive seeds take the scenarios in turn.
-    @Test(arguments: UInt64(0)..<4)
-    func onlyAHeavySkewMovesPartitionsAndTheyComeToRest(seed: UInt64) {
-        #expect(ClusterSimulation.run(SimulationOptions(hotspotsSeed: seed)).violation == nil)
+    /// `make simulate MODE=hotspots` also runs the other scenarios, which take longer.
+    @Test func hotLeadersAreSpreadAndComeToRest() {
+        #expect(ClusterSimulation.run(SimulationOptions(hotspotsSeed: 0)).violation == nil)
     }
 }
