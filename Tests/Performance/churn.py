@@ -63,7 +63,7 @@ def report(samples: dict[Node, list[list[float]]]) -> bool:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=3600, help="the length, if the nodes keep up")
-    parser.add_argument("--rate", type=float, default=2, help="rounds per second")
+    parser.add_argument("--rate", type=float, default=1, help="rounds per second")
     options = parser.parse_args()
     if (rounds := int(options.seconds * options.rate)) < SAMPLES or options.rate <= 0:
         parser.error(f"--seconds and --rate must give at least {SAMPLES} rounds")
