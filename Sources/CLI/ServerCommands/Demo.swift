@@ -13,6 +13,7 @@ import Glibc
 
 struct Demo: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "demo",
         abstract: "Run a temporary cluster on loopback; its data is deleted on exit."
     )
 

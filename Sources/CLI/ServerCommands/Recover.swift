@@ -8,6 +8,7 @@ import MartletSystemEnvironment
 
 struct Recover: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "recover",
         abstract:
             "After a lost quorum, make a stopped node a new cluster with the survivors' data.",
         usage:

@@ -9,6 +9,16 @@ import Testing
 @testable import MartletStreamCommands
 
 struct CommandLineTests {
+    /// The parser derives each missing name by reflection, at every start of the program.
+    @Test func everyCommandStatesItsName() {
+        var commands: [any ParsableCommand.Type] = [Martlet.self]
+        while let command = commands.popLast() {
+            let name = command.configuration.commandName
+            #expect(name != nil, "\(String(reflecting: command))")
+            commands += command.configuration.subcommands
+        }
+    }
+
     @Test(arguments: [
         (["strt"], "martlet start"), (["Start", "--dev"], "martlet start"),
         (["kv", "gte", "a"], "martlet kv get"), (["cluster", "stauts"], "martlet cluster status"),

@@ -7,6 +7,7 @@ import MartletWorkloads
 
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "bench",
         abstract: "Benchmark a Martlet, etcd or Kafka cluster.",
         subcommands: [BenchKV.self, BenchStream.self, BenchRun.self]
     )

@@ -5,6 +5,7 @@ import MartletWorkloads
 
 struct Plan: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "plan",
         abstract: "Size a cluster for a workload, from benchmark results.",
         discussion: """
             Finds the fewest nodes that carry the workload's bursts while a node is down, and the \

@@ -26,6 +26,7 @@ struct ManifestOptions: ParsableArguments {
 
 struct Apply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "apply",
         abstract: "Make tenants, keyspaces, topics, users, ACLs and quotas match YAML files.",
         discussion: """
             Without --prune this command deletes no resource, \
@@ -70,6 +71,7 @@ struct Apply: AsyncParsableCommand {
 
 struct Diff: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "diff",
         abstract: "Show what 'martlet apply' would change.",
         discussion: "Exits with 2 if the cluster differs from the file."
     )

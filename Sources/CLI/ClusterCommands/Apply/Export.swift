@@ -6,6 +6,7 @@ import MartletResources
 
 struct Export: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "export",
         abstract: "Print tenants, keyspaces, topics, users, ACLs and quotas as YAML for 'apply'.",
         discussion:
             "The output has no passwords and no data. Its comments name what else is omitted."

@@ -7,6 +7,7 @@ import MartletPKI
 
 struct Certs: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "certs",
         abstract: "Create certificate authorities, and issue certificates for nodes and clients.",
         discussion: """
             These commands only write files. For three nodes, an administrator and a tenant's user:
@@ -56,6 +57,7 @@ struct Certs: ParsableCommand {
 
     struct Issue: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "issue",
             abstract: "Issue certificates for nodes and clients.",
             discussion: """
                 A node gets the directory nodes/NAME, with a peer certificate, a server certificate and \

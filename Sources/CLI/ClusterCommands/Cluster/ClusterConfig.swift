@@ -25,6 +25,7 @@ struct ClusterConfig: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the cluster settings with their values and sources."
         )
 
@@ -45,7 +46,10 @@ struct ClusterConfig: AsyncParsableCommand {
     }
 
     struct Get: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print a setting's value.")
+        static let configuration = CommandConfiguration(
+            commandName: "get",
+            abstract: "Print a setting's value."
+        )
 
         @Argument(help: "The setting's name.")
         var name: String
@@ -100,6 +104,7 @@ struct ClusterConfig: AsyncParsableCommand {
 
     struct Unset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "unset",
             abstract: "Restore the defaults of one or more settings."
         )
 

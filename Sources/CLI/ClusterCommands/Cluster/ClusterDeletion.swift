@@ -29,6 +29,7 @@ struct ClusterDeletion: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "List the pauses and their reasons."
         )
 
@@ -43,7 +44,10 @@ struct ClusterDeletion: AsyncParsableCommand {
     }
 
     struct Pause: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Keep everything that expires.")
+        static let configuration = CommandConfiguration(
+            commandName: "pause",
+            abstract: "Keep everything that expires."
+        )
 
         @OptionGroup var scope: Scope
         @OptionGroup var output: OutputOptions
@@ -62,6 +66,7 @@ struct ClusterDeletion: AsyncParsableCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "resume",
             abstract: "End every pause or one topic's, and delete what has expired."
         )
 

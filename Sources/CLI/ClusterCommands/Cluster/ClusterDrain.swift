@@ -7,6 +7,7 @@ import MartletUserInput
 extension Cluster {
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drain",
             abstract: "Move replicas and leaders off a member, and keep new ones away from it.",
             discussion: """
                 Waits and shows progress. A replica stays if moving it would lower its group's \
@@ -97,6 +98,7 @@ extension Cluster {
 
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "undrain",
             abstract: "Let a drained member hold replicas and lead again."
         )
 

@@ -9,6 +9,7 @@ import MartletUserInput
 extension Cluster {
     struct Health: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "health",
             abstract: "Check every group's leader and replicas, and which nodes are safe to stop.",
             discussion: """
                 Exits with 2 if a group is leaderless or under-replicated, or if a disk, the memory or \

@@ -8,6 +8,7 @@ import MartletKeyspaceModel
 extension Cluster {
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Add a member. Then start its node with --join."
         )
 
@@ -45,6 +46,7 @@ extension Cluster {
 
     struct Promote: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "promote",
             abstract:
                 "Promote a learner that has caught up, and wait until it votes in every group."
         )

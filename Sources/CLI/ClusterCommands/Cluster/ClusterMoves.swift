@@ -7,6 +7,7 @@ import MartletUserInput
 extension Cluster {
     struct Moves: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "moves",
             abstract: "Show the replica moves in progress, and how many more are planned."
         )
 

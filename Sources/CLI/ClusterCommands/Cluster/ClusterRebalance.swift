@@ -7,6 +7,7 @@ import MartletUserInput
 extension Cluster {
     struct Rebalance: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rebalance",
             abstract: "Follow, preview, pause or resume the automatic placement of replicas.",
             discussion: """
                 The cluster rebalances by itself. Without flags, this command shows the progress \

@@ -9,6 +9,7 @@ import MartletResources
 extension Cluster {
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Move a member's replicas to other nodes, then remove it; its node stops.",
             discussion: """
                 Waits and shows progress. The removal continues in the cluster if this command is \

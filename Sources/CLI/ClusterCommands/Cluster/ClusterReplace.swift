@@ -13,6 +13,7 @@ extension Cluster {
     /// The old member stays until the new one votes, so the cluster never has fewer members than before.
     struct Replace: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "replace",
             abstract: "Replace a member with a new node, and wait until that is done.",
             discussion: """
                 Adds a learner at <peer>, waits until it has started and caught up, promotes it, moves \

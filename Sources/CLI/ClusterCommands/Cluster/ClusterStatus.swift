@@ -8,6 +8,7 @@ import MartletKeyspaceModel
 extension Cluster {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract:
                 "Show each node's role, version, Raft progress, replicas, location and disk use.",
             discussion: """

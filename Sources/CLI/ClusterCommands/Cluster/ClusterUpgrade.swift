@@ -18,6 +18,7 @@ struct ClusterUpgrade: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show the feature level in effect, and the level that each node supports."
         )
 
@@ -37,6 +38,7 @@ struct ClusterUpgrade: AsyncParsableCommand {
 
     struct Finalize: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "finalize",
             abstract: "Raise the feature level to the newest that the nodes support.",
             discussion: """
                 Waits until the new level is in effect. Afterwards, no node can return to an older \

@@ -27,6 +27,7 @@ struct Contexts: ParsableCommand {
 
     struct Create: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create a context. The first one becomes the current context."
         )
 
@@ -144,7 +145,10 @@ struct Contexts: ParsableCommand {
     }
 
     struct Use: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Set the current context.")
+        static let configuration = CommandConfiguration(
+            commandName: "use",
+            abstract: "Set the current context."
+        )
 
         @Argument(help: "The context's name.")
         var name: String?
@@ -175,7 +179,10 @@ struct Contexts: ParsableCommand {
     }
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the contexts.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the contexts."
+        )
 
         @OptionGroup var output: OutputOptions
 
@@ -200,6 +207,7 @@ struct Contexts: ParsableCommand {
 
     struct Current: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "current",
             abstract: "Print the name of the current context."
         )
 
@@ -213,7 +221,10 @@ struct Contexts: ParsableCommand {
     }
 
     struct Show: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print the fields of a context.")
+        static let configuration = CommandConfiguration(
+            commandName: "show",
+            abstract: "Print the fields of a context."
+        )
 
         @Argument(help: "The context's name. (default: the current context)")
         var name: String?
@@ -234,6 +245,7 @@ struct Contexts: ParsableCommand {
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract:
                 "Delete a context and the secrets imported for it. The cluster and your own files are not affected."
         )

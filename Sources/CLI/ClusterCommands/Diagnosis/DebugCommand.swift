@@ -16,6 +16,7 @@ struct DebugCommand: ParsableCommand {
 
     struct Bundle: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "bundle",
             abstract: "Save every node's state and a timeline of events to a new tar.gz file.",
             discussion: """
                 The archive has names and addresses, but no keys, values or credentials. It needs \

@@ -10,6 +10,7 @@ struct Top: AsyncParsableCommand {
     enum Rate: String, ExpressibleByArgument, CaseIterable { case bytes, requests }
 
     static let configuration = CommandConfiguration(
+        commandName: "top",
         abstract: "Show the busiest tenants, partitions and keyspaces.",
         discussion: """
             On a terminal the tables refresh until Ctrl-C. Otherwise, and with --once or -o json, \

@@ -7,6 +7,7 @@ import MartletUserInput
 
 struct Audit: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "audit",
         abstract: "Read and verify the log of administrative changes and denials.",
         discussion: """
             The log is the topic \(SystemTopic.audit), so these commands use the Kafka port.
@@ -21,6 +22,7 @@ struct Audit: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Print the audit records, oldest first.",
             discussion: """
                 -o json prints the records as they are stored, one per line. Without filters, that is \

@@ -9,6 +9,7 @@ import MartletUserInput
 extension Audit {
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Check the audit log's hash chain, and print its head.",
             discussion: """
                 Keep the head outside the cluster and pass it to the next run: only then are a removed \

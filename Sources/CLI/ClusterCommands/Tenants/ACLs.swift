@@ -21,6 +21,7 @@ struct ACLs: AsyncParsableCommand {
 
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Add an ACL for each combination of user, resource, operation and host."
         )
 
@@ -45,6 +46,7 @@ struct ACLs: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List a tenant's ACLs, or those that match the options."
         )
 
@@ -68,6 +70,7 @@ struct ACLs: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove the ACLs that match the options.",
             discussion: """
                 It removes what 'martlet acl list' shows for the same options. An option that is \

@@ -84,6 +84,7 @@ struct QuotaCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the quotas of a tenant, its users and its Kafka client IDs.",
             discussion: "To change the quota of a client ID, use kafka-configs.sh."
         )
@@ -102,6 +103,7 @@ struct QuotaCommand: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove quotas, so that there is no limit."
         )
 

@@ -55,6 +55,7 @@ struct Tenants: AsyncParsableCommand {
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create a tenant with an empty default keyspace."
         )
 
@@ -101,7 +102,10 @@ struct Tenants: AsyncParsableCommand {
     }
 
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the tenants.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the tenants."
+        )
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: AdminOptions
@@ -119,6 +123,7 @@ struct Tenants: AsyncParsableCommand {
 
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a tenant's state, admins, regions, resources and quotas."
         )
 
@@ -141,6 +146,7 @@ struct Tenants: AsyncParsableCommand {
 
     struct Update: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "update",
             abstract: "Replace a tenant's admins or regions.",
             discussion: "Each option replaces the whole list. 'martlet quota set' changes quotas."
         )
@@ -213,6 +219,7 @@ struct Tenants: AsyncParsableCommand {
 
     struct Suspend: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "suspend",
             abstract: "Reject all clients of a tenant, and keep its data."
         )
 
@@ -238,7 +245,10 @@ struct Tenants: AsyncParsableCommand {
     }
 
     struct Resume: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "End a tenant's suspension.")
+        static let configuration = CommandConfiguration(
+            commandName: "resume",
+            abstract: "End a tenant's suspension."
+        )
 
         @Argument(help: "The tenant's name.")
         var name: Name
@@ -256,6 +266,7 @@ struct Tenants: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Permanently delete a tenant with its keyspaces, topics and users."
         )
 

@@ -8,6 +8,7 @@ import MartletUserInput
 extension Users {
     struct Connections: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "connections",
             abstract: "List the connections of a tenant's users on all nodes."
         )
 
@@ -28,6 +29,7 @@ extension Users {
 
     struct Disconnect: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "disconnect",
             abstract: "Close and list a user's connections. The user can connect again."
         )
 
@@ -49,6 +51,7 @@ extension Users {
         enum Kind: String, ExpressibleByArgument, CaseIterable { case id, token, certificate }
 
         static let configuration = CommandConfiguration(
+            commandName: "revoke",
             abstract: "Revoke one session, token or certificate. This cannot be undone."
         )
 
@@ -90,7 +93,10 @@ extension Users {
     }
 
     struct Revocations: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the revoked credentials.")
+        static let configuration = CommandConfiguration(
+            commandName: "revocations",
+            abstract: "List the revoked credentials."
+        )
 
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions
@@ -108,7 +114,10 @@ extension Users {
     }
 
     struct Groups: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the groups of users.")
+        static let configuration = CommandConfiguration(
+            commandName: "groups",
+            abstract: "List the groups of users."
+        )
 
         @OptionGroup var tenant: TenantOption
         @OptionGroup var output: OutputOptions

@@ -27,7 +27,10 @@ struct Users: AsyncParsableCommand {
     )
 
     struct Create: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Create a user.")
+        static let configuration = CommandConfiguration(
+            commandName: "create",
+            abstract: "Create a user."
+        )
 
         @Argument(help: "The user's name.")
         var name: String
@@ -69,6 +72,7 @@ struct Users: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the users and their SASL mechanisms."
         )
 
@@ -86,6 +90,7 @@ struct Users: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a user and close its connections."
         )
 

@@ -5,6 +5,7 @@ import MartletNodeSettings
 
 struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "config",
         abstract: "Inspect a node's settings.",
         discussion:
             "For the replicated settings of a running cluster, see 'martlet cluster config list'.",
@@ -13,6 +14,7 @@ struct Config: ParsableCommand {
 
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract: "Print each setting that 'martlet start' would use, and where it comes from.",
             usage: "martlet config show [-o <output>] [<settings>]",
             discussion: """

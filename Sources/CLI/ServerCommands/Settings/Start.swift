@@ -5,6 +5,7 @@ import MartletNodeSettings
 
 struct Start: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "start",
         abstract: "Start a node.",
         usage: "martlet start [<settings>]",
         discussion: """

@@ -27,6 +27,7 @@ struct CacheCommand: AsyncParsableCommand {
         }
 
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show the nodes that hold the cache, and the tenant's keys on each."
         )
 
@@ -63,7 +64,10 @@ struct CacheCommand: AsyncParsableCommand {
             let nextCursor: String?
         }
 
-        static let configuration = CommandConfiguration(abstract: "List the keys that are cached.")
+        static let configuration = CommandConfiguration(
+            commandName: "keys",
+            abstract: "List the keys that are cached."
+        )
 
         @Argument(help: "A pattern as for SCAN, such as 'user:*'.")
         var pattern = "*"
@@ -113,6 +117,7 @@ struct CacheCommand: AsyncParsableCommand {
         ]
 
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Print a key's value, or the elements of a hash, set or list."
         )
 
@@ -184,6 +189,7 @@ struct CacheCommand: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a key, also from its keyspace if its prefix is backed.",
             aliases: ["del"]
         )
@@ -207,6 +213,7 @@ struct CacheCommand: AsyncParsableCommand {
 
     struct Flush: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "flush",
             abstract:
                 "Drop all of the tenant's cached keys, and the stored keys of clearable prefixes."
         )

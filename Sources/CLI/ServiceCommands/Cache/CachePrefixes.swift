@@ -32,7 +32,10 @@ struct CachePrefixes: AsyncParsableCommand {
             let items: [Rule]
         }
 
-        static let configuration = CommandConfiguration(abstract: "List the backed prefixes.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the backed prefixes."
+        )
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions

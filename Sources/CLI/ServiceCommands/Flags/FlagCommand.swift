@@ -37,6 +37,7 @@ struct FlagCommand: AsyncParsableCommand {
 
     struct Apply: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "apply",
             abstract: "Create a flag set from a file, or replace all its flags."
         )
 
@@ -52,6 +53,7 @@ struct FlagCommand: AsyncParsableCommand {
 
     struct Validate: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "validate",
             abstract: "Check a file as 'apply' does, without a cluster."
         )
 
@@ -68,7 +70,10 @@ struct FlagCommand: AsyncParsableCommand {
     }
 
     struct Enable: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Enable a flag.")
+        static let configuration = CommandConfiguration(
+            commandName: "enable",
+            abstract: "Enable a flag."
+        )
 
         @Argument(help: "The flag's key.") var flag: String
         @OptionGroup var change: FlagChangeOptions
@@ -83,6 +88,7 @@ struct FlagCommand: AsyncParsableCommand {
 
     struct Disable: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "disable",
             abstract: "Disable a flag, so that applications use their own default."
         )
 
@@ -99,6 +105,7 @@ struct FlagCommand: AsyncParsableCommand {
 
     struct Rollback: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rollback",
             abstract: "Add a version with the definition of an earlier one."
         )
 
@@ -117,6 +124,7 @@ struct FlagCommand: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a flag set and its history.",
             discussion: "To delete one flag, apply a file without it."
         )

@@ -40,6 +40,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the services that have instances or a policy."
         )
 
@@ -56,7 +57,10 @@ struct ServiceCommand: AsyncParsableCommand {
     }
 
     struct Describe: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Show a service's instances.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe",
+            abstract: "Show a service's instances."
+        )
 
         @Argument(help: "The service's name.")
         var service: String
@@ -76,6 +80,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "watch",
             abstract: "Print a service's available instances, and again after each change.",
             discussion: "With -o json, each line is the whole service, as 'describe' shows it."
         )
@@ -105,6 +110,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct Register: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "register",
             abstract: "Register an instance for one TTL; 'run' keeps one registered."
         )
 
@@ -125,7 +131,10 @@ struct ServiceCommand: AsyncParsableCommand {
     }
 
     struct Heartbeat: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Restart an instance's TTL.")
+        static let configuration = CommandConfiguration(
+            commandName: "heartbeat",
+            abstract: "Restart an instance's TTL."
+        )
 
         @OptionGroup var target: Target
 
@@ -140,6 +149,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drain",
             abstract: "Stop new traffic to an instance, and keep it listed."
         )
 
@@ -150,6 +160,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "resume",
             abstract: "Send traffic to a draining instance again."
         )
 
@@ -176,6 +187,7 @@ struct ServiceCommand: AsyncParsableCommand {
 
     struct Deregister: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "deregister",
             abstract: "Remove an instance.",
             discussion: "A process that is still running registers again; use 'drain' for that one."
         )

@@ -12,6 +12,7 @@ struct ServicePolicyCommand: AsyncParsableCommand {
 
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Print a service's policy, in the form that 'set' reads."
         )
 
@@ -68,6 +69,7 @@ struct ServicePolicyCommand: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Return a service to the defaults: no DNS, no routes and no mutual TLS."
         )
 

@@ -8,6 +8,7 @@ import MartletNodeSettings
 extension BackupCommand {
     struct Jobs: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "jobs",
             abstract: "List the running and recent backups and restores of all nodes."
         )
 
@@ -25,6 +26,7 @@ extension BackupCommand {
 
     struct Cancel: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "cancel",
             abstract: "Cancel a backup or restore, and wait until it has cleaned up.",
             discussion:
                 "A restore that has already failed is abandoned, and can no longer be resumed."

@@ -9,6 +9,7 @@ import MartletUserInput
 extension BackupCommand {
     struct Restore: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "restore",
             abstract: "Restore a cluster, a tenant, a topic or a keyspace into a running cluster.",
             discussion: """
                 It verifies the backup first, and overwrites nothing without --replace. If an item \
@@ -133,6 +134,7 @@ extension BackupCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "resume",
             abstract:
                 "Finish a failed or interrupted restore, or wait for a job that is still running.",
             discussion:

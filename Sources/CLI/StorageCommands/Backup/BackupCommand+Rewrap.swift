@@ -7,6 +7,7 @@ import MartletNodeSettings
 extension BackupCommand {
     struct Rewrap: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rewrap",
             abstract:
                 "Wrap the data keys of encrypted backups with another key; no data is rewritten.",
             discussion: """

@@ -13,6 +13,7 @@ import Synchronization
 extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the finished backups of a cluster or in an object store, oldest first.",
             discussion: BackupLocation.discussion
         )
@@ -84,6 +85,7 @@ extension BackupCommand {
 
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract:
                 "List the tenants, topics and keyspaces in a backup, and those that it lacks.",
             discussion: BackupLocation.discussion
@@ -117,6 +119,7 @@ extension BackupCommand {
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Download a backup and check every object.",
             discussion:
                 "With the wrapping key, it also checks that an encrypted backup can be decrypted."
@@ -173,6 +176,7 @@ extension BackupCommand {
 
     struct Adopt: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "adopt",
             abstract: "Let a cluster whose backup store is lost for good continue with this one."
         )
 
@@ -200,6 +204,7 @@ extension BackupCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a backup, and the data that no other backup shares.",
             discussion: BackupLocation.discussion + " A cluster deletes only its own."
         )

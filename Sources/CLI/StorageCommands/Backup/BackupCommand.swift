@@ -23,6 +23,7 @@ struct BackupCommand: AsyncParsableCommand {
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Back up the running cluster, uploading only what the last backup lacks."
         )
 

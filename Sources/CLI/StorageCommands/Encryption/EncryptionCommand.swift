@@ -17,6 +17,7 @@ struct EncryptionCommand: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "List a data directory's data keys and their wrapping key.",
             discussion: "No key is needed. A pending data key is used from the node's next start."
         )
@@ -60,6 +61,7 @@ struct EncryptionCommand: AsyncParsableCommand {
 
     struct Rotate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Add a data key, which encrypts everything written after the next start.",
             discussion: "Existing data stays encrypted with the older keys, which are kept."
         )
@@ -84,6 +86,7 @@ struct EncryptionCommand: AsyncParsableCommand {
 
     struct Rewrap: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rewrap",
             abstract: "Wrap the data keys with another key; no data is rewritten.",
             discussion: """
                 The --encryption-* options name the current key. Without a --new-* option, the data \

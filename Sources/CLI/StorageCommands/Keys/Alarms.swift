@@ -21,6 +21,7 @@ struct Alarms: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the alarms of all keyspaces, or of the one that --keyspace names.",
             discussion: "Exits with 2 if there is an alarm, or if a keyspace's alarms are unknown."
         )
@@ -65,6 +66,7 @@ struct Alarms: AsyncParsableCommand {
 
     struct Clear: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "clear",
             abstract: "Clear a keyspace's NOSPACE alarm, so that it accepts writes again."
         )
 

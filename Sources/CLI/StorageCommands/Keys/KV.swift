@@ -18,7 +18,10 @@ struct KV: AsyncParsableCommand {
     )
 
     struct Get: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print keys and their values.")
+        static let configuration = CommandConfiguration(
+            commandName: "get",
+            abstract: "Print keys and their values."
+        )
 
         @OptionGroup var keys: KeySelection
 
@@ -76,7 +79,10 @@ struct KV: AsyncParsableCommand {
     }
 
     struct Put: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Store a value under a key.")
+        static let configuration = CommandConfiguration(
+            commandName: "put",
+            abstract: "Store a value under a key."
+        )
 
         @Argument(help: "The key.")
         var key: ByteArgument
@@ -191,6 +197,7 @@ struct KV: AsyncParsableCommand {
 
     struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "watch",
             abstract: "Print changes to keys until interrupted."
         )
 

@@ -8,6 +8,7 @@ import MartletResources
 extension KV {
     struct History: AsyncParsableCommand, TakesBytes {
         static let configuration = CommandConfiguration(
+            commandName: "history",
             abstract: "List a key's versions and deletions, newest first."
         )
 
@@ -39,6 +40,7 @@ extension KV {
 
     struct Deleted: AsyncParsableCommand, TakesBytes {
         static let configuration = CommandConfiguration(
+            commandName: "deleted",
             abstract: "List the deleted keys that are still in the history."
         )
 

@@ -9,6 +9,7 @@ import MartletUserInput
 extension KV {
     struct Revert: AsyncParsableCommand, TakesBytes {
         static let configuration = CommandConfiguration(
+            commandName: "revert",
             abstract: "Return keys to the values that they had at a revision or a time.",
             discussion: """
                 Deleted keys return, and newer keys are deleted. The revert writes new revisions, so it \

@@ -10,6 +10,7 @@ import MartletResources
 extension Keyspaces {
     struct Compact: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "compact",
             abstract: "Permanently delete old versions of keys, to free a keyspace's space.",
             discussion: """
                 Current values stay. Reads at earlier revisions then fail, and watchers that are further \

@@ -7,6 +7,7 @@ import MartletKeyspaceModel
 extension Keyspaces {
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "import",
             abstract: "Fill a new keyspace from a snapshot of Martlet or etcd.",
             discussion: """
                 The keyspace is created if necessary; one that has been written to is never overwritten. \

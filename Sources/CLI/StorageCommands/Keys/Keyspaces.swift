@@ -26,7 +26,10 @@ struct Keyspaces: AsyncParsableCommand {
     )
 
     struct Create: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Create an empty keyspace.")
+        static let configuration = CommandConfiguration(
+            commandName: "create",
+            abstract: "Create an empty keyspace."
+        )
 
         @Argument(help: "The keyspace's name: 1 to 63 characters of a-z, 0-9 and -.")
         var name: String
@@ -48,6 +51,7 @@ struct Keyspaces: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the keyspaces with their leaders, revisions, sizes and placement."
         )
 
@@ -72,6 +76,7 @@ struct Keyspaces: AsyncParsableCommand {
 
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drop",
             abstract: "Delete a keyspace and its keys, permanently unless the trash is on."
         )
 

@@ -16,6 +16,7 @@ struct Leases: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the leases with their remaining time and number of keys."
         )
 
@@ -77,6 +78,7 @@ struct Leases: AsyncParsableCommand {
 
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a lease's remaining time and its keys."
         )
 
@@ -105,6 +107,7 @@ struct Leases: AsyncParsableCommand {
 
     struct Revoke: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "revoke",
             abstract: "End a lease now, which deletes its keys and releases its locks."
         )
 

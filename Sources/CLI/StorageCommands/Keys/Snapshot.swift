@@ -12,6 +12,7 @@ import MartletModel
 
 struct Snapshot: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "snapshot",
         abstract: "Save, inspect and restore snapshots of a keyspace.",
         subcommands: [Save.self, Status.self, Restore.self]
     )
@@ -22,6 +23,7 @@ struct Snapshot: AsyncParsableCommand {
 
     struct Save: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "save",
             abstract: "Save one keyspace to a file.",
             discussion: """
                 Equivalent to 'etcdctl snapshot save' against this cluster.
@@ -100,6 +102,7 @@ struct Snapshot: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Verify a snapshot file of Martlet or etcd, and summarize its content.",
             discussion: "HASH is etcd's HashKV at REVISION, as in 'etcdctl endpoint hashkv'."
         )
@@ -129,6 +132,7 @@ struct Snapshot: AsyncParsableCommand {
 
     struct Restore: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "restore",
             abstract: "Create the data directory of a new cluster's node from a snapshot file.",
             discussion: """
                 A single node:       martlet snapshot restore FILE --data-dir DIR

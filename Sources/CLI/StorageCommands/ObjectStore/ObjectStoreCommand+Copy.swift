@@ -8,6 +8,7 @@ extension ObjectStoreCommand {
         enum Folder: String, CaseIterable, ExpressibleByArgument { case tiered, backups }
 
         static let configuration = CommandConfiguration(
+            commandName: "copy",
             abstract: "Copy tiered records and backups from a directory to another store.",
             discussion: """
                 It deletes nothing, and resumes if you run it again. Stop a node that still writes to \

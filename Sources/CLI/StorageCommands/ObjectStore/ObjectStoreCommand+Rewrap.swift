@@ -10,6 +10,7 @@ import MartletTiering
 extension ObjectStoreCommand {
     struct Rewrap: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rewrap",
             abstract:
                 "Encrypt tiered manifests under another wrapping key; no segment is rewritten.",
             discussion: """

@@ -26,6 +26,7 @@ extension ObjectStoreCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "List the tiered topics in a store, and count its unencrypted segments.",
             discussion:
                 "It needs no running node, and exits with 1 for an unreadable manifest or an unused store."
@@ -68,6 +69,7 @@ extension ObjectStoreCommand {
 
     struct Recover: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "recover",
             abstract: "Create a topic from the objects of a tiered topic.",
             discussion: """
                 Copies the committed records that were uploaded, at their offsets, and turns retention \
@@ -173,6 +175,7 @@ extension ObjectStoreCommand {
 
     struct Release: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "release",
             abstract: "Give up the tiered records from before a forced recovery or a rollback.",
             discussion: """
                 Deletes the manifests of a former history. The cluster then deletes the segments that \
@@ -235,6 +238,7 @@ extension ObjectStoreCommand {
 
     struct Adopt: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "adopt",
             abstract: "Let a cluster whose store is lost for good continue with this one.",
             discussion: "The nodes' warning 'tiering is paused' gives the arguments."
         )

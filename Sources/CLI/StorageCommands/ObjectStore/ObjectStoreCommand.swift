@@ -14,6 +14,7 @@ struct ObjectStoreCommand: AsyncParsableCommand {
 
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "Test that a directory or S3 bucket can do everything that Martlet needs.",
             discussion: """
                 Writes, reads, lists and deletes objects below a new 'check-…' prefix, and touches \

@@ -25,6 +25,7 @@ struct TrashCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the deleted topics and keyspaces that can be restored.",
             discussion:
                 "SIZE is what counts against the storage quota; a dash means little or unknown."
@@ -49,6 +50,7 @@ struct TrashCommand: AsyncParsableCommand {
 
     struct Restore: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "restore",
             abstract: "Restore a deleted topic or keyspace with its data, offsets and settings."
         )
 
@@ -123,6 +125,7 @@ struct TrashCommand: AsyncParsableCommand {
 
     struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "purge",
             abstract: "Permanently erase deleted topics and keyspaces, and free their space."
         )
 

@@ -53,7 +53,10 @@ struct Queues: AsyncParsableCommand {
     static func cell(_ number: Int64?) -> String { number.map { "\($0)" } ?? "-" }
 
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the queues.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the queues."
+        )
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
@@ -71,6 +74,7 @@ struct Queues: AsyncParsableCommand {
 
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a queue's members, and its start offset and lag in each partition."
         )
 
@@ -133,6 +137,7 @@ struct Queues: AsyncParsableCommand {
 
     struct Reset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "reset",
             abstract: "Set where a queue without members starts, and create it if necessary.",
             discussion: "Every record from there on is delivered again. "
                 + "--to takes \(RecordPosition.syntax).",
@@ -188,6 +193,7 @@ struct Queues: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a queue without members; its topics keep their records."
         )
 

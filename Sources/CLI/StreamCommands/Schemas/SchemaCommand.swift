@@ -24,6 +24,7 @@ struct SchemaCommand: AsyncParsableCommand {
 
     struct Register: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "register",
             abstract: "Add a schema to a subject, unless the subject has it already."
         )
 
@@ -69,6 +70,7 @@ struct SchemaCommand: AsyncParsableCommand {
 
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "Check a schema against a subject's versions, and change nothing.",
             discussion: "The exit code is 2 if the schema is invalid or incompatible."
         )
@@ -94,7 +96,10 @@ struct SchemaCommand: AsyncParsableCommand {
     }
 
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the subjects.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the subjects."
+        )
 
         @Flag(help: "Include soft-deleted subjects.")
         var deleted = false
@@ -112,6 +117,7 @@ struct SchemaCommand: AsyncParsableCommand {
 
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a subject's settings and versions, including soft-deleted ones."
         )
 
@@ -153,6 +159,7 @@ struct SchemaCommand: AsyncParsableCommand {
 
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Print a subject's schema, or the schema with an ID."
         )
 
@@ -201,6 +208,7 @@ struct SchemaCommand: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a subject, or one of its versions.",
             discussion: """
                 A deleted version's schema stays readable by its ID, so that existing records can be \

@@ -11,6 +11,7 @@ import Synchronization
 
 struct Consume: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "consume",
         abstract: "Print a topic's records up to its current end, or follow it.",
         discussion: """
             Examples:

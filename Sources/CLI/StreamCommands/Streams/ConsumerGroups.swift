@@ -39,7 +39,10 @@ struct ConsumerGroups: AsyncParsableCommand {
     }
 
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the consumer groups.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the consumer groups."
+        )
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
@@ -67,6 +70,7 @@ struct ConsumerGroups: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete an empty group and its committed offsets."
         )
 
@@ -107,6 +111,7 @@ struct ConsumerGroups: AsyncParsableCommand {
 
     struct Reset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "reset",
             abstract: "Reset the committed offsets of an empty group.",
             discussion: "--to takes \(RecordPosition.syntax).",
             aliases: ["reset-offsets"]

@@ -8,6 +8,7 @@ import MartletKafkaWire
 extension ConsumerGroups {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a group's committed offsets, lag and members by partition."
         )
 

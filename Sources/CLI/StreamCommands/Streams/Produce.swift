@@ -14,6 +14,7 @@ struct Produce: AsyncParsableCommand {
     typealias Compression = ProducerConfiguration.Compression
 
     static let configuration = CommandConfiguration(
+        commandName: "produce",
         abstract: "Write records to a topic, from arguments or from lines of standard input.",
         discussion: """
             The producer is idempotent, and waits until a majority of replicas has stored each record.

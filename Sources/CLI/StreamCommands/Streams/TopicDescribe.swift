@@ -7,6 +7,7 @@ import MartletKeyspaceModel
 extension Topics {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a topic's partitions, leaders, offsets, sizes, placement and settings."
         )
 

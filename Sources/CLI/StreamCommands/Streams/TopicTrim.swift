@@ -10,6 +10,7 @@ import MartletUserInput
 extension Topics {
     struct Trim: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "trim",
             abstract: "Permanently delete a topic's oldest records.",
             discussion: """
                 The other records keep their offsets. Disk space is freed in the background, in whole \

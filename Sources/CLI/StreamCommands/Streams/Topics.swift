@@ -26,7 +26,10 @@ struct Topics: AsyncParsableCommand {
     )
 
     struct Create: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Create a topic.")
+        static let configuration = CommandConfiguration(
+            commandName: "create",
+            abstract: "Create a topic."
+        )
 
         @Argument(help: "The topic's name: 1 to 249 characters of a-z A-Z 0-9 . _ -")
         var name: String
@@ -94,6 +97,7 @@ struct Topics: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the topics with their sizes.",
             discussion: """
                 SIZE counts one replica and ON DISK all of them, without records that are only in an \
@@ -124,6 +128,7 @@ struct Topics: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a topic and its records, permanently unless the trash is on."
         )
 
