@@ -104,8 +104,19 @@ def name(request):
     return re.sub("[^a-z0-9]+", "-", request.node.name.lower())[5:40] + "-" + uuid.uuid4().hex[:6]
 
 
+def long_modules(folder):
+    lines = (folder / "long-modules.txt").read_text().splitlines()
+    names = [name for line in lines if not line.startswith("#") for name in line.split()[1:]]
+    return {f"test_{name}.py" for name in names}
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     """Without -m, leave out the tests that carry one of the markers in pytest.ini."""
+    modules = long_modules(config.rootpath)
+    for item in items:
+        if item.path.name in modules:
+            item.add_marker("long")
     if config.option.markexpr:
         return
     slow = {"faults", "lifecycle", "released", "sanitized"}

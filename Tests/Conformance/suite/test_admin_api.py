@@ -528,6 +528,7 @@ def test_the_manuals_commands(make_cluster):
 
 
 @pytest.mark.timeout(1900)
+@pytest.mark.long
 def test_schemathesis_finds_no_fault(tenants, tmp_path):
     """It runs as a tenant's admin, so that it cannot stop a node or lock itself out."""
     account = tenants.create_tenant("fuzzed", "--quota", "partitions=30", "--quota", "keyspaces=4")
