@@ -30,4 +30,23 @@ import Testing
         #expect(appends == expected)
         #expect(node.streamCompletions.count == 6)
     }
+
+    @Test func aFollowersRepliesCostItNoTurns() {
+        let cluster = ShardCluster(nodes: 3)
+        cluster.createTopic(partitions: 2, replicas: 3, at: 1)
+        let (node, led, followed) = (cluster[1], GroupID(1024), GroupID(1025))
+        node.shard.engine.journal.boundBulk(to: 1...1)
+        node.isDiskHanging = true
+        cluster.produce(1, to: led, at: 1)
+        for _ in 0..<3 {
+            cluster.produce(1, to: led, at: 1)
+            cluster.produce(1, to: followed, at: 2)
+            cluster.tick(2)
+        }
+        (node.isDiskHanging, node.appended) = (false, [])
+        cluster.finishAppend(at: 1)
+        cluster.settle()
+        let order = node.appended.flatMap(\.entries).map(\.group).filter { $0 > .lastReserved }
+        #expect(order == [led, followed, led, followed, led, followed])
+    }
 }

@@ -52,9 +52,18 @@ struct BulkBacklog {
     }
 
     /// Removes the oldest write of the group whose turn it is.
+    ///
+    /// A write without records does not end the turn. A follower queues one for each reply that waits for
+    /// the disk, and would otherwise lose most of its turns to the groups that this node leads.
     mutating func next() -> Write? {
         guard let group = turns.popFirst(), let write = lanes[group]?.popFirst() else { return nil }
-        if lanes[group]?.isEmpty == true { lanes[group] = nil } else { turns.append(group) }
+        if lanes[group]?.isEmpty == true {
+            lanes[group] = nil
+        } else if write.byteCount == 0 {
+            turns.prepend(group)
+        } else {
+            turns.append(group)
+        }
         count -= 1
         byteCount -= write.byteCount
         followerByteCount -= write.followerByteCount
