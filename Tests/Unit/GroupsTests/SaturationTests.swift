@@ -89,7 +89,8 @@ import Testing
             }
         }
         run(ticks: 6, late: [1, 2, 3])
-        run(ticks: 30, late: [])
+        // Node 3's turn must come before 60 punctual ticks have ended its comparison.
+        run(ticks: 21, late: [])
         for turn: UInt64 in 0..<12 { run(ticks: 18, late: [turn % 3 + 1]) }
         #expect(cluster.members.allSatisfy { stepDowns($0).isEmpty })
         run(ticks: 150, late: [1])
