@@ -119,12 +119,19 @@ import Testing
     }
 
     @Test(arguments: [1, 3] as [UInt64])
-    func theLastDiskStillTakesSnapshots(node: UInt64) {
+    func theLastDiskStillTakesSnapshots(node: UInt64) throws {
         let cluster = makeCluster { ($0.snapshotEntries, $0.loadedBytesPerSecond) = (10, 1_000) }
         produce(cluster, ticks: 10, last: node)
         // A follower learns of the last commit with the next heartbeat.
         cluster.tick()
-        #expect(cluster[node].shard.engine.replicas[partition]?.snapshots.isSaving == true)
+        let replica = try #require(cluster[node].shard.engine.replicas[partition])
+        #expect(replica.snapshots.isSaving)
+        if !replica.isLeader {
+            #expect(replica.raft.durableIndex < replica.raft.commitIndex)
+            #expect(replica.raft.appliedIndex == replica.raft.durableIndex)
+            cluster.finishAppend(at: node)
+            cluster.settle()
+        }
         #expect(cluster[node].shard.partition(partition)?.highWatermark == Offset(20))
     }
 

@@ -103,7 +103,8 @@ public final class SnapshotScheduler {
         if let longest = logs?.enforce(on: context.replicas) {
             for other in longest where context.tick >= other.snapshots.retryAt { request(other) }
         }
-        let didAwaitSync = exchange(&replica.raft.awaitsSync, with: false)
+        let didAwaitSync = replica.raft.awaitsSync
+        replica.raft.awaitsSync = didAwaitSync && keepsAwaitingSync(replica)
         defer { if didAwaitSync, !replica.raft.awaitsSync { context.replicas.touch(replica) } }
         guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
             !replica.snapshots.isFileInUse, replica.snapshots.catchingUp.isEmpty,
@@ -134,6 +135,15 @@ public final class SnapshotScheduler {
         replica.snapshots.entriesSince = 0
         replica.snapshots.savedAt = appliedBytes
         context.output.submit(.save(replica.id, metadata, replica.machine.snapshot()))
+    }
+
+    /// Whether a follower still applies only synced entries after its save has begun.
+    ///
+    /// Its backlog would otherwise refill the record memory at once with records that no flush can free, and
+    /// this node's producers would pause for as long as other leaders keep its disk busy.
+    private func keepsAwaitingSync(_ replica: Replica) -> Bool {
+        replica.bulkMachine != nil && !replica.isLeader && !journal.isStuck
+            && replica.raft.durableIndex < replica.raft.commitIndex
     }
 
     /// Nil while the applied index is beyond the synced log: such a snapshot would leave a gap behind it.
