@@ -1,10 +1,11 @@
 """A keyspace sleeps until its next lease expires, and a crash does not give the lease that time again."""
 
+import signal
 import time
 
 import pytest
 
-from harness import rpc, wait_until
+from harness import rpc, run, wait_until
 
 
 def remaining(cluster, lease):
@@ -18,6 +19,14 @@ def grant_and_sleep(cluster, seconds):
         client.put(b"held", b"1", lease=lease)
     wait_until(lambda: not any(node.metric("martlet_groups_awake") for node in cluster.running), "sleep")
     return lease
+
+
+def sleep_ten_seconds(cluster):
+    def has_saved_six_times(node):
+        file = node.data / "shard-0" / "clocks" / "sleep"
+        return file.exists() and file.stat().st_size > 6 * 12 + 8
+
+    wait_until(lambda: all(map(has_saved_six_times, cluster.nodes)), "ten seconds of sleep")
 
 
 def test_a_sleeping_keyspace_wakes_to_expire_its_lease(single):
@@ -37,12 +46,7 @@ def test_a_crash_of_all_nodes_keeps_the_time_slept(make_cluster, size):
     cluster = make_cluster(size=size)
     began = time.monotonic()
     lease = grant_and_sleep(cluster, 3600)
-
-    def has_saved_six_times(node):
-        file = node.data / "shard-0" / "clocks" / "sleep"
-        return file.exists() and file.stat().st_size > 6 * 12 + 8
-
-    wait_until(lambda: all(map(has_saved_six_times, cluster.nodes)), "ten seconds of sleep")
+    sleep_ten_seconds(cluster)
     for node in cluster.nodes:
         node.kill()
     for node in cluster.nodes:
@@ -51,3 +55,42 @@ def test_a_crash_of_all_nodes_keeps_the_time_slept(make_cluster, size):
         node.wait_ready()
     used = 3600 - remaining(cluster, lease)
     assert 8 <= used <= time.monotonic() - began + 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 3], ids=["leader", "follower"])
+def test_a_snapshot_keeps_the_time_slept(make_cluster, size, tmp_path):
+    source, target = make_cluster(size), make_cluster(1, start=False)
+    began = time.monotonic()
+    lease = grant_and_sleep(source, 3600)
+    sleep_ten_seconds(source)
+    file = tmp_path / "snapshot"
+    with source.etcd(min(source.nodes, key=lambda node: node.metric("etcd_server_is_leader"))) as client:
+        file.write_bytes(b"".join(part.blob for part in client.maintenance.Snapshot(rpc.SnapshotRequest())))
+    (node,) = target.nodes
+    words = ["--data-dir", node.data, "--name", node.name, *node.membership]
+    run(node.binary, "snapshot", "restore", file, *words)
+    target.start()
+    assert 8 <= 3600 - remaining(target, lease) <= time.monotonic() - began + 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("offline", [False, True], ids=["force-new-cluster", "recover"])
+def test_a_forced_recovery_keeps_the_time_slept(make_cluster, offline):
+    cluster = make_cluster(3)
+    began = time.monotonic()
+    lease = grant_and_sleep(cluster, 3600)
+    sleep_ten_seconds(cluster)
+    # A leader that outlived a follower would log the time.
+    for node in cluster.nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    for node in cluster.nodes:
+        node.kill()
+    own, other, _ = cluster.nodes
+    if offline:
+        (own.data / "shard-0" / "clocks" / "sleep").unlink()
+        run(own.binary, "recover", *own.command[2:], "--from", other.data, "--accept", "missing-members")
+    else:
+        own.flags.append("--force-new-cluster")
+    own.start()
+    assert 8 <= 3600 - remaining(cluster, lease) <= time.monotonic() - began + 1

@@ -8,6 +8,9 @@ internal import MartletModel
 
 /// The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.
 final class MaintenanceHandler: CallHandler {
+    /// The lease time that a snapshot may lack; a keyspace that is awake logs it at least this often.
+    private static let unloggedMillisecondsMax: Int64 = 5_000
+
     private let calls: ActiveCalls
     private let context: ShardContext
     private let responses: ResponseWriter
@@ -31,12 +34,7 @@ final class MaintenanceHandler: CallHandler {
         case .defragment: calls.reply(call, DefragmentResponse(header: calls.header(call)))
         case .hash: hash(call)
         case .hashKV: hashKV(call, message)
-        case .snapshot:
-            // As in etcd, a follower's snapshot may lack the latest writes.
-            guard let machine = calls.requireMachine(call) else { return }
-            if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
-            guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
-            responses.stream(call, StreamedResponse(snapshotOf: machine.readable(admits: false)))
+        case .snapshot: snapshot(call)
         case .moveLeader:
             guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }
             let target = NodeID(request.targetID)
@@ -51,6 +49,10 @@ final class MaintenanceHandler: CallHandler {
 
     func complete(_ call: Call, _ result: CompletionResult) {
         switch result {
+        // A failure to log the time only makes the snapshot's leases last longer.
+        case _ where call.method == .snapshot:
+            guard calls.reauthorize(call), calls.requireRoot(call, in: call.group) else { return }
+            streamSnapshot(call)
         case .leadershipTransferred:
             calls.reply(call, MoveLeaderResponse(header: calls.header(call)))
         case .applied(.success(.alarm(var response))):
@@ -65,6 +67,25 @@ final class MaintenanceHandler: CallHandler {
     }
 
     func release(_ call: Call) { pendingAlarmLists.remove(call.id) }
+
+    /// Has the leader log the time that leases have slept; a follower's estimate may include an outage.
+    private func snapshot(_ call: Call) {
+        guard let machine = calls.requireMachine(call) else { return }
+        let (shard, group) = (context.shard, call.group)
+        guard machine.keepsTimeAsleep, shard.status(group)?.leader != nil,
+            shard.groupTime(group) > machine.keyspace.time + Self.unloggedMillisecondsMax
+        else { return streamSnapshot(call) }
+        shard.propose(.advanceTime, body: .empty, to: group, for: call.waiter)
+        context.requestTurn()
+    }
+
+    /// As in etcd, a follower's snapshot may lack the latest writes.
+    private func streamSnapshot(_ call: Call) {
+        guard let machine = calls.requireMachine(call) else { return }
+        if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
+        guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
+        responses.stream(call, StreamedResponse(snapshotOf: machine.readable(admits: false)))
+    }
 
     private func status(_ call: Call) {
         guard let machine = calls.machine(call), let status = context.shard.status(call.group)

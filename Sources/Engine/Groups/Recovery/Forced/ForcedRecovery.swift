@@ -6,6 +6,7 @@ internal import MartletEnvironment
 internal import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
+internal import MartletReplication
 internal import MartletValueFiles
 
 /// Why a node's data cannot become a cluster.
@@ -294,6 +295,10 @@ public struct ForcedRecovery: Sendable {
         do throws(StorageError) {
             let isWhole = try best.replay(over: &result.keyspace, reading: values)
             if !isWhole || finding.lacksValues { lackingValues.insert(best.id) }
+            // The new snapshot voids the sleep records, so it must contain their time.
+            if isWhole, result.keyspace.leaseCount > 0, let time = sleptTime(of: best) {
+                _ = result.keyspace.apply(.advanceTime, at: time)
+            }
         } catch {
             throw .unreadable(.storage(error))
         }
@@ -305,6 +310,14 @@ public struct ForcedRecovery: Sendable {
         result.flushesTail = true
         result.repairs = finding.damagedFiles.map { ValueFileRepair(number: $0) }
         return result
+    }
+
+    /// The latest time that any survivor reached in its sleep after the replica's last command.
+    private func sleptTime(of replica: RecoveredReplica) -> GroupTime? {
+        survivors.flatMap(\.held)
+            .compactMap { held in held.sleepRecords.first { $0.group == replica.id } }
+            .filter { replica.hasNoCommand(after: $0.index, in: $0.term) }
+            .map(\.time).max()
     }
 
     private mutating func note(

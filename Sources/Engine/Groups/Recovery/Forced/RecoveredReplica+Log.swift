@@ -29,6 +29,16 @@ extension RecoveredReplica {
         }
     }
 
+    /// Whether the log is intact, has this entry, and has no command after it.
+    func hasNoCommand(after index: LogIndex, in term: Term) -> Bool {
+        guard !isDamaged else { return false }
+        for entry in restored.entries.reversed() {
+            if entry.index == index { return entry.term == term }
+            if entry.kind == .command { return false }
+        }
+        return restored.snapshot.index == index && restored.snapshot.term == term
+    }
+
     /// Whether the replica needs no other node: it is intact, and its group consists of `node` alone.
     func isAlone(on node: NodeID) -> Bool {
         !isDamaged && latestConfiguration == GroupConfiguration(alone: node)
