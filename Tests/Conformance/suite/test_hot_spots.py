@@ -58,7 +58,7 @@ class Records(Workload):
 class Poller(Workload):
     """Reads one key over and over."""
 
-    def start(self, login=None, **options):
+    def start(self, login=None, pause=0.005, **options):
         client = self.cluster.etcd(**options)
         if login:
             client.login(*login)
@@ -67,12 +67,22 @@ class Poller(Workload):
             with suppress(grpc.RpcError):
                 client.get(KEY, serializable=True)
 
-        self._repeat(read, 0.005)
+        self._repeat(read, pause)
         return self
 
 
-def configure(admin, interval_ms):
-    settings = f"rebalance.load.interval.ms={interval_ms}", "rebalance.min.load.bytes=10000"
+class Deleter(Workload):
+    """Deletes one key over and over."""
+
+    def start(self, in_transaction):
+        client, delete = self.cluster.etcd(), rpc.DeleteRangeRequest(key=KEY)
+        txn = rpc.TxnRequest(success=[rpc.RequestOp(request_delete_range=delete)])
+        self._repeat(lambda: client.kv.Txn(txn) if in_transaction else client.kv.DeleteRange(delete), 0.005)
+        return self
+
+
+def configure(admin, interval_ms, min_load=10_000):
+    settings = f"rebalance.load.interval.ms={interval_ms}", f"rebalance.min.load.bytes={min_load}"
     # A new cluster rejects them until its nodes have agreed on a feature level.
     wait_until(
         lambda: admin.cli("cluster", "config", "set", *settings), "the settings", ignore=AssertionError
@@ -149,3 +159,20 @@ def test_a_keyspace_with_its_own_users_hides_its_keys(single):
     wait_for_check(single, CHECK, "ok")
     with Poller(single).start(("root", "secret"), keyspace="private"):
         assert "canary" not in str(wait_for_check(single, CHECK, "warning", "one key of keyspace private"))
+
+
+@pytest.mark.long
+def test_a_read_counts_with_the_size_of_its_value(single):
+    # The poller's requests alone stay below this load.
+    configure(single, 2_000, min_load=400_000)
+    single.etcd().put(KEY, bytes(100_000))
+    with Poller(single).start(pause=0.015):
+        wait_for_check(single, CHECK, "warning", SHOWN)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_deletes_make_a_key_hot(single, in_transaction):
+    configure(single, 1_000)
+    with Deleter(single).start(in_transaction):
+        wait_for_check(single, CHECK, "warning", SHOWN)

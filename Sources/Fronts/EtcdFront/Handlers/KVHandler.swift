@@ -103,6 +103,7 @@ final class KVHandler: CallHandler {
             let request: DeleteRangeRequest = calls.decode(call, CommandHeader.body(of: payload)),
             accepts(call, request, returnsValues: request.prevKv, Keyspace.check)
         else { return }
+        calls.context.countKey(request.rangeEnd.isEmpty ? request.key : nil, of: call)
         guard request.prevKv else { return proposer.submit(call, payload) }
         let equivalent = TxnRequest(success: [RequestOp(request: .requestDeleteRange(request))])
         submit(call, payload, .deleteRange, checking: equivalent)
@@ -151,7 +152,13 @@ final class KVHandler: CallHandler {
             if call.method == .rangeStream { return try stream(call, request, machine) }
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
-            calls.context.countKey(request.rangeEnd.isEmpty ? request.key : nil, of: call)
+            let key = request.rangeEnd.isEmpty ? request.key : nil
+            let returned = request.keysOnly || request.countOnly ? nil : key
+            calls.context.countKey(
+                key,
+                of: call,
+                byteCount: returned.map { valueBytes(of: $0, call) } ?? 0
+            )
             let short = try machine.inspect { (keyspace) throws(KeyspaceError) in
                 try keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
             }

@@ -21,10 +21,14 @@ extension ShardContext {
         }
     }
 
-    /// Counts a request towards the hot keys; `key` is evaluated only for a sample of them.
-    func countKey(_ key: @autoclosure () -> ByteSlice?, of call: Call, byteCount: Int = 0) {
+    /// Counts a request towards the hot keys; the arguments are evaluated only for a sample of them.
+    func countKey(
+        _ key: @autoclosure () -> ByteSlice?,
+        of call: Call,
+        byteCount: @autoclosure () -> Int = 0
+    ) {
         let sampler = environment.load.keys
-        if sampler.countRequest() { sampler.sample(key(), in: call.group, byteCount: byteCount) }
+        if sampler.countRequest() { sampler.sample(key(), in: call.group, byteCount: byteCount()) }
     }
 
     func countResponse(of call: Call, byteCount: Int) {
@@ -48,13 +52,14 @@ extension ShardContext {
 }
 
 extension TxnRequest {
-    /// The key that the transaction compares first, or else that of its first put or read.
+    /// The key that the transaction compares first, or else that of its first operation.
     var leadingKey: ByteSlice? {
         if let first = compare.first { return first.key }
         switch success.first?.request {
         case .requestPut(let put): return put.key
         case .requestRange(let range): return range.rangeEnd.isEmpty ? range.key : nil
-        case .requestDeleteRange, .requestTxn, nil: return nil
+        case .requestDeleteRange(let range): return range.rangeEnd.isEmpty ? range.key : nil
+        case .requestTxn, nil: return nil
         }
     }
 }
