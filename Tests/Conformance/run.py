@@ -110,8 +110,9 @@ PARTS = {
 
 # Long variants of features that another part or the pytest suite also tests; --short leaves them out.
 LONG_PARTS = {
-    "etcdctl-auth", "etcdctl-check", "kafka-bank", "kafka-logins", "kafka-moves",
-    "kafka-segments", "load", "streams",
+    "auth-clients", "auth-random", "command-line", "etcdctl-auth", "etcdctl-check",
+    "etcdctl-sessions", "kafka-advertised", "kafka-bank", "kafka-kills", "kafka-logins",
+    "kafka-moves", "kafka-segments", "load", "metrics", "python-asyncio", "streams", "tls",
 }
 
 

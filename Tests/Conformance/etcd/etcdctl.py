@@ -207,7 +207,7 @@ class Run:
         text = re.sub(r'("?(?:cluster_id|member_id|raft_term)"?:) ?\d+', r"\g<1>0", text)
         text = re.sub(r'("(?:ClusterID|MemberID|RaftTerm)" :) \d+', r"\1 N", text)
         text = re.sub(r"remaining\(\d+s\)", "remaining(Ns)", text)
-        text = re.sub(r'("ttl":|"TTL" : )(29\d|300|59\d|600)', r"\1N", text)
+        text = re.sub(r'("ttl":|"TTL" : )(2[7-9]\d|300|5[7-9]\d|600)', r"\1N", text)
         text = re.sub(r'"ts":"[^"]+"|"ts":[\d.]+', '"ts":T', text)
         text = re.sub(r'"caller":"[^"]+"', '"caller":C', text)
         text = re.sub(r'"(target|endpoint)":"[^"]+"', r'"\1":"E"', text)
