@@ -107,11 +107,11 @@ format: ## format every Swift file in place
 conformance: setup server-under-test ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
 	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
 ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
-	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),5) --operations $(if $(FULL_TESTS),3000,1000 --short)
+	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),4) --operations $(if $(FULL_TESTS),3000,1000 --short)
 endif
 ifneq ($(PART),scripts)
 	Tools/build test --build-tests
-	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),4) --dist $(or $(DIST),loadfile) --durations 10 \
+	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),3) --dist $(or $(DIST),loadfile) --durations 10 \
 		-m '$(MARK)' -k '$(FILTER)'
 endif
 

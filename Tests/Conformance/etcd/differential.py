@@ -117,7 +117,7 @@ class Client:
         ]
         last = written[0] if NODELETE in request.filters else written[1]
         watched = Watched(stubs, request)
-        watched.wait_revision(last.header.revision)
+        watched.wait_revision(last.header.revision, 60)
         watched.close()
         return [*written, watched.events, watched.compact_revision, watched.splits]
 

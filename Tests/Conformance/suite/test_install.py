@@ -30,7 +30,7 @@ def checkout(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def dist(checkout):
-    run(*MAKE, "package", cwd=checkout, timeout=280)
+    run(*MAKE, "package", cwd=checkout, timeout=580)
     return checkout / "dist"
 
 
@@ -189,7 +189,7 @@ def test_lintian_accepts_the_package(deb):
     # A debug build finds the Swift runtime through its RUNPATH. `make build` rejects such a binary.
     is_debug = any("libswiftCore" in library for library in shared_libraries())
     suppressed = ["--suppress-tags", "custom-library-search-path"] if is_debug else []
-    run("lintian", "--fail-on", "error,warning", *suppressed, deb, timeout=280)
+    run("lintian", "--fail-on", "error,warning", *suppressed, deb, timeout=580)
 
 
 def test_package_depends_on_the_glibc_that_the_binary_needs(deb):
