@@ -14,7 +14,8 @@ struct KeyspaceTable: Sendable, Equatable {
 
     /// Of the placed keyspaces.
     private(set) var loads = ReplicaLoads([])
-    private var placedCount = 0
+
+    private(set) var totals = TenantTotals()
 
     /// The number of other keyspaces that each node is to lead; no entry is zero.
     private(set) var unplacedLeads: [NodeID: Int] = [:]
@@ -24,20 +25,22 @@ struct KeyspaceTable: Sendable, Equatable {
     }
 
     /// The placed keyspaces' groups, in name order.
-    var placedGroups: [ReplicatedGroup] { placedCount == 0 ? [] : byName.compactMap(\.placed) }
+    var placedGroups: [ReplicatedGroup] {
+        totals.all.unplacedCount == byName.count ? [] : byName.compactMap(\.placed)
+    }
 
     func replicaCount(on node: NodeID) -> Int {
-        loads[node].holds + loads[node].leaving + byName.count - placedCount
+        loads[node].holds + loads[node].leaving + totals.all.unplacedCount
     }
 
     /// Inserts a keyspace, or replaces the one with its name.
     mutating func put(_ keyspace: KeyspaceRecord) {
         remove(keyspace.name)
         byName.put(keyspace)
+        totals.add(keyspace.totals, of: keyspace.name)
         byGroup.put(Alias(key: keyspace.group, keyspace: keyspace.name))
         if let group = keyspace.placed {
             loads.add([group])
-            placedCount += 1
         } else if let leader = keyspace.preferredLeader ?? keyspace.founders.first {
             unplacedLeads[leader, default: 0] += 1
         }
@@ -46,10 +49,10 @@ struct KeyspaceTable: Sendable, Equatable {
     mutating func remove(_ name: String) {
         guard let keyspace = byName[key: name] else { return }
         byName.remove(name)
+        totals.add(keyspace.totals, of: name, times: -1)
         byGroup.remove(keyspace.group)
         if let group = keyspace.placed {
             loads.remove([group])
-            placedCount -= 1
         } else if let leader = keyspace.preferredLeader ?? keyspace.founders.first,
             let count = unplacedLeads[leader]
         {

@@ -13,7 +13,7 @@ extension MetadataImage {
         topicTable[coordinatorKey: key]
     }
 
-    public var partitionCount: Int { topicTable.partitionCount }
+    public var partitionCount: Int { topicTotals.all.partitions }
 
     /// Returns the partition that a group holds; nil for any other group.
     public func partition(of group: GroupID) -> (topic: TopicRecord, partition: Int)? {

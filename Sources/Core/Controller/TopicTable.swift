@@ -28,7 +28,7 @@ struct TopicTable: Sendable, Equatable {
     private var byID: SortedRecords<Alias<TopicID>> = []
     private var byPinnedKey: SortedRecords<Alias<String>> = []
     private var byGroup: SortedRecords<GroupRun> = []
-    private(set) var partitionCount = 0
+    private(set) var totals = TenantTotals()
 
     subscript(id: TopicID) -> TopicRecord? { byID[key: id].flatMap { byName[key: $0.topic] } }
 
@@ -53,12 +53,16 @@ struct TopicTable: Sendable, Equatable {
         byID.put(Alias(key: topic.id, topic: topic.name))
         if let key = topic.pinnedKey { byPinnedKey.put(Alias(key: key, topic: topic.name)) }
         for run in Self.runs(of: topic) { byGroup.put(run) }
-        partitionCount += topic.partitions.count
+        totals.add(topic.totals, of: topic.name)
         return former
     }
 
     /// Replaces a topic with one that has the same ID and groups, which the indexes need not follow.
-    mutating func update(_ topic: TopicRecord) { byName.put(topic) }
+    mutating func update(_ topic: TopicRecord) {
+        if let old = byName[key: topic.name] { totals.add(old.totals, of: old.name, times: -1) }
+        byName.put(topic)
+        totals.add(topic.totals, of: topic.name)
+    }
 
     mutating func remove(_ name: String) -> TopicRecord? {
         guard let topic = byName[key: name] else { return nil }
@@ -66,7 +70,7 @@ struct TopicTable: Sendable, Equatable {
         byID.remove(topic.id)
         if let key = topic.pinnedKey { byPinnedKey.remove(key) }
         for run in Self.runs(of: topic) { byGroup.remove(run.key) }
-        partitionCount -= topic.partitions.count
+        totals.add(topic.totals, of: name, times: -1)
         return topic
     }
 

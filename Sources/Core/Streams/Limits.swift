@@ -24,6 +24,9 @@ public enum Limits {
     /// The memory that is counted for a share group's progress, with its ID and a few ranges.
     static let shareGroupBytes = 512
 
+    /// The memory that is counted for a range of a share group's unfinished records, with its lock.
+    static let shareRangeBytes = 128
+
     /// The average bucket size at which the producer table doubles.
     static let producersPerBucket = 16
 

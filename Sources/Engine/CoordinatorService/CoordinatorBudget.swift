@@ -49,6 +49,12 @@ final class CoordinatorBudget {
         self.groups = groups
     }
 
+    /// Nil while the state is far below its limit; a new leader measures it before its first request.
+    func memoryUsage() -> BudgetTally? {
+        if tallies.isEmpty, headroomBytes <= 0, !measureHeadroom(adding: 0) { load() }
+        return tallies.isEmpty ? nil : tallies[CoordinatorResource.stateBytes.rawValue]
+    }
+
     /// Charges a consumer group's request; false if it exceeds its tenant's share.
     func admit(_ request: GroupRequest, in state: CoordinatorState) -> Bool {
         guard let (group, bytes) = groups.coordinator.growth(by: request, in: state)
@@ -123,10 +129,14 @@ final class CoordinatorBudget {
 
     /// Returns false once a quarter of the memory is used; a smaller state needs no work at ticks.
     private func takeHeadroom(for item: CoordinatorItem, _ growth: Int) -> Bool {
-        let memory = CoordinatorResource.stateBytes
-        let needed = memory.cost(of: item) + growth
+        let needed = CoordinatorResource.stateBytes.cost(of: item) + growth
         headroomBytes -= needed
-        guard headroomBytes < 0, let state = log.state else { return true }
+        return headroomBytes >= 0 || measureHeadroom(adding: needed)
+    }
+
+    private func measureHeadroom(adding needed: Int) -> Bool {
+        guard let state = log.state else { return true }
+        let memory = CoordinatorResource.stateBytes
         let used = groups.coordinator.items(in: state).reduce(needed) {
             $0 + memory.cost(of: $1) + (groups.coordinator.footprint(of: $1, in: state) ?? 0)
         }

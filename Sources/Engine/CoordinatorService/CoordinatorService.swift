@@ -4,7 +4,7 @@ public import MartletCoordinators
 public import MartletGroups
 public import MartletKafkaWire
 public import MartletModel
-internal import MartletSessions
+public import MartletSessions
 
 /// Runs the group and transaction coordinators that one shard leads.
 ///
@@ -129,6 +129,12 @@ public final class CoordinatorService {
         guard coordinator.budget.admit(request, in: state) else { return .policyViolation }
         coordinator.groups.submit(request, state: state, completion: completion)
         return nil
+    }
+
+    /// The memory of the coordinators that this shard serves.
+    public var memoryGauges: [MemoryGauge] {
+        coordinatorIDs.compactMap { active[$0]?.budget.memoryUsage() }
+            .map { MemoryGauge(.coordinator, $0) }
     }
 
     /// The share coordinators that this shard serves.

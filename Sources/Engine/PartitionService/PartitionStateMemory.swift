@@ -1,8 +1,8 @@
 internal import MartletBytes
-internal import MartletController
+public import MartletController
 internal import MartletModel
 internal import MartletReplication
-internal import MartletStreams
+public import MartletStreams
 internal import Synchronization
 
 /// A node's budget for what its partitions remember of producers, aborted transactions and share groups.
@@ -19,6 +19,10 @@ public final class PartitionStateMemory: Sendable {
     /// What a partition may hold of each kind without a charge, so that others cannot make it unusable.
     static let freeBytes = 2 << 10
 
+    /// A share group's unfinished records in a partition while the budget is full, and if its ranges are charged.
+    private static let locksWhenFull: Int32 = 100
+    private static let locksWhenCharged: Int32 = 4
+
     private let tally: Mutex<BudgetTally>
 
     /// Whether a quarter is used; below that every holder has ample room, and a batch takes no lock.
@@ -28,6 +32,8 @@ public final class PartitionStateMemory: Sendable {
     init(limitBytes: Int) { tally = Mutex(BudgetTally(limit: limitBytes)) }
 
     public var usedBytes: Int { tally.withLock { $0.used } }
+
+    public var usage: BudgetTally { tally.withLock { $0 } }
 
     public var rejectionCount: UInt64 { rejections.load(ordering: .relaxed) }
 
@@ -50,6 +56,22 @@ public final class PartitionStateMemory: Sendable {
         else { return true }
         rejections.add(1, ordering: .relaxed)
         return false
+    }
+
+    /// The rules for an acquisition, with fewer locks while the holder has no room.
+    ///
+    /// Acknowledgements split ranges and cannot be rejected, so it is new records that wait.
+    public func limit(
+        _ rules: ShareRules,
+        in partition: Partition,
+        for holder: BudgetHolder
+    ) -> ShareRules {
+        guard isFilling.load(ordering: .relaxed), tally.withLock({ $0.available(to: holder) <= 0 })
+        else { return rules }
+        let isCharged = partition.memoryBytes(of: .shareRanges) >= Self.freeBytes
+        var rules = rules
+        rules.locksMax = min(rules.locksMax, isCharged ? Self.locksWhenCharged : Self.locksWhenFull)
+        return rules
     }
 
     /// The configuration that a leader should propose so that idle producers expire, if any.

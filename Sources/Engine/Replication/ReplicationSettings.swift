@@ -34,6 +34,9 @@ public struct ReplicationSettings: Sendable {
     /// The memory for the logs of all the shard's groups except bulk machines; nil for no limit.
     public var logBudgetBytes: Int?
 
+    /// The `Replica.heldLogBytes` above which a keyspace throttles writes.
+    public var heldLogBytesMax = Int.max
+
     /// How long an append may take before the shard transfers its leaderships.
     public var appendStallTicks = 40
 

@@ -48,6 +48,8 @@ public struct FrontContext {
     /// This shard's measurements of load.
     public let load: LoadMonitor
 
+    public let memoryGauges = MemoryGauges()
+
     /// The node's latest slow requests; any thread may read them.
     public var slowRequests: SlowRequestLog { tracer.slowRequests }
 

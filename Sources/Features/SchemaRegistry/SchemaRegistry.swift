@@ -5,7 +5,7 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletResilience
-internal import MartletSessions
+public import MartletSessions
 public import MartletSystemKeyspaces
 
 /// The schema registry of every tenant, as one node serves it (ADR 49).
@@ -24,6 +24,8 @@ public final class SchemaRegistry: APIRoutes {
         parsed = ParsedSchemaCache(bytesMax: parsedBytesMax)
         views = keyspaces.cache(of: RegistryView.self, in: .schemas)
     }
+
+    public var memoryGauge: MemoryGauge { parsing.memory.gauge(of: .schemaParsing) }
 
     public func add(to table: inout RouteTable) {
         table.metered(as: .feature) { table in

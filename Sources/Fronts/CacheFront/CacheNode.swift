@@ -63,6 +63,8 @@ public final class CacheNode: Sendable {
     let scripts: ScriptEngine
     private let rules = Mutex(RuleFollowers())
 
+    public var memoryGauge: MemoryGauge { MemoryGauge(.cacheBuffers, buffers) }
+
     public init(
         _ settings: Settings,
         id: NodeID,

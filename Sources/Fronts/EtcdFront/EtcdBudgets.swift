@@ -36,4 +36,11 @@ public final class EtcdBudgets: Sendable {
         let tokenCount = max(Limits.tokensMax / 8, settings.responseBudgetBytes >> 10)
         tokens = SharedBudget(limit: min(tokenCount, Limits.tokensMax))
     }
+
+    var memoryGauges: [MemoryGauge] {
+        [
+            MemoryGauge(.etcdRequests, requests), MemoryGauge(.etcdResponses, responses),
+            MemoryGauge(.etcdResponses, heldResponses), MemoryGauge(.etcdCalls, calls),
+        ]
+    }
 }

@@ -49,6 +49,7 @@ public final class EtcdFront: ProtocolFront {
         resolver = CallResolver(context, keyspaces, identifier)
         probes = ProbeHandler(context, keyspaces, identifier, inspector)
         context.router.attach(self)
+        if host.shard.id == .home { host.memoryGauges.add { budgets.memoryGauges } }
     }
 
     /// Returns the factory for the fronts of one node, which share their budgets.

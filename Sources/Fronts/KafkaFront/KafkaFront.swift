@@ -50,6 +50,9 @@ public final class KafkaFront: ProtocolFront {
         tunnels = Tunnels(environment, router: context.router)
         context.router.attach(self)
         context.servePeers()
+        environment.memoryGauges.add { [weak self] in self?.context.coordinators.memoryGauges ?? []
+        }
+        if context.isHome { environment.memoryGauges.add { shared.memoryGauges } }
     }
 
     /// Returns the factory for the fronts of one node.

@@ -50,6 +50,15 @@ public final class KafkaNodeState: Sendable {
         verificationBudget = SharedBudget(limit: settings.pendingBatchBytesMax)
     }
 
+    var memoryGauges: [MemoryGauge] {
+        [
+            MemoryGauge(.kafkaBuffers, bufferBudget), MemoryGauge(.kafkaResponses, responseBudget),
+            MemoryGauge(.kafkaRequests, pendingBudget),
+            MemoryGauge(.pendingBatches, validationBudget),
+            MemoryGauge(.pendingBatches, verificationBudget),
+        ]
+    }
+
     var nextConnectionID: UInt64 { lastConnectionID.load(ordering: .sequentiallyConsistent) + 1 }
 
     /// Counts a new connection and returns its ID, or nil if the node has reached its limit.

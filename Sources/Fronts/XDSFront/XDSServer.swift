@@ -3,7 +3,7 @@ public import MartletDiscovery
 internal import MartletGRPCServer
 internal import MartletHTTP2Wire
 public import MartletHTTPFront
-internal import MartletSessions
+public import MartletSessions
 public import MartletSystemKeyspaces
 public import MartletTelemetry
 public import NIOCore
@@ -48,6 +48,8 @@ public final class XDSServer: Sendable {
             front: front
         )
     }
+
+    public var memoryGauge: MemoryGauge { MemoryGauge(.xdsStreams, context.memory) }
 
     /// Starts serving a connection, on its event loop and after any TLS handler has been added.
     public func accept(_ channel: any Channel, from client: HTTPConnection) throws {

@@ -6,6 +6,9 @@ enum AdminLimits {
     /// Bytes of a topic setting's value: a list of 10,000 partitions with their replicas.
     static let settingBytesMax = 256 << 10
 
+    /// Topic settings up to this long need no room in a budget, so that retention can always be changed.
+    static let shortSettingBytesMax = 128
+
     /// Bytes of a cluster setting's value; every control snapshot contains all values.
     static let clusterSettingBytesMax = 256
 

@@ -51,7 +51,7 @@ struct ReportInputs: Sendable {
         for section in query.sections {
             switch section {
             case .host: report.host = host(completing: sources.host())
-            case .conditions: report.conditions = conditions(adding: sources.board.conditions)
+            case .conditions: report.conditions = conditions(adding: sources.board)
             case .transactions: report.transactions = transactions
             case .traffic: report.traffic = sample(sources)
             case .trafficHistory:
@@ -75,8 +75,9 @@ struct ReportInputs: Sendable {
         return report
     }
 
-    private func conditions(adding posted: [Condition]) -> [Condition] {
-        var all = posted + (cluster?.all ?? [])
+    private func conditions(adding board: ConditionBoard) -> [Condition] {
+        var all = board.conditions + (cluster?.all ?? [])
+        all += MemoryConditions.all(of: board.memoryGauges + shards.flatMap(\.memoryGauges), image)
         all += KeyShares.conditions(of: shards.compactMap(\.keyShares), keyMemory, image.tenancy)
         for shard in shards {
             all += shard.conditions + (shard.mirrors?.conditions(atMs: timeMilliseconds) ?? [])

@@ -28,6 +28,7 @@ struct ShardInspection: Sendable {
     private(set) var mirrors: MirrorInspection?
     private(set) var keyShares: KeyShares?
     private(set) var hotSpots: HotSpots?
+    private(set) var memoryGauges: [MemoryGauge] = []
     private(set) var isStorageFull = false
     private(set) var damagedGroupCount = 0
 
@@ -42,6 +43,7 @@ struct ShardInspection: Sendable {
             conditions = ShardConditions(context: context, image: image).all
             mirrors = MirrorInspection(shard, image)
             keyShares = KeyShares(shard, image)
+            memoryGauges = MemoryConditions.gauges(of: context)
             hotSpots = HotSpots(context, image, for: query.tenant ?? .default)
         }
         isStorageFull = shard.isStorageFull

@@ -3,7 +3,7 @@ internal import Hummingbird
 internal import HummingbirdCore
 public import Logging
 internal import MartletController
-internal import MartletSessions
+public import MartletSessions
 public import NIOCore
 internal import NIOHTTP1
 internal import Synchronization
@@ -25,6 +25,8 @@ public final class HTTPFront: Sendable {
     private let accepted: AsyncStream<Connection>.Continuation
     private let server: Task<Void, Never>
     private let channels = Mutex([ObjectIdentifier: any Channel]())
+
+    public var memoryGauge: MemoryGauge { MemoryGauge(.httpBuffers, memory) }
 
     public init(
         probes: some NodeProbes,

@@ -128,6 +128,12 @@ final class ShardHost: Sendable {
         )
     }
 
+    /// The budgets of the services that run outside the shards.
+    private var memoryGauges: [MemoryGauge] {
+        let gauges = [http.memoryGauge, services.cache.memoryGauge, services.schemas.memoryGauge]
+        return xds.map { gauges + [$0.memoryGauge] } ?? gauges
+    }
+
     /// Starts a shard from its recovered state; `onEnd` is called if the shard stops the node.
     func start(
         _ id: ShardID,
@@ -185,7 +191,9 @@ final class ShardHost: Sendable {
             }
             return ShardRuntime(shard, of: runtime, environment: environment)
         }
-        if id == .home { health.homeShardStarted() }
+        guard id == .home else { return }
+        health.board.watch(memoryGauges)
+        health.homeShardStarted()
     }
 
     /// Transfers leadership if asked to, and answers pending requests.

@@ -21,6 +21,7 @@ import h2.settings
 import pytest
 
 from budget_site import DESCRIPTORS, MEMORY, Site
+from exhaust_counts import configure_groups
 from exhaust_ports import (
     POLICY_VIOLATION,
     WATCH,
@@ -32,6 +33,8 @@ from exhaust_ports import (
 )
 from harness import create_topic, wait_until
 from harness.admin import AdminAPI, APIError
+from harness.batch_admin import bulky_topic, errors, read_acl
+from harness.diagnosis import wait_for_check
 from harness.raw_produce import produce_once
 from harness.tenants import Tenants
 
@@ -44,6 +47,16 @@ ROWS = [
 ]
 FLAGS = ["--memory", f"{MEMORY >> 20}MiB", "--shards", "2"]
 LARGE = bytes(900_000)
+# What the health check names for the rows that keep their share of memory full.
+FINDINGS = {
+    "etcd-watches": "etcd calls and watches",
+    "kafka-requests-in-progress": "Kafka requests in progress",
+    "groups": "a coordinator's groups",
+    "transactional-ids": "a coordinator's groups",
+    "acl-bytes": "ACLs",
+    "topic-setting-bytes": "topic settings",
+    "http-bodies": "HTTP bodies",
+}
 
 
 @pytest.fixture(scope="module")
@@ -86,9 +99,11 @@ def anonymous_memory(node):
 
 
 @pytest.mark.parametrize(("module", "exhaust"), ROWS)
-def test_an_exhausted_share_hurts_only_its_tenant(make_site, module, exhaust):
+def test_an_exhausted_share_hurts_only_its_tenant(make_site, module, exhaust, request):
     site = make_site(module)
     with exhaust(site) as check:
+        if finding := FINDINGS.get(request.node.callspec.id):
+            wait_until(lambda: finding in json.dumps(AdminAPI.of(site.hog).get("health")), finding)
         with site.other.etcd() as client:
             check_keys(client)
         with site.other.raw_kafka() as connection:
@@ -176,6 +191,25 @@ def test_one_coordinators_transactional_ids_fit_a_sixteenth_of_a_listing(make_cl
         assert settled(lambda *_: init_producer(connection, "a" * 10, 32_000), connection, 0) == 0
         codes = [init_producer(connection, name, 32_000) for name in itertools.islice(names, 530)]
     assert codes == [0] * 521 + [POLICY_VIOLATION] * 9
+
+
+@pytest.mark.long
+def test_a_sole_tenants_metadata_follows_the_memory(make_cluster):
+    cluster = make_cluster(1, secured=True, start=False, flags=["--memory", "128MiB"])
+    root = Tenants(cluster).root
+    with root.raw_kafka() as kafka:
+        ways = {
+            "topic settings": lambda names: errors(root, "create_topics", list(map(bulky_topic, names[:10]))),
+            "group settings": lambda names: configure_groups(kafka, [n.ljust(1_000, "x") for n in names]),
+            "ACLs": lambda names: errors(
+                root, "create_acls", [read_acl(n.ljust(512, "x"), "GROUP", "b" * 255) for n in names]
+            ),
+        }
+        for use, add in ways.items():
+            batches = ([f"n{batch}-{index}" for index in range(400)] for batch in range(15))
+            assert any(f"bytes of {use}; delete some" in str(add(names)) for names in batches)
+            wait_for_check(root, "memory", "warning", use)
+    create_topic(root, "plain", config={"retention.ms": "60000"})
 
 
 def check_fan_out(clients):

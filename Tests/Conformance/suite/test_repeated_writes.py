@@ -24,6 +24,7 @@ from access.repeats import repeater
 from exhaust_ports import POLICY_VIOLATION, commit_offset, settled, string
 from harness import create_topic, wait_until
 from harness.admin import AdminAPI
+from harness.diagnosis import wait_for_check
 from test_access_matrix import Site, table
 from test_key_memory import OPEN_API, status_mib
 
@@ -180,6 +181,9 @@ def test_a_flood_levels_off(make_cluster, flood):
         assert commit_offset(connection, "a", 0) == 0
     usage.check()
     assert set(codes) == {0, error}
+    if error:
+        use = "partitions' producers" if error == STORAGE_ERROR else "a coordinator's groups"
+        wait_for_check(cluster, "memory", "critical", use)
 
 
 # Texts of about 400 kB, which take as much memory as possible when they are parsed.

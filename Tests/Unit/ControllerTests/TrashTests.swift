@@ -20,6 +20,14 @@ struct TrashTests {
         if case .refused(let reason) = controller.apply(record) { found = reason }
         #expect(found == refusal)
         #expect(found == nil || controller == before)
+        for tenant in image.tenancy.tenants where image.trash.items.count < 10 {
+            let live = image.topics(of: tenant).flatMap(\.partitions)
+            let all = image.topics(of: tenant, includingDeleted: true).flatMap(\.partitions)
+            #expect(image.partitionCount(of: tenant) == live.count)
+            #expect(image.topicTotals[tenant].replicas == all.flatMap(\.replicas).count)
+            #expect(image.keyspaceTotals[tenant].quotaCount == image.keyspaces(of: tenant).count)
+            #expect(image.trash.count(of: tenant) == image.trash.items(of: tenant).count)
+        }
     }
 
     private mutating func create(_ name: String) {

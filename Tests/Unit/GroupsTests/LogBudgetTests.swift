@@ -16,6 +16,7 @@ struct LogBudgetTests {
     init() {
         var settings = ShardSettings()
         settings.logBudgetBytes = Self.limitBytes
+        settings.heldLogBytesMax = 2 * Self.limitBytes
         let voters = GroupConfiguration(voters: [ReplicaID(1)])
         let seeds = coordinators.map {
             GroupSeed(id: $0, source: .coordinator(CoordinatorState()), configuration: voters)
@@ -60,6 +61,27 @@ struct LogBudgetTests {
 
     @Test func aKeyspaceThatDoesNotGrowCounts() {
         expectBoundedLogs { cluster.put("k", "v", lease: 404, at: 1, as: UInt64($0)) }
+    }
+
+    @Test func aTransferThatDefersTheSnapshotThrottlesWrites() throws {
+        let replica = try #require(cluster[1].shard.engine.replicas[.defaultKeyspace])
+        replica.snapshots.outgoing = [
+            OutgoingSnapshot(
+                target: ReplicaID(2),
+                metadata: replica.raft.snapshot,
+                term: replica.raft.term,
+                lastProgress: .zero
+            )
+        ]
+        for number in 0..<2_000 as Range<UInt64> {
+            cluster.put("k", "v", lease: 404, at: 1, as: number)
+            cluster.settle()
+        }
+        #expect((2 * Self.limitBytes..<3 * Self.limitBytes).contains(replica.logMemoryBytes))
+        replica.snapshots.outgoing = []
+        cluster.put("k", "later", at: 1, as: 2_000)
+        cluster.settle()
+        #expect(cluster.value(of: "k", at: 1) == "later")
     }
 
     @Test func shortTailsLeaveTheirShareToLongOnes() {

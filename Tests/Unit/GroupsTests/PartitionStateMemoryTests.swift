@@ -96,6 +96,23 @@ struct PartitionStateMemoryTests {
         #expect(count == 54 && results == [true, true])
     }
 
+    @Test func locksCountAndAFullBudgetHoldsBackNewRecords() {
+        var leader = Leader(memory: memory)
+        _ = leader.share("g", .initialize(.zero, stamp: 1))
+        for number in 0..<300 as Range<Int64> {
+            _ = leader.produce(as: .none)
+            let span = ShareSpan(Offset(number)..<Offset(number + 1), isDeliverable: true)
+            let rules = memory.limit(ShareRules(), in: leader.partition, for: .soleTenant)
+            _ = leader.share("g", .acquire(member: ByteSlice("m\(number)"), [span], rules))
+        }
+        #expect(leader.partition.share(of: "g")?.acquiredCount == 216)
+        let accepted = ShareAcknowledgement(Offset(0)..<Offset(1), .accept)
+        _ = leader.share("g", .acknowledge(member: "m0", [accepted], lockMilliseconds: 1_000))
+        #expect(memory.usedBytes == 25_600 - 128)
+        _ = leader.share("g", .delete(stamp: 2))
+        #expect(memory.usedBytes == 0)
+    }
+
     @Test func idleProducersExpireEarlyWhileMemoryIsShort() {
         var leader = Leader(memory: memory)
         _ = leader.fill()

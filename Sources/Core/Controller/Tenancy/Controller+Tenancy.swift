@@ -113,7 +113,7 @@ extension Controller {
         guard !tenant.isDefault else { throw Rejection(.defaultTenant) }
         let topics = image.topics(of: tenant, includingDeleted: true)
         let keyspaces = image.keyspaces(of: tenant, includingDeleted: true)
-        for item in image.trash.items(of: tenant) { image.trash.items.remove(item.id) }
+        for item in image.trash.items(of: tenant) { image.trash.remove(item.id) }
         for topic in topics { image.drop(topic) }
         for keyspace in keyspaces { image.drop(keyspace) }
         for user in image.users(of: tenant) { image.users.drop(user.name) }
@@ -261,12 +261,9 @@ extension MetadataImage {
     }
 
     func quotaError(addingKeyspace name: String) -> TenancyError? {
-        func counts(_ stored: String) -> Bool {
-            !KeyspaceName.isSystem(TenantName.localName(of: stored))
-        }
         guard let tenant = tenancy.owner(of: name), let limit = tenant.quotas[.keyspaces],
-            name != KeyspaceName.ofDefault, counts(name),
-            keyspaces(of: tenant).count(where: { counts($0.name) }) >= limit
+            name != KeyspaceName.ofDefault, !KeyspaceName.isSystem(TenantName.localName(of: name)),
+            keyspaceTotals[tenant].quotaCount >= limit
         else { return nil }
         return .quotaExceeded(.keyspaces, limit: limit)
     }

@@ -4,6 +4,7 @@ public enum MetadataResource: String, Sendable, CaseIterable {
     case acls = "ACLs"
     case aclBytes = "bytes of ACLs"
     case settingBytes = "bytes of topic settings"
+    case groupSettingBytes = "bytes of group settings"
     case groupConfigs = "groups with settings"
     case userQuotas = "users with quotas"
     case changes = "changes in progress"

@@ -142,7 +142,7 @@ extension MetadataImage {
     }
 
     public func partitionCount(of tenant: TenantRecord) -> Int {
-        topics(of: tenant).reduce(0) { $0 + $1.partitions.count }
+        topicTotals[tenant].quotaCount
     }
 }
 

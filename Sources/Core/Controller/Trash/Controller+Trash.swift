@@ -27,13 +27,13 @@ extension Controller {
         if let refusal = refusal(ofVacating: name, deletion.kind) {
             return .refused(refusal)
         }
-        let held = image.tenancy.owner(of: deletion.name).map(image.trash.items(of:)) ?? []
-        guard held.count < Limits.trashItemsOfTenantMax else {
+        let held = image.tenancy.owner(of: deletion.name).map(image.trash.count(of:)) ?? 0
+        guard held < Limits.trashItemsOfTenantMax else {
             return .refused(.trashFull(limit: Limits.trashItemsOfTenantMax))
         }
         image.trash.lastID = TrashID(image.trash.lastID.number + 1)
         let item = TrashItem(id: image.trash.lastID, deletion)
-        image.trash.items.put(item)
+        image.trash.put(item)
         rename(deletion.kind, name, to: item.storedName)
         return .trashChanged
     }
@@ -69,14 +69,14 @@ extension Controller {
             ? image.quotaError(addingPartitions: image.groups(of: item).count, to: name)
             : image.quotaError(addingKeyspace: name)
         if let excess { return .tenancy(excess) }
-        image.trash.items.remove(id)
+        image.trash.remove(id)
         rename(kind, item.storedName, to: name)
         return nil
     }
 
     private mutating func purge(_ id: TrashID) -> MetadataDelta {
         guard let item = image.trash.items[key: id] else { return .refused(.notInTrash(id)) }
-        image.trash.items.remove(id)
+        image.trash.remove(id)
         return item.deletion.kind == .topic
             ? dropTopic(item.storedName) : dropKeyspace(item.storedName)
     }

@@ -58,20 +58,35 @@ public struct Trash: Sendable, Equatable {
     public static let marker = UInt8(ascii: "~")
 
     /// Oldest first.
-    public internal(set) var items: SortedRecords<TrashItem>
+    public private(set) var items: SortedRecords<TrashItem> = []
+    private var totals = TenantTotals()
 
     /// Zero until the first deletion.
     public internal(set) var lastID: TrashID
 
     public init(items: [TrashItem] = [], lastID: TrashID = TrashID(0)) {
-        self.items = SortedRecords(items)
         self.lastID = lastID
+        for item in items { put(item) }
     }
 
     public var wasUsed: Bool { lastID.number > 0 }
 
     public func items(of tenant: TenantRecord) -> [TrashItem] {
         items.filter { tenant.localName(of: $0.deletion.name) != nil }
+    }
+
+    public func count(of tenant: TenantRecord) -> Int { totals[tenant].count }
+
+    mutating func put(_ item: TrashItem) {
+        remove(item.id)
+        items.put(item)
+        totals.add(RecordTotals(count: 1), of: item.deletion.name)
+    }
+
+    mutating func remove(_ id: TrashID) {
+        guard let item = items[key: id] else { return }
+        items.remove(id)
+        totals.add(RecordTotals(count: 1), of: item.deletion.name, times: -1)
     }
 
     /// Derives a name that no client can use.

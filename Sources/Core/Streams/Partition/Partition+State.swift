@@ -2,7 +2,7 @@ public import MartletModel
 
 /// A kind of state that a partition keeps in memory, and that no flush frees.
 public enum PartitionStateKind: Sendable, CaseIterable {
-    case producers, abortedTransactions, shareGroups
+    case producers, abortedTransactions, shareGroups, shareRanges
 }
 
 extension Partition {
@@ -12,6 +12,7 @@ extension Partition {
         case .producers: producers.count * Limits.producerBytes
         case .abortedTransactions: aborted.list.count * Limits.abortedTransactionBytes
         case .shareGroups: shares.count * Limits.shareGroupBytes
+        case .shareRanges: shareRangeCount * Limits.shareRangeBytes
         }
     }
 

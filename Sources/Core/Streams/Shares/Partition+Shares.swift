@@ -33,8 +33,11 @@ extension Partition {
         if case .delete(let stamp) = command.action {
             guard stamp >= share.stamp else { return .failure(.outdated) }
             shares[command.group] = nil
+            shareRangeCount -= share.ranges.count
             return .success(ShareOutcome())
         }
+        shareRangeCount -= share.ranges.count
+        defer { shareRangeCount += share.ranges.count }
         var outcome = ShareOutcome()
         outcome.expiredCount = share.advance(to: self.time, epoch: epoch, logStart: logStartOffset)
         defer { shares[command.group] = share }

@@ -100,6 +100,7 @@ extension [ShareRange] {
             }
             result.appendMerging(range.clamped(to: next..<end))
         }
-        return result
+        // A copy drops the spare capacity, which no budget counts.
+        return result.count + 4 < count / 2 ? result.map { $0 } : result
     }
 }

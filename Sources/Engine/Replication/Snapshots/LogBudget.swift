@@ -74,7 +74,7 @@ struct LogBudget {
         max(0, replica.logMemoryBytes - replica.snapshots.unsavedLogBytes)
     }
 
-    private static func excess(of replica: Replica) -> Int {
+    fileprivate static func excess(of replica: Replica) -> Int {
         let (unsaved, last) = (replica.snapshots.unsavedLogBytes, replica.snapshots.lastBytes)
         guard unsaved > 0 else { return 0 }
         let machine = replica.machine as? any LogSizingStateMachine
@@ -84,6 +84,12 @@ struct LogBudget {
 }
 
 extension Replica {
+    /// What a leader's log takes of the budget while a follower's transfer or catch-up defers its snapshot.
+    public var heldLogBytes: Int {
+        guard snapshots.isFileInUse || !snapshots.catchingUp.isEmpty, isLeader else { return 0 }
+        return max(0, LogBudget.excess(of: self))
+    }
+
     /// The memory of the Raft log, with the overhead of its entries.
     public var logMemoryBytes: Int {
         let (entryCount, payloadBytes) = raft.logSize

@@ -40,6 +40,16 @@ final class QueuedBudget: Sendable {
 
     var waitingCount: Int { state.withLock { $0.waiting.count } }
 
+    /// It reads as full while a request waits, which even a sole tenant's do from half of the limit on.
+    func gauge(of use: MemoryUse) -> MemoryGauge {
+        MemoryGauge(use, limitBytes: state.withLock { $0.tally.limit }) { [self] tenant in
+            state.withLock { state in
+                if let tenant { return state.tally.held(by: .tenant(tenant)) }
+                return state.waiting.isEmpty ? state.tally.used : state.tally.limit
+            }
+        }
+    }
+
     func lease(_ amount: Int, for holder: BudgetHolder) async -> Lease {
         await withCheckedContinuation { continuation in
             let request = Request(amount: amount, holder: holder, continuation: continuation)

@@ -78,7 +78,8 @@ final class SharePartitionLeader: RequestHandler {
         if let forecast = share.proposer.forecast(in: partition) {
             guard let settings else { return .pending }
             let end = partition.end(for: settings.isolation)
-            return .available(forecast.availableCount(before: end, settings.rules))
+            let rules = limit(settings.rules, in: partition, for: caller)
+            return .available(forecast.availableCount(before: end, rules))
         }
         do throws(ShareError) {
             try share.initializer.run(in: partition, for: caller.call.client)
@@ -102,7 +103,8 @@ final class SharePartitionLeader: RequestHandler {
         guard !caller.call.client.isClosed, let settings = currentSettings(of: share),
             let forecast = share.proposer.forecast(in: partition)
         else { return completion(.nothing) }
-        let (isolation, rules) = (settings.isolation, settings.rules)
+        let isolation = settings.isolation
+        let rules = limit(settings.rules, in: partition, for: caller)
         let end = partition.end(for: isolation)
         let offer = ShareOffer(from: forecast, before: end, rules, budget) {
             share.records.batch(from: $0, in: partition, under: isolation)
@@ -265,6 +267,15 @@ final class SharePartitionLeader: RequestHandler {
             share.settings = (shard.metadataVersion, value)
         }
         return share.settings?.value
+    }
+
+    private func limit(
+        _ rules: ShareRules,
+        in partition: Partition,
+        for caller: ShareCaller
+    ) -> ShareRules {
+        let memory = shard.partitions.resources.stateMemory
+        return memory.limit(rules, in: partition, for: caller.call.scope.holder)
     }
 
     private func notLeader(_ id: GroupID?, _ caller: ShareCaller) -> ShareError {

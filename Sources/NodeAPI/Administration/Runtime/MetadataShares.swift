@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 
-/// Keeps one request within its tenant's share of the cluster's metadata.
+/// Keeps one request within the memory for the cluster's metadata, and its tenant's share of the metadata.
 ///
 /// A tenth of each resource is reserved for cluster admins. Of the rest, a tenant may hold no more than
 /// it leaves free. Only proposals are checked, so stored data opens and restores whatever its size.
@@ -16,13 +16,16 @@ final class MetadataShares {
     private var usages: [MetadataResource: Usage] = [:]
     private var reserved: [MetadataResource: Int] = [:]
 
-    /// Nil if no share applies: to cluster admins and restores, and in a cluster with one tenant.
+    /// False for cluster admins and in a cluster with one tenant, which only `MetadataMemory` limits.
+    private let hasShare: Bool
+
+    /// Nil for restores.
     init?(of authority: CallAuthority, on shard: Shard) {
         let identity = authority.identity
-        guard !authority.isClusterAdmin, !identity.has(.unmetered), !identity.isDelegate,
-            let image = shard.metadata, image.tenancy.tenants.count > 1,
+        guard !identity.has(.unmetered), let image = shard.metadata,
             let tenant = image.tenancy[identity.tenant]
         else { return nil }
+        hasShare = !authority.isClusterAdmin && !identity.isDelegate && image.tenancy.dividesBudgets
         plane = shard.controlPlane
         self.image = image
         self.tenant = tenant
@@ -31,9 +34,16 @@ final class MetadataShares {
     /// Counts what the record adds as pending until ``release()``, or throws if it does not fit.
     func reserve(for record: ClusterRecord) throws {
         var growth = self.growth(by: record).filter { $0.value > 0 }
-        growth[.changes] = 1
-        for resource in MetadataResource.allCases {
-            if let amount = growth[resource] { try check(amount, of: resource) }
+        if hasShare {
+            growth[.changes] = 1
+            for resource in MetadataResource.allCases {
+                if let amount = growth[resource] { try check(amount, of: resource) }
+            }
+        } else {
+            growth = growth.filter { MetadataMemory.allCases.map(\.resource).contains($0.key) }
+            for memory in MetadataMemory.allCases {
+                if let amount = growth[memory.resource] { try check(amount, fitsIn: memory) }
+            }
         }
         reserved.merge(growth, uniquingKeysWith: +)
         plane.pendingGrowth[tenant.id, default: [:]].merge(growth, uniquingKeysWith: +)
@@ -43,6 +53,19 @@ final class MetadataShares {
         let rest = (plane.pendingGrowth[tenant.id] ?? [:]).merging(reserved, uniquingKeysWith: -)
         plane.pendingGrowth[tenant.id] = rest.values.contains { $0 > 0 } ? rest : nil
         reserved = [:]
+    }
+
+    private func check(_ amount: Int, fitsIn memory: MetadataMemory) throws {
+        let (resource, limit) = (memory.resource, memory.limitBytes(in: image))
+        let usage = usages[resource] ?? self.usage(of: resource)
+        usages[resource] = usage
+        let pending = plane.pendingGrowth.values.sum { $0[resource] ?? 0 }
+        guard usage.total + pending + amount > limit else { return }
+        throw OperationError(
+            .exhausted,
+            "the cluster's smallest node has memory for \(limit) \(resource.rawValue); delete some, "
+                + "or raise its --memory"
+        )
     }
 
     private func check(_ amount: Int, of resource: MetadataResource) throws {
@@ -84,18 +107,21 @@ final class MetadataShares {
         case .userChanged(let change):
             return image.users[change.name] == nil && !change.credentials.isEmpty
                 ? [.users: 1] : [:]
-        case .tenancyChanged(.aclsCreated(_, let acls)):
-            let new = tenant.missing(among: acls)
-            return [.acls: new.count, .aclBytes: new.byteCount]
+        case .tenancyChanged(.aclsCreated(let id, let acls)):
+            let new = (image.tenancy[id] ?? tenant).missing(among: acls)
+            return [.acls: new.count, .aclBytes: new.textBytes]
         case .tenancyChanged(.quotasSet(_, let user?, let quotas, _)):
             let isKnown = tenant.userQuotas.contains { ExactName($0.user) == ExactName(user) }
             return isKnown || quotas.isEmpty ? [:] : [.userQuotas: 1]
         case .tenancyChanged(.clientQuotasSet(_, let entry, _)):
             return tenant[client: entry.entity] != nil || entry.quotas.isEmpty
                 ? [:] : [.userQuotas: 1]
-        case .groupConfigured(let config, _):
-            return image.settings(ofGroup: config.group).isEmpty && !config.settings.isEmpty
-                ? [.groupConfigs: 1] : [:]
+        case .groupConfigured(let config, let removed):
+            let old = image.settings(ofGroup: config.group)
+            let bytes = old.growth(setting: config.settings, removing: removed)
+            return old.isEmpty && !config.settings.isEmpty
+                ? [.groupConfigs: 1, .groupSettingBytes: config.group.count + bytes]
+                : [.groupSettingBytes: bytes]
         case .keyspaceCreated, .placedKeyspaceCreated:
             return [.keyspaces: 1, .replicas: min(image.members.count, 5)]
         case .topicCreated(let topic):
@@ -107,7 +133,7 @@ final class MetadataShares {
             return [
                 .topics: 1, .partitions: topic.partitionCount,
                 .replicas: topic.partitionCount * topic.replicationFactor,
-                .settingBytes: topic.settings.byteCount,
+                .settingBytes: topic.settings.hasLongValue ? topic.settings.textBytes : 0,
             ]
         case .partitionsAdded(let name, let count, _):
             guard let old = image.topic(named: name)?.partitions,
@@ -115,58 +141,53 @@ final class MetadataShares {
             else { return [:] }
             let added = count - old.count
             return [.partitions: added, .replicas: added * (old.first?.replicas.count ?? 1)]
-        case .topicConfigured(let name, let settings, _):
+        case .topicConfigured(let name, let settings, let removed):
             guard let topic = image.topic(named: name) else { return [:] }
-            let replaced = topic.settings.filter { old in settings.contains { $0.name == old.name }
-            }
+            let bytes = topic.settings.growth(setting: settings, removing: removed)
             let factor = settings.last { $0.name == PlacementPolicy.replicasSetting }.flatMap {
                 Int($0.value)
             }
+            let replicas = Int(Int32(clamping: factor ?? 0)) * topic.partitions.count
             return [
-                .settingBytes: settings.byteCount - replaced.byteCount,
-                .replicas: (factor ?? 0) * topic.partitions.count - topic.replicaCount,
+                .settingBytes: settings.hasLongValue ? bytes : 0,
+                .replicas: replicas - topic.totals.replicas,
             ]
         default: return [:]
         }
-    }
-
-    private var ownTopics: [TopicRecord] { image.topics(of: tenant, includingDeleted: true) }
-    private var ownKeyspaces: [KeyspaceRecord] {
-        image.keyspaces(of: tenant, includingDeleted: true)
     }
 
     private func usage(of resource: MetadataResource) -> Usage {
         func ofTenants(_ limit: Int, _ amount: (TenantRecord) -> Int) -> Usage {
             (amount(tenant), image.tenancy.tenants.sum(amount), limit)
         }
+        func ofMemory(_ memory: MetadataMemory) -> Usage {
+            let bytes = memory.usage(in: image)
+            return (bytes.of(tenant), bytes.total, memory.sharedBytes(in: image))
+        }
+        let (topics, keyspaces) = (image.topicTotals[tenant], image.keyspaceTotals[tenant])
         switch resource {
         case .changes: return (0, 0, AdminLimits.itemsMax)
         case .users:
             return (image.users(of: tenant).count, image.users.users.count, Controller.usersMax)
         case .acls: return ofTenants(ControllerLimits.aclsMax) { $0.acls.count }
-        case .aclBytes: return ofTenants(AdminLimits.allACLBytesMax) { $0.acls.byteCount }
+        case .aclBytes: return ofMemory(.acls)
         case .userQuotas:
             return ofTenants(AdminLimits.allUserQuotasMax) {
                 $0.userQuotas.count + $0.clientQuotas.count
             }
-        case .topics: return (ownTopics.count, image.topics.count, Controller.topicsMax)
-        case .partitions:
-            let own = ownTopics.sum { $0.partitions.count }
-            return (own, image.partitionCount, Controller.partitionsMax)
-        case .keyspaces: return (ownKeyspaces.count, image.keyspaces.count, Controller.keyspacesMax)
+        case .topics: return (topics.count, image.topics.count, Controller.topicsMax)
+        case .partitions: return (topics.partitions, image.partitionCount, Controller.partitionsMax)
+        case .keyspaces: return (keyspaces.count, image.keyspaces.count, Controller.keyspacesMax)
         case .groupConfigs:
             let own = image.groupConfigs.count { tenant.id.localID(of: $0.group) != nil }
             return (own, image.groupConfigs.count, GroupConfig.countMax)
-        case .settingBytes:
-            let own = ownTopics.sum { $0.settings.byteCount }
-            return (own, image.topics.sum { $0.settings.byteCount }, AdminLimits.allSettingBytesMax)
+        case .settingBytes: return ofMemory(.topicSettings)
+        case .groupSettingBytes: return ofMemory(.groupSettings)
         case .replicas:
             let unlimited = Int(Int32.max)
-            let keyspaces = ownKeyspaces.sum {
-                $0.placed?.replicas.count ?? image.members.count
-            }
+            let unplaced = keyspaces.unplacedCount * image.members.count
             return (
-                keyspaces + ownTopics.sum { $0.replicaCount },
+                topics.replicas + keyspaces.replicas + unplaced,
                 image.members.sum { image.replicaCount(on: $0.id) },
                 image.members.sum {
                     min(unlimited, image.node($0.id)?.replicaCapacity ?? unlimited)
@@ -180,22 +201,15 @@ extension Sequence {
     func sum(_ amount: (Element) -> Int) -> Int { reduce(0) { $0 + amount($1) } }
 }
 
-extension TopicRecord {
-    fileprivate var replicaCount: Int { partitions.sum { $0.replicas.count } }
-}
-
-extension [ACLBinding] {
-    fileprivate var byteCount: Int {
-        sum { $0.name.count + $0.principal.utf8.count + $0.host.utf8.count }
-    }
-}
-
 extension [TopicSetting] {
-    /// The replication factor is not stored among the settings.
-    fileprivate var byteCount: Int {
-        sum {
-            $0.name == PlacementPolicy.replicasSetting
-                ? 0 : $0.name.utf8.count + $0.value.utf8.count
-        }
+    fileprivate var hasLongValue: Bool {
+        contains { $0.value.utf8.count > AdminLimits.shortSettingBytesMax }
+    }
+
+    /// The bytes that these settings gain by a change.
+    fileprivate func growth(setting new: [TopicSetting], removing removed: [String]) -> Int {
+        let names = removed + new.map(\.name)
+        let replaced: [TopicSetting] = filter { names.contains($0.name) }
+        return new.textBytes - replaced.textBytes
     }
 }

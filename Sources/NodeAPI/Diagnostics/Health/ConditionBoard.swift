@@ -1,5 +1,6 @@
 public import MartletDiagnosticReports
 public import MartletModel
+public import MartletSessions
 internal import Synchronization
 
 /// The conditions that a node's background jobs and events have raised; any thread may use it.
@@ -15,8 +16,14 @@ public final class ConditionBoard: Sendable {
     private typealias Entry = (conditions: [Condition], until: ContinuousClock.Instant?)
 
     private let entries = Mutex<[Source: Entry]>([:])
+    private let gauges = Mutex<[MemoryGauge]>([])
 
     public init() {}
+
+    /// Adds memory budgets that belong to no shard.
+    public func watch(_ added: [MemoryGauge]) { gauges.withLock { $0 += added } }
+
+    var memoryGauges: [MemoryGauge] { gauges.withLock { $0 } }
 
     /// Sets the conditions that hold until `source` says otherwise.
     public func set(_ source: Source, to conditions: [Condition?]) {

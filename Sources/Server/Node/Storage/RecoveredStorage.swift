@@ -43,6 +43,7 @@ struct RecoveredStorage: Sendable {
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.snapshotBytes = configuration.memory.logBytes
         settings.logBudgetBytes = configuration.memory.allLogsBytes / map.count
+        settings.heldLogBytesMax = 2 * configuration.memory.allLogsBytes
         settings.values = configuration.memory.valueSettings
         settings.values.responseBytesMax = max(
             settings.values.responseBytesMax,
