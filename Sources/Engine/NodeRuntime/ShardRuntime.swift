@@ -107,7 +107,7 @@ public final class ShardRuntime {
             registration = NodeRegistration(node.settings)
             region = RegionRegistration(region: node.settings.region)
             identity = IdentityAssignment()
-            trash = TrashExpiry()
+            trash = TrashExpiry(pipeline: pipeline)
         }
         shard.controlPlane.disks.exemptNoteKind = PeerMessageKind.diagnostics.rawValue
         registration?.proposeFounders(to: shard)

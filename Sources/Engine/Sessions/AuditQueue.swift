@@ -5,6 +5,9 @@ internal import Synchronization
 public struct AuditEvent: Sendable, Equatable {
     public enum API: String, Sendable {
         case etcd, kafka, http, resp, xds
+
+        /// No request caused the change.
+        case node
     }
 
     public enum Outcome: String, Sendable {

@@ -303,6 +303,25 @@ def test_the_console_restores_and_purges_only_its_tenants_items(tenants, acme, t
 
 
 @pytest.mark.long
+def test_an_expiry_is_audited(tenants, acme):
+    create_topic(acme, "brief")
+    keep_for(tenants.admin, "1ms")
+    try:
+        tenants.sync()
+        acme.cli("topic", "delete", "brief")
+    finally:
+        keep_for(tenants.admin, "1h")
+    audit = AdminAPI.of(tenants.admin)
+    wait_until(
+        lambda: any(
+            event["action"] == "ExpireTrash" and event["resource"].startswith("topic acme/brief~")
+            for event in audit.items("audit")
+        ),
+        "the audit event",
+    )
+
+
+@pytest.mark.long
 def test_a_tiered_topic_outlasts_its_node_and_expires_only_without_a_pause(make_cluster, tmp_path):
     cluster = make_cluster(3, flags=["--object-store", tmp_path])
     keep_for(cluster, "1ms")
