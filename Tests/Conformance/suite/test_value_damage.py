@@ -5,7 +5,7 @@ import os
 import grpc
 import pytest
 
-from harness import rpc, wait_until
+from harness import rpc, run, wait_until
 from harness.diagnosis import doctor
 from harness.values import (
     TINY_CACHE,
@@ -18,6 +18,7 @@ from harness.values import (
     wait_for_eviction,
     write,
 )
+from test_recover import command, refusal
 
 NUMBERS = range(40)
 
@@ -92,7 +93,7 @@ def test_a_replay_compares_and_keeps_a_lost_value(make_cluster):
 
 
 @pytest.mark.long
-def test_a_replay_that_orders_a_lost_value_is_reported_as_halted(make_cluster):
+def test_a_replay_that_orders_a_lost_value_halts_until_the_loss_is_accepted(make_cluster):
     cluster = make_cluster(1, flags=TINY_CACHE)
     node, client = cluster.nodes[0], cluster.etcd()
     write(client, NUMBERS)
@@ -104,3 +105,12 @@ def test_a_replay_that_orders_a_lost_value_is_reported_as_halted(make_cluster):
     corrupt(node, 3)
     node.start(wait=False)
     wait_until(lambda: "keyspace default is halted on this node" in node.log, "the health finding")
+    node.kill()
+    assert "--accept incomplete-groups" in refusal(node)
+    run(*command(node, "--accept", "incomplete-groups"))
+    node.start()
+    client = cluster.etcd()
+    assert_stored(client, NUMBERS[20:])
+    with pytest.raises(grpc.RpcError):
+        client.kv.Txn(rpc.TxnRequest(compare=[compare], success=[put]))
+    assert client.put(key(3), b"new").header.revision > 10**9

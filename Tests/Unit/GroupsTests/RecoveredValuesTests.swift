@@ -68,11 +68,22 @@ import Testing
         #expect(try contents() == ["a 1", "b 1", "c 2"])
     }
 
-    @Test func theReplayEndsBeforeACommandThatNeedsALostValue() async throws {
+    @Test(arguments: [false, true])
+    func theReplayEndsOnlyWhereItMustOrderALostValue(isAlone: Bool) async throws {
         try await flush("a", on: own)
+        if isAlone { try own.logSoleVoter(of: .defaultKeyspace) }
         try touch("a", on: own)
+        let ordering = TxnRequest(
+            compare: [Compare(result: .less, target: .value, key: "a", targetUnion: .value("b"))],
+            success: [RequestOp(request: .requestPut(PutRequest(key: "a")))]
+        )
+        try own.log(.txn, ordering.encoded, in: .defaultKeyspace)
         try own.damageFirstValue()
         #expect(try await recover() == .incomplete)
+        guard case .keyspace(let result) = try own.replica(.defaultKeyspace).source else {
+            preconditionFailure("not a keyspace")
+        }
+        #expect(result.keyspace.revision.number == 3 + IdentifierGap.revisions)
         #expect(throws: KeyspaceError.self) { try self.contents() }
     }
 

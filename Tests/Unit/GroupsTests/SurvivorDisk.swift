@@ -46,9 +46,22 @@ final class SurvivorDisk: SurvivorStorage {
     }
 
     func log(_ kind: CommandKind, _ body: ByteSlice, in group: GroupID, term: UInt64 = 2) throws {
+        let header = CommandHeader(kind: kind, origin: NodeID(2), sequence: 1, time: .zero)
+        try append(.command, body.withUnsafeBytes(header.payload), to: group, term: term)
+    }
+
+    func logSoleVoter(of group: GroupID) throws {
+        try append(.configuration, GroupConfiguration(alone: node).encoded, to: group, term: 2)
+    }
+
+    private func append(
+        _ kind: Entry.Kind,
+        _ payload: ByteSlice,
+        to group: GroupID,
+        term: UInt64
+    ) throws {
         let index = lastIndexes[group, default: .zero].next
         lastIndexes[group] = index
-        let header = CommandHeader(kind: kind, origin: NodeID(2), sequence: 1, time: .zero)
         var batch = JournalBatch()
         let state = JournalState(term: Term(term), votedFor: 2, commitIndex: .zero)
         batch.states = [JournalGroupState(group: group, state: state)]
@@ -57,8 +70,8 @@ final class SurvivorDisk: SurvivorStorage {
                 group: group,
                 index: index,
                 term: Term(term),
-                kind: Entry.Kind.command.rawValue,
-                payload: body.withUnsafeBytes(header.payload)
+                kind: kind.rawValue,
+                payload: payload
             )
         ]
         try write(batch)

@@ -15,6 +15,14 @@ extension LossPlan {
             if !recreated.isEmpty {
                 effects = ["these start empty: \(Self.excerpt(of: recreated))"]
             }
+            let halted = recovery.report.groups(.incomplete).map(\.name)
+            guard !halted.isEmpty else { return }
+            add(
+                .loss,
+                "incomplete-groups",
+                "damage since the last recovery costs data of \(Self.excerpt(of: halted))",
+                fix: "keep a copy of the data directory, or restore a backup"
+            )
             return
         }
         effects = [

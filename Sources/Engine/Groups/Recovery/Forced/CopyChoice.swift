@@ -1,5 +1,8 @@
+internal import MartletEnvironment
+internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletValueFiles
 
 /// One survivor's replica of a group, which may be empty.
 struct GroupCopy: Sendable {
@@ -70,4 +73,18 @@ struct CopyChoice: Sendable {
 
     /// Whether the group needs no other node, because it never did or has been taken over already.
     var isSettled: Bool { best.node == own.node && own.replica.isAlone(on: own.node) }
+
+    /// Whether the group cannot run as it is: it needs other nodes, or its log halts at a lost value.
+    func needsTakeover() throws(ForcedRecoveryError) -> Bool {
+        guard isSettled else { return true }
+        guard case .keyspace(var stored) = own.replica.source, !stored.files.files.isEmpty else {
+            return false
+        }
+        do throws(StorageError) {
+            let values = SurvivorValues(CopyChoice([own]))
+            return try !own.replica.replay(over: &stored.keyspace, reading: values)
+        } catch {
+            throw .unreadable(.storage(error))
+        }
+    }
 }

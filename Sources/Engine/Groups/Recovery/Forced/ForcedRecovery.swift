@@ -183,7 +183,7 @@ public struct ForcedRecovery: Sendable {
             control = Takeover(metadata, with: .control(recovered), in: nextTerm(of: metadata))
         }
         let keys = try Self.choose(seeded: .defaultKeyspace, among: survivors)
-        if !keys.isSettled || !keys.own.replica.storesConfiguration { try takeOver(keys) }
+        if try keys.needsTakeover() || !keys.own.replica.storesConfiguration { try takeOver(keys) }
         note("keyspace \(KeyspaceName.ofDefault)", outcome(of: keys), keys)
         let founded = WantedGroup.all(recovered).filter { $0.id > image.lastGroup }
         for wanted in founded { try takeOver(CopyChoice([survivors[0].copy(of: wanted)])) }
@@ -217,7 +217,7 @@ public struct ForcedRecovery: Sendable {
         }
         let isLost = best.replica.lastIndex == .zero && !isNew
         guard scope != .lostPartitions || isLost && wanted.kind == .partition else { return }
-        if choice.isSettled { return note(wanted.name, .recovered, choice) }
+        guard try choice.needsTakeover() else { return note(wanted.name, .recovered, choice) }
         if isLost, !recreates(wanted) { return note(wanted.name, .lost, choice) }
         try takeOver(choice)
         if isLost {
@@ -292,8 +292,9 @@ public struct ForcedRecovery: Sendable {
         let (best, values) = (choice.best.replica, SurvivorValues(choice))
         let finding = survey.values[best.id] ?? SurvivorValues.Finding()
         var result = KeyspaceReplica(stored, files: values.ownFiles)
+        let isWhole: Bool
         do throws(StorageError) {
-            let isWhole = try best.replay(over: &result.keyspace, reading: values)
+            isWhole = try best.replay(over: &result.keyspace, reading: values)
             if !isWhole || finding.lacksValues { lackingValues.insert(best.id) }
             // The new snapshot voids the sleep records, so it must contain their time.
             if isWhole, result.keyspace.leaseCount > 0, let time = sleptTime(of: best) {
@@ -302,7 +303,7 @@ public struct ForcedRecovery: Sendable {
         } catch {
             throw .unreadable(.storage(error))
         }
-        if !choice.isSettled, result.keyspace.assignsRevisions {
+        if !choice.isSettled || !isWhole, result.keyspace.assignsRevisions {
             // It fails only for a revision that an import has set close to the limit.
             try? result.keyspace.bumpRevision(by: IdentifierGap.revisions, from: .restore)
         }

@@ -22,7 +22,7 @@ extension RecoveredReplica {
         return controller.image
     }
 
-    /// Returns false if it stopped before a command whose outcome depends on a value that is lost.
+    /// Returns false if it stopped before a transaction that compares a lost value with `<` or `>`.
     func replay(
         over keyspace: inout Keyspace,
         reading values: SurvivorValues

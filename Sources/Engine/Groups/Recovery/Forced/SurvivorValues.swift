@@ -36,6 +36,9 @@ final class SurvivorValues: ValueSource {
         throw .unreadable(handle)
     }
 
+    /// A failed read has tried every survivor, so only an I/O error leaves the loss in doubt.
+    func isLost(_ handle: ValueHandle) -> Bool { readFailure.withLock { $0 == nil } }
+
     /// Throws the I/O error for which `value(of:)` has failed, if there was one.
     func checkLastRead() throws(StorageError) {
         if let failure = readFailure.withLock({ $0 }) { throw failure }
