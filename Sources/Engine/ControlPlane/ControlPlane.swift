@@ -1,6 +1,7 @@
 public import MartletBytes
 public import MartletController
 public import MartletModel
+internal import MartletPeerWire
 public import MartletRaftCore
 public import MartletReplication
 
@@ -133,6 +134,7 @@ public final class ControlPlane {
         publisher =
             cluster.isHome && start.map.count > 1 ? ViewPublisher(cluster, output: output) : nil
         engine.context.cluster = self
+        engine.sleep.onCampaign = { [unowned self] in send($0, to: $1) }
     }
 
     public var hasWork: Bool { !groupChanges.isEmpty || leaders.hasWork || census.owesReport }
@@ -296,6 +298,11 @@ public final class ControlPlane {
         compareImageOnAllShards(from: control.raft.appliedIndex.next)
         for record in cluster.image.nodes { disks.learn(from: record) }
         features.update()
+    }
+
+    private func send(_ slept: SleepReport.Record, to candidate: NodeID) {
+        guard cluster.commonLevel >= .scale else { return }
+        engine.peers.send(.note(SleptTimeNote(record: slept).encoded), to: candidate)
     }
 
     private func adopt(_ view: ClusterView) {

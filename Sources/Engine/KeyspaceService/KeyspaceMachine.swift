@@ -252,6 +252,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public var keepsTimeAsleep: Bool { inspect { $0.nextExpiry != nil } }
 
+    public var hasWatchers: Bool { watches.watchCount > 0 }
+
     public func didLoseLeadership(_ replica: Replica) { leases.resetCheckpoints() }
 
     public func didOpen(_ replica: Replica) {

@@ -48,6 +48,9 @@ public protocol ReplicatedStateMachine: AnyObject {
     /// Whether a new leader must add the time that the group has slept to the group time.
     var keepsTimeAsleep: Bool { get }
 
+    /// Whether clients wait for commits without a request in progress, so that an election is urgent.
+    var hasWatchers: Bool { get }
+
     /// Whether an idle machine still needs a step after the current tick.
     var needsStep: Bool { get }
 
@@ -74,6 +77,7 @@ extension ReplicatedStateMachine {
     public var canLead: Bool { true }
     public var needsStep: Bool { false }
     public var keepsTimeAsleep: Bool { false }
+    public var hasWatchers: Bool { false }
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? { nil }

@@ -230,6 +230,7 @@ public final class ReplicationEngine {
         pacer.willReceiveMessage(in: replica)
         replica.raft.step(message)
         readiness.didReceive(message, in: replica)
+        if case .requestVote = message.body { sleep.didReceiveVoteRequest(from: node, in: replica) }
     }
 
     private func send(_ messages: [Message], in replica: Replica) {

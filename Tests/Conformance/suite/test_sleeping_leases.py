@@ -58,14 +58,21 @@ def test_a_crash_of_all_nodes_keeps_the_time_slept(make_cluster, size):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("size", [1, 3], ids=["leader", "follower"])
-def test_a_snapshot_keeps_the_time_slept(make_cluster, size, tmp_path):
-    source, target = make_cluster(size), make_cluster(1, start=False)
+@pytest.mark.parametrize("role", ["leader", "follower", "leaderless"])
+def test_a_snapshot_keeps_the_time_slept(make_cluster, role, tmp_path):
+    source, target = make_cluster(1 if role == "leader" else 3), make_cluster(1, start=False)
     began = time.monotonic()
     lease = grant_and_sleep(source, 3600)
     sleep_ten_seconds(source)
     file = tmp_path / "snapshot"
-    with source.etcd(min(source.nodes, key=lambda node: node.metric("etcd_server_is_leader"))) as client:
+    own, *others = sorted(source.nodes, key=lambda node: node.metric("etcd_server_is_leader"))
+    if role == "leaderless":
+        for node in others:
+            node.process.send_signal(signal.SIGSTOP)
+        for node in others:
+            node.kill()
+        wait_until(lambda: not own.metric("etcd_server_has_leader"), "the loss of the leader")
+    with source.etcd(own) as client:
         file.write_bytes(b"".join(part.blob for part in client.maintenance.Snapshot(rpc.SnapshotRequest())))
     (node,) = target.nodes
     words = ["--data-dir", node.data, "--name", node.name, *node.membership]

@@ -4,6 +4,7 @@ import MartletPeerWire
 import MartletRaftCore
 import NIOCore
 
+@testable import MartletControlPlane
 @testable import MartletTransport
 
 /// What another node of the cluster, or whoever reaches its port, may send.
@@ -14,7 +15,25 @@ extension FuzzTarget {
         // An entry is 64 bytes, for three on the wire; `entriesPerAppendMax` bounds them.
         FuzzTarget("peer-frame", bytesPerByte: 128, samples: peerFrameSamples, peerFrame),
         FuzzTarget("peer-stream", bytesPerByte: 16, samples: peerStreamSamples, peerStream),
+        FuzzTarget("election-notes", samples: electionNoteSamples, electionNotes),
     ]
+
+    private static func electionNoteSamples() -> [ByteSlice] {
+        var slept = GroupMessage.sleptTime.writer(for: GroupID(1024))
+        slept.slice(ByteSlice([3, 2, 50, 0] as [UInt8]))
+        return [LeaderRequestNote(group: GroupID(1024), isOneOfMany: true).encoded, slept.slice]
+    }
+
+    private static func electionNotes(_ input: ByteSlice, _ run: FuzzRun) {
+        if let note = run.decoding({ try? LeaderRequestNote(decoding: input) }) {
+            let again = try? LeaderRequestNote(decoding: note.encoded)
+            run.expect(again == note, "\(note) changed in a round trip")
+        }
+        if let note = run.decoding({ try? SleptTimeNote(decoding: input) }) {
+            let again = try? SleptTimeNote(decoding: note.encoded)
+            run.expect(again == note, "\(note) changed in a round trip")
+        }
+    }
 
     private static let hello = PeerHello(
         cluster: ClusterID(5),

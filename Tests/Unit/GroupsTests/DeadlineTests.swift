@@ -51,6 +51,29 @@ import Testing
         #expect((600...700).contains(ticksUntilExpiry(at: cluster.electLeader())))
     }
 
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func votersMakeUpForALostSleepFile(of loser: UInt64) throws {
+        _ = sleepOnLease()
+        cluster[loser].sleepReports = []
+        for node: UInt64 in 1...3 { try cluster.reboot(node) }
+        #expect((600...700).contains(ticksUntilExpiry(at: cluster.electLeader())))
+    }
+
+    @Test func aVotersSleepIsIgnoredOnALeaderAndAfterACommand() throws {
+        let leader = sleepOnLease()
+        var record = try #require(cluster[leader].sleepReports.first?.records.first)
+        record.time = record.time + 100_000
+        cluster[leader].shard.read(.defaultKeyspace, for: .none)
+        cluster.settle()
+        cluster[leader].shard.engine.sleep.adopt(record)
+        cluster.put("k", "v", at: leader, as: 2)
+        cluster.settle()
+        for member in cluster.members {
+            member.shard.engine.sleep.adopt(record)
+            #expect(member.shard.groupTime(.defaultKeyspace) < record.time)
+        }
+    }
+
     @Test(arguments: [false, true]) func timeWithoutALeaderDoesNotCount(isPaused: Bool) {
         _ = sleepOnLease()
         for member in cluster.members {

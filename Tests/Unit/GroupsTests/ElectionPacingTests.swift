@@ -1,5 +1,7 @@
 import MartletController
 import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
@@ -13,9 +15,13 @@ import Testing
         let cluster: ShardCluster
         let partitions: [ReplicatedGroup]
 
-        init(nodes: UInt64 = 3, partitions count: Int = 240) throws {
+        init(
+            nodes: UInt64 = 3,
+            partitions count: Int = 240,
+            window: Int = ElectionPacingTests.window
+        ) throws {
             var settings = ShardSettings()
-            settings.replication.electionsInFlightMax = ElectionPacingTests.window
+            settings.replication.electionsInFlightMax = window
             cluster = ShardCluster(nodes: nodes, settings: settings)
             cluster.createTopic(partitions: count, replicas: 3, at: 1)
             partitions = try #require(cluster[1].shard.metadata?.topics.first).partitions
@@ -77,6 +83,43 @@ import Testing
         #expect(fixture.ledCount <= 4 * Self.window)
         #expect(try fixture.settle() <= 10 * Self.window)
         #expect(fixture.electionCount <= 240 + Self.window)
+    }
+
+    @Test func unfinishedElectionsHoldBackTheNextOnes() throws {
+        let fixture = try Fixture(partitions: 600, window: 256)
+        try fixture.restartAll()
+        for member in fixture.cluster.members {
+            member.losesItem = {
+                if case .raft(let group, _) = $0 { group > .lastReserved } else { false }
+            }
+        }
+        let shard = fixture.cluster[1].shard
+        func turns(inTicks ticks: Int) -> Int {
+            let before = shard.engine.pacer.waitingCount
+            fixture.cluster.tick(ticks)
+            return before - shard.engine.pacer.waitingCount
+        }
+        try fixture.run(ticks: 10) { shard.engine.pacer.waitingCount <= 600 - 32 }
+        fixture.cluster.tick(2)
+        #expect(turns(inTicks: 2) == 32)
+        shard.requestLeader(of: fixture.partitions[599].group)
+        #expect(turns(inTicks: 2) == 0)
+    }
+
+    @Test(arguments: [1, 2] as [UInt64]) func aWatchedKeyspaceGoesAhead(on node: UInt64) throws {
+        let fixture = try Fixture(partitions: 600)
+        let shard = fixture.cluster[node].shard
+        for name in ["a", "b", "c"] { shard.propose(.keyspaceCreated(name)) }
+        fixture.cluster.tick(30)
+        try fixture.settle()
+        let groups = ["a", "b", "c"].compactMap { shard.metadata?.keyspace(named: $0)?.group }
+        let group = try #require(groups.first { shard.leader(of: $0)?.node == NodeID(3) })
+        let machine = try #require(shard.keyspace(group))
+        let (stream, keyspace) = (WatchStreamID(client: 1, request: 1), machine.keyspace)
+        _ = machine.watches.create(WatchCreateRequest(key: "k"), on: stream, in: keyspace)
+        fixture.cluster.stop(3)
+        try fixture.run(ticks: 200) { fixture.serves(group) }
+        #expect(fixture.electionCount < 50)
     }
 
     @Test func aReadGoesAheadOnAnyReplica() throws {

@@ -15,12 +15,16 @@ public enum GroupMessage: Sendable {
     /// Says that a client waits for the group to have a leader.
     case leaderRequest
 
+    /// Gives a candidate the group time that a voter has reached in its sleep.
+    case sleptTime
+
     private var kind: ShardNoteKind {
         switch self {
         case .snapshotRequest: .snapshotRequest
         case .recordCopy: .recordCopy
         case .valueRepair: .valueRepair
         case .leaderRequest: .leaderRequest
+        case .sleptTime: .sleptTime
         }
     }
 

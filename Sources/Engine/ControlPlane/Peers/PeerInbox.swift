@@ -98,6 +98,7 @@ public final class PeerInbox {
         case .recordCopy where engine.peers.isEnabled: try receiveRecordCopy(note, node)
         case .valueRepair where engine.peers.isEnabled: try receiveValueRepair(note, node)
         case .leaderRequest: try plane.leaderRequests.receive(note, from: node)
+        case .sleptTime: engine.sleep.adopt(try SleptTimeNote(decoding: note).record)
         case _: return
         }
     }
@@ -129,7 +130,7 @@ public final class PeerInbox {
         case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
-        case .snapshotRequest, .recordCopy, .valueRepair, .leaderRequest:
+        case .snapshotRequest, .recordCopy, .valueRepair, .leaderRequest, .sleptTime:
             var reader = ByteReader(note)
             try reader.skip(1)
             send(

@@ -14,6 +14,7 @@ enum ShardNoteKind: UInt8 {
     /// See `GroupMessage`.
     case valueRepair = 0x53
     case leaderRequest = 0x54
+    case sleptTime = 0x55
 
     case diskPressure = 0xd5
 

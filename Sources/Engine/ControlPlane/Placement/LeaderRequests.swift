@@ -30,7 +30,7 @@ public final class LeaderRequests {
         self.monitor = monitor
         self.leaders = leaders
         self.output = output
-        engine.pacer.onRequest = { [unowned self] in request($0) }
+        engine.pacer.onRequest = { [unowned self] in send($0, isOneOfMany: false) }
     }
 
     /// Does nothing if the group has a live leader.
@@ -46,12 +46,10 @@ public final class LeaderRequests {
     }
 
     func receive(_ note: ByteSlice, from node: NodeID) throws(DecodeError) {
-        var reader = ByteReader(note)
-        let group = try GroupMessage.leaderRequest.group(from: &reader)
-        let isOneOfMany = try reader.byte() != 0
-        guard let replica = engine.replicas[group] else { return }
-        engine.pacer.prioritize(replica, isOneOfMany: isOneOfMany)
-        guard replica.isLeader, !isOneOfMany, node != engine.context.node else { return }
+        let request = try LeaderRequestNote(decoding: note)
+        guard let replica = engine.replicas[request.group] else { return }
+        engine.pacer.prioritize(replica, isOneOfMany: request.isOneOfMany)
+        guard replica.isLeader, !request.isOneOfMany, node != engine.context.node else { return }
         guard replica.raft.configuration.includes(ReplicaID(node.number)) else {
             return leaders.announce(replica, to: node)
         }
@@ -76,9 +74,7 @@ public final class LeaderRequests {
     private func send(_ group: GroupID, isOneOfMany: Bool) {
         if let wasOneOfMany = recent[group], isOneOfMany || !wasOneOfMany { return }
         recent[group] = isOneOfMany
-        var writer = GroupMessage.leaderRequest.writer(for: group)
-        writer.byte(isOneOfMany ? 1 : 0)
-        let note = PeerItem.note(writer.slice)
+        let note = PeerItem.note(LeaderRequestNote(group: group, isOneOfMany: isOneOfMany).encoded)
         let (own, owner) = (engine.context.node, cluster.owner(of: group))
         if let replica = engine.replicas[group] {
             engine.pacer.prioritize(replica, isOneOfMany: isOneOfMany)

@@ -40,7 +40,7 @@ public final class ElectionPacer {
         static let examinedPerTickMax = 4_096
     }
 
-    /// Called when a request finds its replica waiting, so that the group's other nodes can be told.
+    /// Called when a client needs a replica that has waited, so that the group's other nodes can be told.
     public var onRequest: (GroupID) -> Void = { _ in }
 
     private let context: ReplicationContext
@@ -52,6 +52,7 @@ public final class ElectionPacer {
     private var requestedTurns: [Turn] = []
     private var backgroundTurns: [Turn] = []
     private var backgroundResumesAt = Tick.zero
+    private var backgroundRate = ElectionRate()
 
     /// When a peer last ended a standby replica's wait, and since when the first one has been first.
     private var peerProgressAt = Tick.zero
@@ -130,7 +131,11 @@ public final class ElectionPacer {
         guard isForClient || !replica.machine.isIdle(in: replica) else {
             return replica.raft.isQuiescent
         }
-        return replica.hasKnownLeader && replica.appliedTerm == replica.raft.term
+        return serves(replica)
+    }
+
+    private func serves(_ replica: Replica) -> Bool {
+        replica.hasKnownLeader && replica.appliedTerm == replica.raft.term
     }
 
     private func beginRequestedTurns() {
@@ -142,18 +147,23 @@ public final class ElectionPacer {
     }
 
     private func beginBackgroundTurns() {
+        // A group in term zero is new, and only waits for its other replicas to be created.
+        let electing = backgroundTurns.count { $0.replica.raft.term > .zero && !serves($0.replica) }
+        backgroundRate.beginTick(electingCount: electing, hasWaitingClient: !requestedTurns.isEmpty)
         var budget = Limits.examinedPerTickMax
         for priority in ElectionPriority.allCases
         where priority != .requested && priority != .standby {
             // The front is taken even if the window is full, which discards the entries that have left.
             while let replica = queue.first(priority), budget > 0,
-                backgroundTurns.count < window
+                backgroundTurns.count < window, backgroundRate.allowsTurn
             {
                 budget -= 1
                 if let lower = demotion(of: replica, from: priority) {
                     queue.append(replica, as: lower)
                 } else {
                     backgroundTurns.append(beginTurn(of: replica, as: priority))
+                    backgroundRate.didBeginTurn()
+                    if priority == .watched { onRequest(replica.id) }
                 }
             }
         }
@@ -230,6 +240,10 @@ public final class ElectionPacer {
     private func enqueue(_ replica: Replica) {
         let stage = replica.pacing.stage
         guard stage != .queued(.requested), stage != .queued(.listed) else { return }
+        // The watchers of a leader miss nothing, unless it may have been deposed.
+        if replica.machine.hasWatchers, !replica.isLeader || replica.readiness != .current {
+            return queue.append(replica, as: .watched)
+        }
         let isPreferred = replica.placement.plannedLeader == context.node
         queue.append(
             replica,

@@ -9,6 +9,9 @@ enum ElectionPriority: Int, CaseIterable {
     /// A client has asked for the group among very many.
     case listed
 
+    /// A client on this node watches the group; the other nodes are told in its turn.
+    case watched
+
     /// This node is the group's preferred leader.
     case preferred
 

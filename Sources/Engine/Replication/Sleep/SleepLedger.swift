@@ -1,4 +1,4 @@
-internal import MartletModel
+public import MartletModel
 internal import MartletRaftCore
 
 /// Keeps group time running in quiescent groups, which log nothing (ADR 106).
@@ -8,6 +8,12 @@ internal import MartletRaftCore
 public final class SleepLedger {
     /// The records and blocks that may be appended to the file, beyond its initial size.
     private static let appendedCountMax = 4_096
+
+    /// The time that a candidate may lack; more means that it has lost its file or was away.
+    private static let toleranceMilliseconds: Int64 = 5_000
+
+    /// Called with a replica's sleep and a node that asks for its vote, which is to `adopt` the record.
+    public var onCampaign: (SleepReport.Record, NodeID) -> Void = { _, _ in }
 
     private let context: ReplicationContext
 
@@ -64,6 +70,42 @@ public final class SleepLedger {
         if hasFailed { room = 0 }
     }
 
+    /// Takes a voter's sleep in place of a shorter one; `SleptTime`'s invariant holds for any replica's.
+    ///
+    /// A leader's time must not jump, and a sleep in progress could overlap the voter's.
+    public func adopt(_ record: SleepReport.Record) {
+        guard let replica = context.replicas[record.group], !replica.isLeader,
+            replica.slept?.current == nil, record.index >= replica.slept?.index ?? .zero,
+            let own = replica.slept?.time ?? replica.machine.time,
+            record.time > own + Self.toleranceMilliseconds
+        else { return }
+        resume(from: record, in: replica)
+    }
+
+    /// The time that a copy of the replica's applied state may be advanced to, without any outage.
+    public func sleptTime(of group: GroupID) -> GroupTime? {
+        guard let replica = context.replicas[group], let slept = replica.slept,
+            slept.index <= replica.raft.appliedIndex
+        else { return nil }
+        return slept.time
+    }
+
+    func didReceiveVoteRequest(from node: NodeID, in replica: Replica) {
+        guard replica.slept != nil else { return }
+        update(replica)
+        guard let slept = replica.slept, let logged = replica.machine.time,
+            slept.time > logged + Self.toleranceMilliseconds
+        else { return }
+        let record = SleepReport.Record(
+            group: replica.id,
+            index: slept.index,
+            term: slept.term,
+            time: slept.time,
+            isRunning: false
+        )
+        onCampaign(record, node)
+    }
+
     /// A long pause of the shard does not count, because its groups may have had no leader meanwhile.
     func didPass(nanoseconds: UInt64) {
         let limit = electionNanoseconds * UInt64(ReplicationLimits.electionsUntilCutOff)
@@ -71,7 +113,13 @@ public final class SleepLedger {
     }
 
     func didOpen(_ replica: Replica) {
-        guard let record = restored.removeValue(forKey: replica.id), !replica.raft.isDamaged,
+        if let record = restored.removeValue(forKey: replica.id) {
+            resume(from: record, in: replica)
+        }
+    }
+
+    private func resume(from record: SleepReport.Record, in replica: Replica) {
+        guard !replica.raft.isDamaged,
             record.index >= replica.raft.appliedIndex, record.index <= replica.raft.lastIndex,
             replica.raft.term(at: record.index) == record.term
         else { return }

@@ -33,9 +33,8 @@ public struct SleepReport: Sendable, Equatable {
         body.byte(Self.format)
         body.varint(UInt64(elapsedMilliseconds))
         for record in records {
-            body.varints(record.group.number, record.index.number)
-            body.varints(record.term.number, UInt64(record.time.number))
-            body.byte(record.isRunning ? 1 : 0)
+            body.varint(record.group.number)
+            record.encodeSleep(into: &body)
         }
         var block = ByteWriter()
         block.integer(UInt32(body.count))
@@ -78,24 +77,34 @@ public struct SleepReport: Sendable, Equatable {
         let elapsed = try milliseconds(&body)
         var records: [Record] = []
         while !body.isAtEnd {
-            records.append(
-                Record(
-                    group: GroupID(try body.varint()),
-                    index: LogIndex(try body.varint()),
-                    term: Term(try body.varint()),
-                    time: GroupTime(try milliseconds(&body)),
-                    isRunning: try body.byte() == 1
-                )
-            )
+            let group = GroupID(try body.varint())
+            records.append(try Record(of: group, decoding: &body))
         }
         return SleepReport(elapsedMilliseconds: elapsed, records: records, isComplete: false)
     }
 
-    private static func milliseconds(_ reader: inout ByteReader) throws(DecodeError) -> Int64 {
+    fileprivate static func milliseconds(_ reader: inout ByteReader) throws(DecodeError) -> Int64 {
         let number = try reader.varint()
         guard number <= ReplicationLimits.groupTimeMax else {
             throw .malformed("time \(number) is out of range")
         }
         return Int64(number)
+    }
+}
+
+// The fields after the group, which the file and a peer note share.
+extension SleepReport.Record {
+    public init(of group: GroupID, decoding reader: inout ByteReader) throws(DecodeError) {
+        self.group = group
+        index = LogIndex(try reader.varint())
+        term = Term(try reader.varint())
+        time = GroupTime(try SleepReport.milliseconds(&reader))
+        isRunning = try reader.byte() == 1
+    }
+
+    public func encodeSleep(into writer: inout ByteWriter) {
+        writer.varints(index.number, term.number)
+        writer.varint(UInt64(time.number))
+        writer.byte(isRunning ? 1 : 0)
     }
 }

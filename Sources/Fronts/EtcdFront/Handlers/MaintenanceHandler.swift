@@ -49,7 +49,7 @@ final class MaintenanceHandler: CallHandler {
 
     func complete(_ call: Call, _ result: CompletionResult) {
         switch result {
-        // A failure to log the time only makes the snapshot's leases last longer.
+        // After a failure to log the time, the snapshot gets the time that this replica has slept.
         case _ where call.method == .snapshot:
             guard calls.reauthorize(call), calls.requireRoot(call, in: call.group) else { return }
             streamSnapshot(call)
@@ -84,7 +84,13 @@ final class MaintenanceHandler: CallHandler {
         guard let machine = calls.requireMachine(call) else { return }
         if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
         guard calls.beginChange(call, of: calls.auditor.keyspace(call.group)) else { return }
-        responses.stream(call, StreamedResponse(snapshotOf: machine.readable(admits: false)))
+        var copy = machine.readable(admits: false)
+        if let slept = context.shard.engine.sleep.sleptTime(of: call.group),
+            slept > copy.time + Self.unloggedMillisecondsMax
+        {
+            _ = copy.apply(.advanceTime, at: slept)
+        }
+        responses.stream(call, StreamedResponse(snapshotOf: copy))
     }
 
     private func status(_ call: Call) {
