@@ -46,11 +46,13 @@ public struct SortedRecords<Element: KeyedRecord>: Sendable {
         guard root !== old.root else { return [] }
         var (before, after) = unsharedRecords(with: old)
         var changes: [Change] = []
-        while let key = [before.first?.key, after.first?.key].compactMap(\.self).min() {
-            let old = before.first?.key == key ? before.popFirst() : nil
-            let new = after.first?.key == key ? after.popFirst() : nil
+        while let oldKey = before.first?.key, let newKey = after.first?.key {
+            let old = oldKey <= newKey ? before.popFirst() : nil
+            let new = newKey <= oldKey ? after.popFirst() : nil
             if old != new { changes.append((old, new)) }
         }
+        for record in before { changes.append((record, nil)) }
+        for record in after { changes.append((nil, record)) }
         return changes
     }
 

@@ -176,7 +176,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
     }
 
-    /// Lends the keyspace to `body`, which must not use this machine.
+    /// Lends the keyspace to `body`, which must not use this machine's ``keyspace``.
     ///
     /// Calling a method on ``keyspace`` copies it first, which retains each of its tables.
     public func inspect<Value, Failure: Error>(
@@ -283,7 +283,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             if watches.hasBacklog { service.engine.replicas.touch(replica) }
         }
         if !pause.freezesKeyspace { freeMemory(replica) }
-        account?.didStep(keyspace, in: replica)
+        inspect { account?.didStep($0, in: replica) }
     }
 
     public func tick(_ replica: Replica) {
@@ -304,7 +304,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         expireRetainedChanges(in: replica)
         if let policy = service.historyPolicy { checkHistory(policy, in: replica) }
         clock.tick(recorded: inspect { $0.timeline.clock }, in: replica, service)
-        account?.tick(keyspace)
+        // A start ticks every replica once; those that wait follow the metadata in their turn.
+        guard !replica.isAwaitingTurn || account?.isSettled == false else { return }
+        inspect { account?.tick($0) }
     }
 
     private func checkHistory(_ policy: HistoryPolicy, in replica: Replica) {
