@@ -1,3 +1,4 @@
+import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKeyspace
