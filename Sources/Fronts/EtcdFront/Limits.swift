@@ -170,6 +170,9 @@ public enum Limits {
     /// The JSON of one message that is held back, so that an error can still replace it; more is streamed.
     static let gatewayBufferBytes = 4 << 20
 
+    /// The events of a watch response that are encoded at once; more are encoded as the client reads.
+    static let wholeEventBytesMax = 4 << 20
+
     /// How much of a long range a worker encodes at once: the way to it and back costs a tenth of
     /// that, and to send it holds the loop for less than a tenth of a millisecond.
     public static let workerPieceBytes = 64 * 1024

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from harness import rpc, wait_until
+from harness import gateway, rpc, wait_until
 from harness.gateway import b64, fetch
-from harness.values import value_files, wait_for_eviction
+from harness.values import process_figure, value_files, wait_for_eviction
 
 COUNT, VALUE = 34, "v" * 1_000_000
 
@@ -52,3 +52,19 @@ def test_a_watch_passes_a_prefix_deletion(emptied, fragment):
                 break
     assert values.count(VALUE.encode()) == COUNT
     assert len(response.events) == (2 if fragment else COUNT)
+
+
+@pytest.mark.long
+def test_a_watch_does_not_copy_a_revision_whose_values_are_cached(make_cluster):
+    cluster = make_cluster(1, flags=["--memory", "1GiB"])
+    (node,), client = cluster.nodes, cluster.etcd()
+    for index in range(COUNT):
+        client.put(b"p/%d" % index, VALUE.encode())
+    revision = client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"p/", range_end=b"p0")).header.revision
+    before = process_figure(node.process, "status", "VmHWM")
+    create = {"key": b64("p/"), "range_end": b64("p0"), "start_revision": revision, "prev_kv": True}
+    with gateway.request(node, "/v3/watch", {"create_request": create}) as response:
+        response.readline()
+        events = json.loads(response.readline())["result"]["events"]
+    assert [event["prev_kv"]["value"] for event in events].count(b64(VALUE)) == COUNT
+    assert (process_figure(node.process, "status", "VmHWM") - before) << 10 < 2 * COUNT * len(VALUE)

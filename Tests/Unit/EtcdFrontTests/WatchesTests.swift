@@ -137,7 +137,7 @@ import Testing
         #expect(parts.allSatisfy { $0.header?.revision == 5 })
     }
 
-    @Test func fragmentsWaitForTheirClient() throws {
+    @Test(arguments: [true, false]) func aLargeRevisionWaitsForItsClient(fragment: Bool) throws {
         let node = Node()
         let (client, writer) = (try TestClient(node), try TestClient(node))
         let value = ByteSlice([UInt8](repeating: 1, count: 1_000_000))
@@ -148,7 +148,7 @@ import Testing
             )
         }
         let stream = client.open(.watch)
-        let create = WatchCreateRequest(key: "k", rangeEnd: "l", prevKv: true, fragment: true)
+        let create = WatchCreateRequest(key: "k", rangeEnd: "l", prevKv: true, fragment: fragment)
         _ = try watch(client, create, on: stream)
         client.becomeUnwritable()
         #expect(
@@ -158,8 +158,8 @@ import Testing
         #expect(node.front.context.budgets.responses.used < 5_000_000)
         try client.becomeWritable()
         let parts = try client.take(stream, as: WatchResponse.self)
-        #expect(parts.map(\.events.count) == [2, 2, 2, 2, 2, 2, 2, 2, 1])
-        #expect(parts.firstIndex { !$0.fragment } == 7)
+        #expect(parts.map(\.events.count) == (fragment ? [2, 2, 2, 2, 2, 2, 2, 2, 1] : [16, 1]))
+        #expect(parts.firstIndex { !$0.fragment } == (fragment ? 7 : 0))
     }
 
     @Test func manyStreamsDoNotBlockTheirConnection() throws {

@@ -311,14 +311,17 @@ final class WatchHandler: CallHandler {
         _ omitted: OmittedValues?,
         for call: Call
     ) -> LargeWatchResponse? {
-        let isFragmenting =
-            response.events.count > 1
-            && streams[call.id]?.fragmenting.contains(response.watchID) == true
-        guard isFragmenting || omitted != nil else { return nil }
+        guard response.events.count > 1 || omitted != nil else { return nil }
+        let isFragmenting = streams[call.id]?.fragmenting.contains(response.watchID) == true
+        if omitted == nil, !isFragmenting,
+            call.isDirect || sharedEvents.length(of: response.events) <= Limits.wholeEventBytesMax
+        {
+            return nil
+        }
         var (response, omitted) = (response, omitted)
         calls.completeHeader(&response.header, call)
         let limit = context.settings.limits.messageBytes
-        guard omitted != nil || response.encodedLength >= limit else { return nil }
+        if omitted == nil, isFragmenting, response.encodedLength < limit { return nil }
         // This pins the files, so a compaction cannot interrupt the response.
         if let machine = calls.machine(call) {
             omitted = omitted?.reading(from: machine.readable(admits: false))

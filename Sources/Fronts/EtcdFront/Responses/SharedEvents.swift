@@ -9,6 +9,7 @@ internal import MartletKeyspaceModel
 struct SharedEvents {
     private var events: [Event] = []
     private var encoded: ByteSlice?
+    private var knownLength: Int?
 
     /// How many events were encoded apart, however many heard them.
     private(set) var encodedCount = 0
@@ -17,6 +18,7 @@ struct SharedEvents {
     mutating func forget() {
         events = []
         encoded = nil
+        knownLength = nil
     }
 
     /// Says what comes next and what follows it: only what two watches in a row hear is worth an
@@ -25,6 +27,15 @@ struct SharedEvents {
         if Self.isSame(self.events, events) { return }
         forget()
         if let next, Self.isSame(events, next) { self.events = events }
+    }
+
+    /// The encoded size of these events, which is computed once if several watches receive them.
+    mutating func length(of events: [Event]) -> Int {
+        let isShared = Self.isSame(self.events, events)
+        if isShared, let knownLength { return knownLength }
+        let byteCount = WatchResponse(events: events).encodedLength
+        if isShared { knownLength = byteCount }
+        return byteCount
     }
 
     /// The bytes of these events as a field of `WatchResponse`; nil if one watch alone hears them.
