@@ -127,6 +127,14 @@ public final class Replica {
         return slept.time
     }
 
+    /// Notes that the first entry of `term` is being applied.
+    func beginApplying(_ term: Term, at now: Instant) {
+        guard term > appliedTerm else { return }
+        appliedTerm = term
+        // The estimate includes the time without a leader, and a sleeping group logs no correction.
+        if machine.keepsTimeAsleep { time.rewind(at: now) }
+    }
+
     public var status: GroupStatus {
         GroupStatus(
             leader: leaderNode,

@@ -28,6 +28,9 @@ struct GroupTimeKeeper {
         if leaderTerm == nil || time > estimate(at: now) { origin = (time, now) }
     }
 
+    /// Restarts the estimate from the last timestamp, as the leader of a new term does.
+    mutating func rewind(at now: Instant) { origin = (applied, now) }
+
     /// Starts driving the time, after the leader has applied an entry of `term`.
     ///
     /// `slept` is the time that the replica has reached in its sleep since the last command.

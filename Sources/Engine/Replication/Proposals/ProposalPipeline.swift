@@ -146,7 +146,7 @@ public final class ProposalPipeline {
     /// A command is in the log of the term that it was sent in, or in none. Every entry of an earlier term
     /// that is ever applied precedes the first entry of `term`, so the remaining commands are lost.
     func reproposeLost(before term: Term, in replica: Replica) {
-        replica.appliedTerm = max(replica.appliedTerm, term)
+        replica.beginApplying(term, at: context.now)
         for lost in replica.proposals.lost(before: term) {
             receiveReturn(of: lost.sequence, lost.payload, in: replica)
             // The new leader is known, so there is no reason to wait for the next tick.
