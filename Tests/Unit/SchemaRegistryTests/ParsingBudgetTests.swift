@@ -43,4 +43,18 @@ struct ParsingBudgetTests {
         )
         #expect(try await registry.register(record(field), "stored") == [1, 1])
     }
+
+    @Test func referencesCountTowardsTheSizeOfASchema() async throws {
+        let registry = Registry()
+        let field = #"{"name":"a","type":"int","doc":"\#(String(repeating: "x", count: 2_000))"}"#
+        try await registry.register(record(field, name: "Part"), "part")
+        let whole = record(
+            field,
+            references: [SchemaReference(name: "Part", subject: SubjectName("part"), version: 1)]
+        )
+        try await registry.register(whole, "stored")
+        registry.parsing = budget
+        #expect(await failure { try await registry.register(whole, "s") } == .schemaTooLarge)
+        #expect(try await registry.register(whole, "stored") == [1, 2])
+    }
 }

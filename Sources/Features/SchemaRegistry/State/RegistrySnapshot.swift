@@ -36,21 +36,24 @@ struct RegistrySnapshot: Sendable {
         toCompare schema: StoredSchema,
         with subject: SubjectName
     ) async throws(RegistryError) -> [QueuedBudget.Lease] {
-        let ownBytes = schema.text.utf8.count
         // The parser rejects such a text before it allocates anything.
-        guard ownBytes <= SchemaLimits.textBytes else { return [] }
-        let compared = view[subject].versions.map { textBytes(of: $0.id) }.max() ?? 0
+        guard schema.text.utf8.count <= SchemaLimits.textBytes else { return [] }
+        let ownBytes = textBytes(withReferences: schema)
+        let versions = view[subject].versions.compactMap { view.schemas[$0.id]?.schema }
+        let compared = versions.map(\.text.utf8.count).max() ?? 0
         // A subject that a larger node has filled must stay usable.
-        guard ownBytes <= parsing.textBytesMax || compared > parsing.textBytesMax else {
+        guard
+            ownBytes <= parsing.textBytesMax
+                || versions.contains(where: { textBytes(withReferences: $0) > parsing.textBytesMax }
+                )
+        else {
             throw RegistryError(
                 .schemaTooLarge,
-                "This node has the memory to parse schemas of \(parsing.textBytesMax) bytes: "
-                    + "shorten the schema, or raise --memory"
+                "This node has the memory to parse schemas of \(parsing.textBytesMax) bytes, "
+                    + "including their references: shorten the schema, or raise --memory"
             )
         }
-        let referenced = referencedVersions(of: schema).values.sorted().map(textBytes)
-        let total = referenced.reduce(ownBytes + compared, +)
-        let leases = await parsing.reserve(textBytes: total, for: tenant)
+        let leases = await parsing.reserve(textBytes: ownBytes + compared, for: tenant)
         guard !isOverdue else {
             throw RegistryError(.timeout, "The registry is busy parsing other schemas: retry")
         }
@@ -69,7 +72,12 @@ struct RegistrySnapshot: Sendable {
         return found
     }
 
-    private func textBytes(of id: Int32) -> Int { view.schemas[id]?.schema.text.utf8.count ?? 0 }
+    /// The text that is parsed for a schema: its own, and that of all the schemas it references.
+    private func textBytes(withReferences schema: StoredSchema) -> Int {
+        referencedVersions(of: schema).values.sorted().reduce(schema.text.utf8.count) {
+            $0 + (view.schemas[$1]?.schema.text.utf8.count ?? 0)
+        }
+    }
 
     /// `visited` holds nil for a schema that is being parsed.
     private func parsed(
