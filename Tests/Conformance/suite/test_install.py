@@ -30,7 +30,8 @@ def checkout(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def dist(checkout):
-    run(*MAKE, "package", cwd=checkout, timeout=580)
+    # The fastest compression: nothing here depends on the size of the tarballs.
+    run(*MAKE, "package", cwd=checkout, timeout=580, env={"GZIP": "-1"})
     return checkout / "dist"
 
 
