@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 from kafka.protocol.consumer import FetchRequest
 
 from harness import consume, create_topic, find_paths, produce, wait_until
+from harness.kafka import delete_records, list_offset
 from harness.tenants import Tenants
 from harness.tiering import TIERED, connect, local_start
 
@@ -31,15 +32,6 @@ def alter(account, topic, settings):
     for name, value in settings.items():
         resource.add_incremental_config(ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET))
     admin.incremental_alter_configs([resource])[resource].result(60)
-
-
-def offset(account, topic, spec):
-    admin, partition = AdminClient(account.kafka_config()), TopicPartition(topic, 0)
-
-    def found():
-        return admin.list_offsets({partition: spec}, request_timeout=30)[partition].result(60)
-
-    return wait_until(found, "an offset", ignore=KafkaException).offset
 
 
 def fetch(account, node, name, start):
@@ -100,12 +92,7 @@ def tiered(make_module_cluster, s3):
         node.flags += ["--record-memory-bytes", "8MiB"]
     tenants = Tenants(cluster)
     acme = tenants.create_tenant("acme")
-    compacted = {
-        "cleanup.policy": "compact",
-        "segment.ms": "100",
-        "min.cleanable.dirty.ratio": "0",
-        "delete.retention.ms": "0",
-    }
+    compacted = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
     for name, config in {"events": {}, "transactions": {}, "state": compacted, "disabled": {}}.items():
         create_topic(acme, name, replicas=3, config=TIERED | {"segment.bytes": "1048576"} | config)
     tenants.degrade()
@@ -124,9 +111,9 @@ def test_records_leave_the_disks_and_stay_readable(tiered, s3):
     wait_until(lambda: all(disk_bytes(node) < 1_000_000 for node in tiered.cluster.running), "empty disks")
     assert values(acme, "events") == VALUES
     assert total(tiered.cluster, "downloaded_bytes_total") > 9_000_000
-    assert offset(acme, "events", OffsetSpec.earliest()) == 0
-    assert offset(acme, "events", OffsetSpec.for_timestamp(START + 1)) == 100
-    assert offset(acme, "events", OffsetSpec.max_timestamp()) == 200
+    assert list_offset(acme, "events", OffsetSpec.earliest()) == 0
+    assert list_offset(acme, "events", OffsetSpec.for_timestamp(START + 1)) == 100
+    assert list_offset(acme, "events", OffsetSpec.max_timestamp()) == 200
     largest = max(s3.objects("cluster/tiered/").items(), key=lambda item: item[1])[0]
     assert b"plaintext" not in s3.get(largest)
 
@@ -175,17 +162,25 @@ def test_producers_and_tail_consumers_outlast_an_outage(tiered):
 
 
 def test_disabling_deletes_the_remote_records(tiered):
-    wait_until(lambda: offset(tiered.acme, "disabled", OffsetSpec.earliest()) == 1, "the log start to move")
+    wait_until(
+        lambda: list_offset(tiered.acme, "disabled", OffsetSpec.earliest()) == 1, "the log start to move"
+    )
 
 
 def test_compaction_removes_values_and_then_tombstones(tiered):
-    def records():
-        return [(message.key(), message.value()) for message in consume(tiered.acme, "state")]
+    def expect(what, *records):
+        def check():
+            seen = [(each.offset(), each.key(), each.value()) for each in consume(tiered.acme, "state")]
+            assert seen == list(records), f"{seen}, local from {local_start(tiered.acme, 'state')}"
+            return True
 
-    compacted = [(b"kept", b"2"), (b"deleted", None), (b"last", b"2")]
-    wait_until(lambda: records() == compacted, "the old values to go")
+        wait_until(check, what, ignore=AssertionError, interval=0.5)
+
+    expect("the old values to go", (3, b"kept", b"2"), (4, b"deleted", None), (5, b"last", b"2"))
+    # Set earlier, this would remove the tombstone a moment after the old values.
+    alter(tiered.acme, "state", {"delete.retention.ms": "0"})
     produce(tiered.acme, "state", [(b"last", b"3")])
-    wait_until(lambda: records() == [(b"kept", b"2"), (b"last", b"3")], "the tombstone to go")
+    expect("the tombstone to go", (3, b"kept", b"2"), (6, b"last", b"3"))
 
 
 def test_an_empty_replica_copies_only_the_tail(tiered):
@@ -209,11 +204,10 @@ def test_deletion_removes_the_objects(tiered, s3):
 
     before = objects(s3)
     tiered.tenants.admin.cli("cluster", "config", "set", "remote.storage.delete.delay.ms=0")
-    admin = AdminClient(acme.kafka_config())
-    for future in admin.delete_records([TopicPartition("events", 0, 250)]).values():
-        future.result(60)
+    delete_records(acme, "events", 0, 250)
     wait_until(lambda: stored() < 4_500_000, "the deleted records' objects to go")
     assert values(acme, "events")[:50] == VALUES[250:]
+    admin = AdminClient(acme.kafka_config())
     admin.delete_topics(["events"])["events"].result(60)
     tiered.tenants.admin.cli("tenant", "delete", "acme", "--yes")
     wait_until(lambda: not objects(s3), "all objects to go", timeout=120)

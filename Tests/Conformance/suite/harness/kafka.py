@@ -13,6 +13,50 @@ from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 from .system import wait_until
 
 MECHANISM = "SCRAM-SHA-256"
+LEADERSHIP_ERRORS = {
+    KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+    KafkaError.COORDINATOR_NOT_AVAILABLE,
+    KafkaError.LEADER_NOT_AVAILABLE,
+    KafkaError.NOT_COORDINATOR,
+    KafkaError.NOT_LEADER_FOR_PARTITION,
+    KafkaError.OFFSET_NOT_AVAILABLE,
+}
+
+
+def ask_leader(cluster, call, timeout=60):
+    """Return `call(admin)`, which is repeated only if it meets a change of leader or coordinator.
+
+    librdkafka's AdminClient does not retry then, and keeps the node that it has cached.
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        admin = AdminClient(cluster.kafka_config())
+        try:
+            return call(admin)
+        except KafkaException as error:
+            if error.args[0].code() not in LEADERSHIP_ERRORS or time.monotonic() > deadline:
+                raise
+        time.sleep(0.1)
+
+
+def delete_records(cluster, topic, partition, before):
+    """Return the partition's new log start offset."""
+
+    def delete(admin):
+        (future,) = admin.delete_records([TopicPartition(topic, partition, before)]).values()
+        return future.result(90).low_watermark
+
+    return ask_leader(cluster, delete)
+
+
+def list_offset(cluster, topic, spec):
+    """The offset in partition 0 that an `OffsetSpec` selects."""
+
+    def find(admin):
+        (future,) = admin.list_offsets({TopicPartition(topic, 0): spec}, request_timeout=30).values()
+        return future.result(60).offset
+
+    return ask_leader(cluster, find)
 
 
 def wait_for_leaders(client, topic):
