@@ -14,6 +14,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from harness import consume, create_topic, free_port, produce, rpc, run, wait_until
 from harness.admin import AdminAPI, with_admin_api
 from harness.cluster import MARTLET, PASSWORD, USER
+from harness.kafka import delete_records
 from harness.tenants import Account
 
 INPUTS = 4_000
@@ -147,9 +148,7 @@ def populate(tenants):
     create_topic(root, "orders", 2, config={"retention.ms": "987654321", "min.insync.replicas": "2"})
     produce(root, "orders", [CANARY, *(os.urandom(2_000) for _ in range(200))], partition=0)
     produce(root, "orders", [(b"key", b"zipped" * 50)] * 20, {"compression.type": "zstd"}, partition=1)
-    admin = AdminClient(root.kafka_config())
-    (deletion,) = admin.delete_records([TopicPartition("orders", 1, 7)]).values()
-    deletion.result(60)
+    delete_records(root, "orders", 1, 7)
     consumer = Consumer(root.kafka_config({"group.id": "billing"}))
     offsets = [TopicPartition("orders", 0, 50, "note"), TopicPartition("orders", 1, 9_999)]
     consumer.commit(offsets=offsets, asynchronous=False)

@@ -281,7 +281,9 @@ def test_the_admin_api_applies_the_same_acls(tenants, acme):
 
 def test_backed_prefixes_follow_their_keyspace(tenants, acme):
     etcd, caches = acme.etcd(), [client(acme, node) for node in tenants.cluster.running]
-    for key in (b"through:a", b"back:a"):
+    # A prefix has one flush timer, which an earlier test has started for `back:`.
+    cache_cli(acme, "prefix", "set", "late:", "--mode", "write-back", "--delay", "1m")
+    for key in (b"through:a", b"late:a"):
         etcd.put(key, b"stored")
         assert [cache.get(key) for cache in caches * 2] == [b"stored"] * 4
         assert caches[0].set(key, "cached") and caches[1].get(key) == b"cached"

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient
 
 from harness import MARTLET, ROOT, Process, consume, create_topic, run, wait_until
+from harness.kafka import ask_leader
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.tenants import Tenants
 
@@ -59,9 +59,13 @@ def plan(workload, result, *flags, **options):
 
 
 def topics_and_groups(account, prefix):
-    admin = AdminClient(account.kafka_config())
-    groups = [group.group_id for group in admin.list_consumer_groups(request_timeout=30).result().valid]
-    return [name for name in [*admin.list_topics(timeout=30).topics, *groups] if name.startswith(prefix)]
+    def names(admin):
+        groups = admin.list_consumer_groups(request_timeout=30).result()
+        if groups.errors:
+            raise KafkaException(groups.errors[0])
+        return [*admin.list_topics(timeout=30).topics, *(group.group_id for group in groups.valid)]
+
+    return [name for name in ask_leader(account, names) if name.startswith(prefix)]
 
 
 @pytest.fixture(scope="module")

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import (
     AdminClient,
     AlterConfigOpType,
@@ -18,7 +18,7 @@ from kafka.protocol.admin import IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import MetadataRequest
 
 from harness import wait_until
-from harness.kafka import consume, create_topic, produce, wait_for_leaders
+from harness.kafka import consume, create_topic, list_offset, produce, wait_for_leaders
 
 DAY_MS = 86_400_000
 
@@ -53,9 +53,8 @@ def auto_create(cluster, topic):
         return connection.call(request).topics[0]
 
 
-def log_start(admin, topic):
-    partition = TopicPartition(topic, 0)
-    return admin.list_offsets({partition: OffsetSpec.earliest()})[partition].result(60).offset
+def log_start(cluster, topic):
+    return list_offset(cluster, topic, OffsetSpec.earliest())
 
 
 def produce_aged(cluster, topic, days):
@@ -113,8 +112,8 @@ def test_existing_topics_follow_a_changed_default(cluster, admin, name):
     entry = describe(admin, ResourceType.TOPIC, name)["retention.ms"]
     assert (entry.value, entry.source) == (str(DAY_MS), ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG.value)
     assert list(entry.synonyms) == ["log.retention.hours", "log.retention.ms"]
-    wait_until(lambda: log_start(admin, name) == 1, "the old record to expire")
-    assert log_start(admin, own) == 0
+    wait_until(lambda: log_start(cluster, name) == 1, "the old record to expire")
+    assert log_start(cluster, own) == 0
     produce(cluster, own, [b"x" * 2000])
     with pytest.raises(KafkaException, match="MSG_SIZE_TOO_LARGE"):
         produce(cluster, name, [b"x" * 2000])
@@ -170,8 +169,7 @@ def test_settings_and_old_records_survive_a_restart(cluster, name):
     # Once this topic's record has expired, a retention check has run since the restart.
     witness = create_topic(cluster, name + "-witness", config={"retention.ms": "1000"})
     produce_aged(cluster, witness, days=1)
-    admin = AdminClient(cluster.kafka_config())
-    wait_until(lambda: log_start(admin, witness) == 1, "a retention check")
+    wait_until(lambda: log_start(cluster, witness) == 1, "a retention check")
     assert [message.value() for message in consume(cluster, name)] == [b"old"]
     cluster.nodes[2].kill()
     cluster.wait_for_brokers()

@@ -62,8 +62,9 @@ def root(tenants):
     return tenants.root
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def etcd(root):
+    """Not shared, because a token expires after five minutes without use."""
     return root.etcd()
 
 

@@ -169,10 +169,25 @@ def test_no_node_is_safe_to_stop_while_another_needs_its_records(make_cluster):
     damaged, other, _ = cluster.nodes
     fill(cluster, "orders")
     cluster.cli("cluster", "config", "set", "leader.replication.throttled.rate=10000")
-    flip_record(damaged, marker(20))
-    wait_until(lambda: damaged.metric("martlet_groups_damaged"), "the damage to be found", 120)
-    wait_until(lambda: not is_safe_to_stop(cluster, other), "the check to fail", 8)
-    assert is_safe_to_stop(cluster, damaged)
+
+    def is_damaged():
+        return damaged.metric("martlet_groups_damaged")
+
+    def is_reported_while_repairing(number):
+        flip_record(damaged, marker(number))
+        wait_until(is_damaged, "the damage to be found", 120)
+        # No node is safe to stop while the damaged one hands over its leadership.
+        wait_until(
+            lambda: (
+                not is_damaged()
+                or (is_safe_to_stop(cluster, damaged) and not is_safe_to_stop(cluster, other))
+            ),
+            "the check to fail for the other node only",
+        )
+        return is_damaged()
+
+    # A repair cannot be held, and a busy machine may miss one.
+    assert any(map(is_reported_while_repairing, (20, 21, 22)))
     wait_for_repair(damaged)
     wait_until(lambda: is_safe_to_stop(cluster, other), "the check to pass")
 

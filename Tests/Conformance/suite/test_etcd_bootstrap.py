@@ -3,6 +3,7 @@
 import json
 import os
 import re
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -75,7 +76,11 @@ class Member(Node):
     def listening(self):
         """The TCP addresses that the process listens on."""
         process = Path(f"/proc/{self.process.pid}")
-        sockets = {os.path.realpath(link).rpartition("/")[2] for link in (process / "fd").iterdir()}
+        sockets = set()
+        for link in (process / "fd").iterdir():
+            # The node may be closing a connection.
+            with suppress(FileNotFoundError):
+                sockets.add(os.readlink(link))
         rows = [row.split() for name in ("tcp", "tcp6") for row in (process / "net" / name).open()]
         local = [row[1].split(":") for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in sockets]
         return {".".join(map(str, bytes.fromhex(host)[::-1])) + f":{int(port, 16)}" for host, port in local}

@@ -7,12 +7,12 @@ import json
 
 import grpc
 import pytest
-from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewPartitions
 
 from harness import regions as shared
 from harness.etcd import rpc
-from harness.kafka import create_topic, produce, wait_for_leaders
+from harness.kafka import create_topic, delete_records, produce, wait_for_leaders
 from harness.mirror import Operator, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import (
@@ -102,8 +102,7 @@ def test_the_guide_to_leaving_kafka(operator, east, west):
         config = {"compression.type": codec, "linger.ms": 200}
         produce(east, "orders", values, config, timestamp=1_000_000, headers=[("h", b"v")])
     admin = AdminClient(east.kafka_config())
-    (deletion,) = admin.delete_records([TopicPartition("orders", 0, 7)]).values()
-    deletion.result(60)
+    delete_records(east, "orders", 0, 7)
     commit(east, "billing", "orders", 42)
 
     with Runbook(west.cluster, "docs/operations/migrate-from-kafka.md") as runbook:

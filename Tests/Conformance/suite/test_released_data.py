@@ -7,10 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
-from confluent_kafka.admin import AdminClient
 
 from fixtures import fragments
 from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
+from harness.kafka import ask_leader
 from harness.values import hash_of, value_files
 from released import (
     FIRST,
@@ -232,6 +232,6 @@ def test_a_snapshot_in_fragments_opens_whole(make_cluster):
     unpack("fragments", cluster.folder, THIRD)
     cluster.nodes[0].env["MARTLET_SHARDS"] = ""
     cluster.start()
-    admin = AdminClient(cluster.kafka_config())
-    group = admin.describe_consumer_groups([fragments.GROUP])[fragments.GROUP].result(60)
+    name = fragments.GROUP
+    group = ask_leader(cluster, lambda admin: admin.describe_consumer_groups([name])[name].result(60))
     assert len(group.members) == fragments.MEMBER_COUNT

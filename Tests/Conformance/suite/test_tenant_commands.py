@@ -16,6 +16,7 @@ from confluent_kafka.admin import (
 )
 
 from harness import MARTLET, consume, rpc, run, wait_until
+from harness.kafka import wait_for_leaders
 
 
 def assert_error(done, code, text):
@@ -126,19 +127,18 @@ def test_a_used_up_connections_quota_is_reported(tenants, name):
     admin.cli("produce", name, "one")
     admin.cli("quota", "set", "--for-user", "erin", "connections=1")
     tenants.sync()
-    metadata = AdminClient(admin.kafka_config()).list_topics(name, 60)
-    port = metadata.brokers[metadata.topics[name].partitions[0].leader].port
+    client, brokers = AdminClient(admin.kafka_config()), tenants.cluster.brokers()
     erin = tenants.certificate("initech/erin")
-    [leader] = [node for node in tenants.cluster.running if erin.port("kafka", node) == port]
-    flags = [*erin.connection_flags("kafka", leader), "--timeout", "2"]
     # Each command asks for metadata on one connection, and needs another one to the same node.
     for words in (("produce", name, "two"), ("consume", name)):
 
         def is_reported(words=words):
+            leader = brokers[wait_for_leaders(client, name)[0].leader]
+            flags = [*erin.connection_flags("kafka", leader), "--timeout", "2"]
             done = run(MARTLET, *words, *flags, check=False, timeout=25)
             return done.returncode == 1 and "'connections' quota is probably used up" in done.stderr
 
-        # The node may not have released the previous command's connection yet.
+        # The node may not have released the previous command's connection yet, or may no longer lead.
         wait_until(is_reported, f"the error of {words[0]}")
 
 

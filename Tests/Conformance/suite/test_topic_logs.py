@@ -5,11 +5,12 @@ import struct
 
 import lz4.frame
 import pytest
-from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.batches import CODECS, Partition, batch, now
+from harness.kafka import delete_records
 
 TEXT = b" ".join(b"%d" % (number * number % 1009) for number in range(5000))
 
@@ -96,11 +97,9 @@ def test_compression_levels_apply(degraded, name, codec, fast, small):
 def test_delete_records_follows_the_cleanup_policy(degraded, name):
     partition = Partition(degraded, name, {"cleanup.policy": "compact"})
     assert partition.produce(batch([(now(), b"k", b"v")])).error_code == 0
-    admin = AdminClient(degraded.kafka_config())
 
     def delete():
-        (future,) = admin.delete_records([TopicPartition(name, 0, 1)]).values()
-        return future.result(90).low_watermark
+        return delete_records(degraded, name, 0, 1)
 
     with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
         delete()
