@@ -3,6 +3,7 @@
 import signal
 import time
 
+import grpc
 import pytest
 
 from harness import rpc, run, wait_until
@@ -14,9 +15,13 @@ def remaining(cluster, lease):
 
 
 def grant_and_sleep(cluster, seconds):
-    with cluster.etcd() as client:
+    def attach():
         lease = client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=seconds)).ID
         client.put(b"held", b"1", lease=lease)
+        return lease
+
+    with cluster.etcd() as client:
+        lease = wait_until(attach, "a put before the lease expires", ignore=grpc.RpcError)
     wait_until(lambda: not any(node.metric("martlet_groups_awake") for node in cluster.running), "sleep")
     return lease
 
