@@ -11,7 +11,7 @@ public final class EtcdBudgets: Sendable {
     /// Responses that have been computed, and wait for room in `responses`.
     let heldResponses: SharedBudget
 
-    /// The memory of open calls and watches; a sole tenant is not charged.
+    /// The memory of open calls and watches.
     let calls: SharedBudget
 
     /// The part of `connections` that tenants divide.

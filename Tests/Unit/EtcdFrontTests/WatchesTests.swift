@@ -164,7 +164,7 @@ import Testing
 
     @Test func manyStreamsDoNotBlockTheirConnection() throws {
         var settings = EtcdFrontSettings()
-        settings.responseBudgetBytes = 4 << 20
+        settings.responseBudgetBytes = 16 << 20
         let node = Node(settings: settings)
         let client = try TestClient(node)
         try client.exchange()
@@ -176,6 +176,21 @@ import Testing
         for stream in streams.reversed() { client.http.reset(stream, .cancel) }
         #expect(try client.call(.put, PutRequest(key: "k")).status == .ok)
         #expect(node.fronts.allSatisfy { $0.dispatcher.calls.count == 0 })
+    }
+
+    @Test func theWatchesAndCallsOfASoleTenantHaveABudget() throws {
+        var settings = EtcdFrontSettings()
+        settings.responseBudgetBytes = 1 << 20
+        let client = try TestClient(Node(settings: settings))
+        let stream = client.open(.watch)
+        let request = WatchCreateRequest(key: ByteSlice([UInt8](repeating: 1, count: 100_000)))
+        let responses = try (0..<12).flatMap { _ in try watch(client, request, on: stream) }
+        #expect(responses.firstIndex { $0.canceled } == 11)
+        let others = (0..<8).map { _ in client.open(.watch) }
+        try client.exchange()
+        #expect(client.reply(others[7]).status == .unknown)
+        client.http.reset(stream, .cancel)
+        #expect(try watch(client, request, on: others[0]).map(\.canceled) == [false])
     }
 
     @Test func whatManyHearIsTheSameForEach() throws {

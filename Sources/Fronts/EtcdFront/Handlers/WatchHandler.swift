@@ -24,7 +24,7 @@ final class WatchHandler: CallHandler {
         let lease: BudgetLease?
     }
 
-    private typealias Permit = (QuotaPermit, BudgetLease?)
+    private typealias Permit = (QuotaPermit, BudgetLease)
 
     private struct Stream {
         /// The responses that the hub produced before it knew that the stream must pause, oldest first.
@@ -171,7 +171,6 @@ final class WatchHandler: CallHandler {
         guard let permit = context.pipeline.acquire(.watch, for: call.request.identity) else {
             throw ErrorMapping.throttled
         }
-        guard call.holder != .soleTenant else { return (permit, nil) }
         let byteCount = Limits.watchBytes + request.encodedLength
         guard let lease = context.budgets.calls.lease(byteCount, for: call.holder) else {
             throw ErrorMapping.tooManyRequests

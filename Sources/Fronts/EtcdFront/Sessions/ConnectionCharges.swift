@@ -83,7 +83,6 @@ final class ConnectionCharges {
             unverifiedCall = caller.isClusterIdentity ? nil : call
             move(to: payer)
         }
-        guard payer != .soleTenant else { return payer }
         guard openCalls <= Limits.callsAlwaysAdmitted || registry.calls.hasRoom(for: payer)
         else { return nil }
         registry.calls.add(Limits.callBytes, for: payer)
@@ -91,7 +90,7 @@ final class ConnectionCharges {
     }
 
     func release(callOf payer: BudgetHolder) {
-        if payer != .soleTenant { registry.calls.add(-Limits.callBytes, for: payer) }
+        registry.calls.add(-Limits.callBytes, for: payer)
     }
 
     /// Charges a call until the result is called; nil if it must be rejected.
