@@ -15,11 +15,6 @@ int martlet_sqlite_restrict(sqlite3 *db) {
         int code = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
         if (code != SQLITE_OK) return code;
     }
-    // These versions' Bloom filters hash a text's length, so a join would miss equal times in different
-    // formats. The mask is their SQLITE_BloomFilter.
-    if (sqlite3_libversion_number() < 3042000) {
-        sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db, 0x00080000);
-    }
     return sqlite3_drop_modules(db, NULL);
 }
 

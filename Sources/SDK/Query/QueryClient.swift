@@ -100,11 +100,7 @@ private struct ClientSource: QuerySource, Sendable {
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
-        do {
-            return try await schemas?.schema(id: id)?.queryDecoder
-        } catch let error as MartletError where error.meansNoRegistry {
-            return nil
-        }
+        try await schemas?.schema(id: id)?.queryDecoder
     }
 
     private static func missing(_ subject: String) -> QueryError {

@@ -11,7 +11,6 @@ extension QueryTests {
         ("offset BETWEEN 10 AND 14", 15), ("offset < 2 OR offset > 97", 12), ("offset = NULL", 0),
         ("timestamp >= 95000", 15), ("time > '1970-01-01 00:01:35.000'", 12),
         ("time >= datetime(90, 'unixepoch')", 30), ("1 LIMIT 3", 3),
-        ("(time, offset) > ('1970-01-01 00:01:35', 0)", 15), ("timestamp >= '95000'", 15),
         ("1 ORDER BY partition, offset LIMIT 3", 3),
     ])
     func aTopicIsReadOnlyWhereItMatters(condition: String, count: Int) async throws {
@@ -95,18 +94,12 @@ extension QueryTests {
             (0..<24).map { .init(timestamp: Int64(($0 * 7 + partition) % 13) * 250 - 1) }
         }
         let numbers = ["1", "10.5", "-1", "'7'", "NULL", "1e300", "-9223372036854775808", "x'01'"]
-        let times = [
-            "'1970-01-01 00:00:01.249'", "'1970-01-01 00:00:01'", "'1970-01-01T01:00:01+01'", "''",
-        ]
-        let prefixes = [
-            "time LIKE '1970-01-01 00:00:01%'", "time > '1970'", "time <= '1970'", "time < '2'",
-            "time >= '2'",
-        ]
+        let times = ["'1970-01-01 00:00:01.249'", "'1970-01-01 00:00:01'", "'1970'", "''", "'2'"]
         let operands = [
             ("partition", ["0", "0.5", "'a'"]), ("offset", numbers),
             ("timestamp", ["999", "999.5", "-1", "9223372036854775807"]), ("time", times),
         ]
-        for condition in conditions(operands) + prefixes {
+        for condition in conditions(operands) + ["time LIKE '1970-01-01 00:00:01%'"] {
             try await expectSameRowsAsACopy(
                 of: "topic('t')",
                 "partition, offset, timestamp, time",

@@ -4,21 +4,6 @@ import Testing
 @testable import MartletQuery
 
 extension QueryTests {
-    @Test func timesAreOrderedAsInstantsAmongOtherTexts() {
-        let ascending: [[ByteSlice]] = [
-            ["09:00", "09:00:00.000"], ["2024-02"],
-            ["2024-02-29 23:30", "2024-03-01T00:30+01", "20240229T233000Z"], ["2024-02-30"],
-            ["2025-01-01", "2024-12-31 24:00", "2024-12-31T18:30:00-0530"],
-            ["2025-01-01T00:00:00.000000001Z"], ["2025-01-01T08:00Z.log"], ["2025-01-01T09"], ["3"],
-        ]
-        let ranked = ascending.enumerated().flatMap { rank, texts in texts.map { (rank, $0) } }
-        for (rank, text) in ranked {
-            for (otherRank, other) in ranked {
-                #expect(TimeCollation.compare(text, other).signum() == (rank - otherRank).signum())
-            }
-        }
-    }
-
     @Test func aUnionMayUseAnOuterAggregate() async throws {
         cluster.addNumbers(count: 1)
         let sql = """

@@ -137,12 +137,13 @@ extension QueryTests {
         "SELECT load_extension('none')", "SELECT fts3_tokenizer('simple')",
         "SELECT * FROM pragma_database_list", "SELECT * FROM topic", "SELECT * FROM topic('a b')",
         "SELECT * FROM keyspace('a\nb')", "SELECT * FROM t WHERE timestamp > '2026-01-01'",
-        "SELECT * FROM t WHERE time > '2026-02-30T10:00:00Z'", "SELECT * FROM t WHERE time > 5",
-        "SELECT max(time) /* ' */ > 'yesterday' FROM t", "SELECT time > 1767268800 FROM t",
-        "SELECT CAST(time AS DATE) FROM t", "SELECT date(time, '-1 week') FROM t",
-        "SELECT max(time) - min(time) FROM t", "SELECT strftime('%Q', time) FROM t",
+        "SELECT * FROM t WHERE time > '2026-01-01T10:00:00Z'", "SELECT * FROM t WHERE time > 5",
+        "SELECT * FROM t WHERE time > '1970-01-01T00:00:00Z' OR key = 'x'",
+        "SELECT count(*) FILTER (WHERE time > '1970-01-01 01:00+02:00') FROM t",
+        "SELECT max(time) /* ' */ > '1970-01-01T00:00' FROM t", "SELECT time > 1767268800 FROM t",
         "SELECT time > 2026-01-05 FROM t",
         "SELECT timestamp IN (SELECT m FROM (SELECT time AS m FROM t UNION SELECT 5)) FROM t",
+        "SELECT time IN ('1970-01-01' || 'T00:00') FROM t",
         "SELECT timestamp >= '1970-01-01' FROM t",
     ])
     func isRejected(sql: String) async throws {

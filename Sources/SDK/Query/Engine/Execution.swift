@@ -23,19 +23,29 @@ struct Execution {
         self.session = session
         database = try Sandbox.open(limits: session.query.limits, session.channel)
         try JSONFunctions.install(in: database, session)
-        try database.defineCollation(TimeCollation.name, TimeCollation.compare)
-        try session.checks.install(in: database)
-        try DateFunctions.install(in: database, session.checks)
+        try TimeCollation.install(in: database)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)
         try TableModule.register(KeyTable(isNamed: false, session), as: "keys", in: database)
     }
 
     private func run() throws {
-        let original = try prepare()
-        // A column without an alias is named by its SQL text, which the hooks would change.
-        session.columns = original.columnNames
-        let statement = try prepareWithHooks() ?? original
+        var statement = try prepare()
+        // A column without an alias is named by its SQL text, which the collations would change.
+        session.columns = statement.columnNames
+        if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
+            case let sql = try TimeCollation.applied(to: session.query, nestsSubqueries: true),
+            sql.utf8.count > session.query.sql.utf8.count
+        {
+            database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
+            do {
+                statement = try Statement(sql, in: database) ?? statement
+            } catch is SQLiteError {
+                // A subquery that uses an outer aggregate cannot be nested in another.
+                let flat = try TimeCollation.applied(to: session.query, nestsSubqueries: false)
+                statement = try Statement(flat, in: database) ?? statement
+            }
+        }
         let parameters = session.query.parameters
         guard statement.parameterCount == parameters.count else {
             throw QueryError(
@@ -52,35 +62,7 @@ struct Execution {
         } catch let error as SQLiteError {
             throw Self.explain(error, as: .failed, session)
         }
-        try session.checks.verify()
         try session.flush(evenIfEmpty: session.statistics.rows == 0)
-    }
-
-    /// Returns nil for a statement that SQLite rejects with the hooks, if it shows no sign of times.
-    private func prepareWithHooks() throws -> Statement? {
-        let sql = session.query.sql
-        database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
-        var reason = ""
-        // A subquery that uses an outer aggregate cannot be nested in another.
-        for nestsSubqueries in [true, false] {
-            let hooks = try OperatorHooks(sql, session.checks, nestsSubqueries: nestsSubqueries)
-            do {
-                return try Statement(hooks.sql, in: database)
-            } catch let error as SQLiteError {
-                reason = error.message
-            }
-        }
-        session.checks.sides = []
-        guard Self.mentionsTime(sql) else { return nil }
-        throw QueryError(
-            .limitExceeded,
-            "cannot check the times in this query: \(reason)",
-            hint: "name computed columns with AS, and move deeply nested parts into WITH"
-        )
-    }
-
-    private static func mentionsTime(_ sql: String) -> Bool {
-        (try? SQLNode.tree(of: SQLTokens.split(sql)))?.mentionsTime == true
     }
 
     /// Prepares the statement, and adds a table for each topic that SQLite reports as missing.
@@ -145,23 +127,16 @@ struct Execution {
         default: break
         }
         if message.hasSuffix("may not be modified") { return notASelect }
-        return QueryError(code, message, hint: hint(for: message, in: session.query.sql))
+        return QueryError(code, message, hint: hint(for: message))
     }
 
-    private static func hint(for message: String, in sql: String) -> String? {
+    private static func hint(for message: String) -> String? {
         if message.hasPrefix("no such column") {
             return "put text in single quotes, and read a JSON field with: value ->> 'name'"
         }
         if message.hasPrefix("near \"-\"") || message.hasPrefix("near \".\"") {
             return TopicResolver.quotingHint
         }
-        let isOtherDialect = ["near ", "no such function", "unrecognized token"].contains {
-            message.hasPrefix($0)
-        }
-        let namesTime = ["date", "time", "year", "month", "week", "day", "hour", "minute", "epoch"]
-            .contains {
-                message.lowercased().firstRange(of: $0) != nil
-            }
-        return isOtherDialect && (namesTime || mentionsTime(sql)) ? QueryError.timeSyntaxHint : nil
+        return nil
     }
 }

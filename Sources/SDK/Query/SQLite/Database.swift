@@ -14,6 +14,9 @@ final class Database {
     /// The error of a callback, of which SQLite passes on only that there was one.
     var callbackError: (any Error)?
 
+    /// The names of the tables' columns that the prepared statements use.
+    private(set) var readColumns: Set<String> = []
+
     private var isDeclaringTable = false
 
     /// What SQLite has pointers to; it is released after the connection has closed.
@@ -69,6 +72,7 @@ final class Database {
         limit(SQLITE_LIMIT_ATTACHED, to: 0)
         let isAllowed = Callback<(action: Int32, names: [String]), Bool> { [unowned self] request in
             let (action, names) = request
+            if action == SQLITE_READ { readColumns.insert(names[1]) }
             return switch action {
             case _ where isDeclaringTable: true
             case SQLITE_SELECT, SQLITE_READ, SQLITE_RECURSIVE: true
@@ -129,60 +133,26 @@ final class Database {
         }
     }
 
-    /// Defines `name(VALUE[, INDEX])`, which returns the value with its subtype if `body` returns nil.
-    ///
-    /// A join may call it for each pair of rows, so it builds no arrays.
-    func defineCheck(_ name: String, _ body: @escaping (SQLValue, Int) throws -> SQLValue?) throws {
-        let callback = CheckCallback(database: self, body)
-        let code = sqlite3_create_function(
-            handle,
-            name,
-            -1,
-            SQLITE_UTF8 | SQLITE_DETERMINISTIC | Self.subtypeFlags,
-            context(for: callback),
-            { call, count, arguments in
-                guard count > 0, let arguments else { return }
-                let callback: CheckCallback = object(at: sqlite3_user_data(call))
-                let index = count > 1 ? Int(sqlite3_value_int(arguments[1])) : -1
-                do {
-                    guard let result = try callback.body(SQLValue(arguments[0]), index) else {
-                        return sqlite3_result_value(call, arguments[0])
-                    }
-                    result.setAsResult(of: call)
-                } catch {
-                    sqlite3_result_error_code(call, callback.database.resultCode { throw error })
-                }
-            },
-            nil,
-            nil
-        )
-        try check(code)
-    }
-
-    /// Defines an order of the texts that may be times; others are compared in place, as bytes.
-    func defineCollation(_ name: String, _ compare: @escaping (ByteSlice, ByteSlice) -> Int) throws
-    {
+    /// Defines an order of texts; an error of `compare` ends the statement before its next row.
+    func defineCollation(
+        _ name: String,
+        _ compare: @escaping (ByteSlice, ByteSlice) throws -> Int
+    ) throws {
         typealias Comparison = Callback<(ByteSlice, ByteSlice), Int32>
-        let callback = Comparison { left, right in Int32(compare(left, right).signum()) }
+        let callback = Comparison { [unowned self] left, right in
+            var order = 0
+            if resultCode(of: { order = try compare(left, right) }) != SQLITE_OK {
+                sqlite3_interrupt(handle)
+            }
+            return Int32(order.signum())
+        }
         let code = sqlite3_create_collation(handle, name, SQLITE_UTF8, context(for: callback)) {
             context,
             leftCount,
             left,
             rightCount,
             right in
-            let count = Int(min(leftCount, rightCount))
-            guard count > 0, let first = left?.assumingMemoryBound(to: UInt8.self),
-                let second = right?.assumingMemoryBound(to: UInt8.self)
-            else { return leftCount - rightCount }
-            let index = (0..<count).first { first[$0] != second[$0] }
-            let order = index.map { Int32(first[$0]) - Int32(second[$0]) } ?? leftCount - rightCount
-            guard order != 0, first[0].isDecimalDigit, second[0].isDecimalDigit,
-                TimeValue.hasSeparator(count: Int(leftCount), { first[$0] })
-                    || TimeValue.hasSeparator(count: Int(rightCount), { second[$0] })
-            else {
-                return order
-            }
-            return Comparison.at(context).call(
+            Comparison.at(context).call(
                 (ByteSlice(left, count: leftCount), ByteSlice(right, count: rightCount))
             )
         }
@@ -217,15 +187,6 @@ final class Database {
             nil
         )
         try check(code)
-    }
-}
-
-private final class CheckCallback {
-    unowned let database: Database
-    let body: (SQLValue, Int) throws -> SQLValue?
-
-    init(database: Database, _ body: @escaping (SQLValue, Int) throws -> SQLValue?) {
-        (self.database, self.body) = (database, body)
     }
 }
 

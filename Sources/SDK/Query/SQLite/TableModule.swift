@@ -58,14 +58,14 @@ final class TableModule {
         for index in 0..<Int(request.nConstraint) {
             let offered = request.aConstraint[index]
             guard let comparison = Self.operators[Int32(offered.op)] else { continue }
-            var constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
+            let constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
             let isArgument =
                 comparison == .equal && (0..<table.argumentCount).contains(constraint.column)
             if isArgument { arguments.insert(constraint) }
             let collation = sqlite3_vtab_collation(pointer, Int32(index))
-            constraint.isBinary = !isArgument && sqlite3_stricmp(collation, "BINARY") == 0
-            let isOrdered =
-                constraint.isBinary || sqlite3_stricmp(collation, TimeCollation.name) == 0
+            let isOrdered = ["BINARY", TimeCollation.name].contains { (name: String) in
+                sqlite3_stricmp(collation, name) == 0
+            }
             guard offered.usable != 0,
                 isArgument ? !plan.constraints.contains(constraint) : isOrdered,
                 let selectivity = isArgument ? 1 : table.selectivity(of: constraint)

@@ -14,9 +14,6 @@ struct Constraint: Hashable {
 
     let column: Int
     let comparison: Operator
-
-    /// Whether texts are compared as bytes, and not by `TimeCollation`; false for a table's argument.
-    var isBinary = false
 }
 
 /// How a query reads a table.

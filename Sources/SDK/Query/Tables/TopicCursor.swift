@@ -146,12 +146,12 @@ final class TopicCursor: TableCursor {
         case .time: return timeText.text(of: record.timestamp).map { .text($0) } ?? .null
         case .timestamp: return .integer(record.timestamp)
         case .key:
-            let key = try decodedKey ?? decoded(record.key, isKey: true)
+            let key = try decodedKey ?? decoded(record.key)
             decodedKey = key
             return key
         case .value:
             session.lastValueOrigin = .record(partition, offset: record.offset.number)
-            let value = try decodedValue ?? decoded(record.value, isKey: false)
+            let value = try decodedValue ?? decoded(record.value)
             decodedValue = value
             return value
         case .headers: return Self.json(of: record.headers)
@@ -162,10 +162,10 @@ final class TopicCursor: TableCursor {
     }
 
     /// Decodes bytes that name a registered schema and fit it; others may be any binary data, and stay.
-    private func decoded(_ bytes: ByteSlice?, isKey: Bool) throws -> SQLValue {
+    private func decoded(_ bytes: ByteSlice?) throws -> SQLValue {
         guard let bytes else { return .null }
         guard let id = bytes.schemaID else { return .text(bytes) }
-        guard let decode = try session.decoder(ofSchema: id, isKey: isKey)?.decode,
+        guard let decode = try session.decoder(ofSchema: id)?.decode,
             let json = try? decode(bytes.array)
         else {
             session.statistics.undecodedValues += 1

@@ -63,7 +63,7 @@ struct TopicBounds {
             case .partition: partitions.narrow(constraint.comparison, value)
             case .offset: offsets.narrow(constraint.comparison, value)
             case .timestamp: try narrowTimestamp(constraint.comparison, value)
-            case .time: try narrowTime(constraint, value)
+            case .time: try narrowTime(constraint.comparison, value)
             default: continue
             }
         }
@@ -78,28 +78,24 @@ struct TopicBounds {
     )
         throws
     {
-        guard case .text(let text) = value else { return times.narrow(comparison, value) }
-        guard Double(text.text) != nil else { throw QueryError.timeAndNumber }
-        times.narrow(comparison, Int64(text.text).map(SQLValue.integer) ?? value)
+        if case .text(let text) = value, Double(text.text) == nil {
+            throw TimeCollation.textForNumber
+        }
+        times.narrow(comparison, value)
     }
 
-    private mutating func narrowTime(_ constraint: Constraint, _ value: SQLValue) throws {
-        let comparison = constraint.comparison
+    private mutating func narrowTime(_ comparison: Constraint.Operator, _ value: SQLValue) throws {
         guard value != .null else { return times.narrow(comparison, value) }
-        guard case .text(let text) = value else { throw QueryError.timeAndNumber }
-        let isBound = comparison != .equal && TimeCollation.isStartOfDate(text)
-        if !constraint.isBinary, !isBound, !TimeValue.isMissing(text) {
-            guard let time = TimeCollation.time(text) else { throw QueryError.invalidTime(text) }
-            guard time.hasDate else { throw QueryError.timeAndClock }
+        guard case .text(let text) = value, TimeCollation.isPrefixOfTime(text) else {
+            throw TimeCollation.otherFormat
         }
-        func order(_ time: ByteSlice) -> Int {
-            constraint.isBinary ? time.order(against: text) : TimeCollation.compare(time, text)
-        }
+        // The bounds hold for both collations: `>` keeps more without the trailing zeros, `<=` with them.
+        let last = comparison == .greater ? text : TimeCollation.completed(text)
         var format = TimeText()
         times.narrow(
             comparison,
-            firstNotBelow: format.firstTime { order($0) >= 0 },
-            firstAbove: format.firstTime { order($0) > 0 }
+            firstNotBelow: format.firstTime { $0 >= text },
+            firstAbove: format.firstTime { $0 > last }
         )
     }
 }

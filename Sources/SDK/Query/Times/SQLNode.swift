@@ -9,15 +9,9 @@ struct SQLNode {
     private static let longOperators: Set = [
         "<=", ">=", "<>", "!=", "==", "<<", ">>", "||", "->", "->>",
     ]
-    fileprivate static let timeWords: Set = [
-        "time", "timestamp", "date", "datetime", "strftime", "unixepoch", "julianday",
-        "current_date", "current_time", "current_timestamp", "now", "interval", "extract",
-        ":date", ":time", ":timestamp", ":timestamptz", ":interval",
-    ]
 
     /// In lower case, except for a text literal; `(` or `case` for a group.
     var word: String
-    let source: String
     var tokens: ClosedRange<Int>
     var children: List = []
 
@@ -29,9 +23,14 @@ struct SQLNode {
 
     var isSubquery: Bool { ["select", "with", "values"].contains(children.first?.word ?? "") }
 
-    /// Leaves out spaces and comments.
+    /// Whether the word occurs at any depth.
+    func contains(_ word: String) -> Bool {
+        self.word == word || children.contains { $0.contains(word) }
+    }
+
+    /// Leaves out spaces, comments, and the words that change no operand: `NOT`, `ALL` and `DISTINCT [FROM]`.
     static func tree(of tokens: [ByteSlice]) throws(QueryError) -> List {
-        var (nodes, open) = ([SQLNode](), [Int]())
+        var (nodes, open, previous) = ([SQLNode](), [Int](), "")
         for (index, token) in tokens.enumerated() {
             let word = token.literal == nil ? token.text.lowercased() : token.text
             if token[0] <= 0x20 || word.utf8.starts(with: "--".utf8)
@@ -39,12 +38,13 @@ struct SQLNode {
             {
                 continue
             }
-            if let start = open.last, word == (nodes[start].word == "(" ? ")" : "end"),
-                // `end` may also name a column.
-                word == ")"
-                    || start < nodes.count - 1
-                        && !OperatorScanner.expectsOperand(after: nodes[nodes.count - 1].word)
+            defer { previous = word }
+            if ["not", "all", "distinct", ";"].contains(word)
+                || (previous, word) == ("distinct", "from")
             {
+                continue
+            }
+            if let start = open.last, word == (nodes[start].word == "(" ? ")" : "end") {
                 open.removeLast()
                 nodes[start].children = Array(nodes[(start + 1)...])[...]
                 nodes[start].tokens = nodes[start].tokens.lowerBound...index
@@ -53,7 +53,7 @@ struct SQLNode {
                 nodes[nodes.count - 1].word += word
             } else {
                 if word == "(" || word == "case" { open.append(nodes.count) }
-                nodes.append(SQLNode(word: word, source: token.text, tokens: index...index))
+                nodes.append(SQLNode(word: word, tokens: index...index))
             }
             guard open.count <= depthMax else {
                 throw QueryError(.limitExceeded, "the query is nested more than \(depthMax) deep")
@@ -64,28 +64,6 @@ struct SQLNode {
 }
 
 extension SQLNode.List {
-    /// The indexes of the first and the last token.
-    var tokens: ClosedRange<Int> {
-        (first?.tokens.lowerBound ?? 0)...(last?.tokens.upperBound ?? 0)
-    }
-
-    /// Whether the text alone shows that times are involved.
-    var mentionsTime: Bool {
-        contains { node in
-            SQLNode.timeWords.contains(node.name) || node.children.mentionsTime
-                || ByteSlice(node.word).literal.flatMap { TimeValue($0) } != nil
-        }
-    }
-
-    /// Whether the word occurs at any depth.
-    func mentions(_ word: String, inSubqueries: Bool = true) -> Bool {
-        contains { node in
-            node.word == word
-                || (inSubqueries || !node.isSubquery)
-                    && node.children.mentions(word, inSubqueries: inSubqueries)
-        }
-    }
-
     /// The runs between the separators, each with the one before it; the first has an empty one.
     func parts(_ separators: Set<String>) -> [(lead: String, nodes: Self)] {
         split(omittingEmptySubsequences: false) { separators.contains($0.word) }.map {
