@@ -47,6 +47,12 @@ public enum Limits {
     /// The retention check interval per partition, thousands of times what checking one takes.
     static let retentionCheckNanosecondsPerPartition: UInt64 = 2_500_000
 
+    /// The most partitions that a shard checks, and so wakes for cleaning, in a single tick.
+    static let partitionsCheckedAtOnceMax = 512
+
+    /// The partitions that a shard with more checks per tick.
+    static let partitionsCheckedPerTick = 64
+
     /// The longest time between two retention checks, however many partitions there are.
     static let retentionCheckNanosecondsMax: UInt64 = 300_000_000_000
 

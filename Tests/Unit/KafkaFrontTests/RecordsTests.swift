@@ -1,7 +1,9 @@
 import MartletBytes
 import MartletController
+import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
 import MartletStreams
 import Testing
 
@@ -244,6 +246,31 @@ import Testing
         broker.pass(milliseconds: 11_000)
         let fetched: FetchResponse = try client.ask(fetch("orders", from: 1), version: 11)
         #expect(fetched.topics.first?.partitions.first?.logStartOffset == 1)
+    }
+
+    @Test func manyPartitionsAreCleanedOverSeveralTicks() throws {
+        let broker = Broker()
+        // With more shards, each would have few enough to check at once.
+        guard broker.node.shards.count == 1 else { return }
+        try broker.create("orders", partitions: 600, ["retention.ms": "60000"])
+        broker.pass(milliseconds: 2_000)
+        let groups = try #require(broker.shard.metadata?.topics[key: "orders"]).partitions.map(
+            \.group
+        )
+        let (client, old) = (Client(broker), batch(["old"], time: Broker.wallTime - 120_000))
+        let written = [0, 63, 64, 599]
+        for index in written {
+            let request = ProduceRequest(old, to: "orders", partition: Int32(index))
+            let _: ProduceResponse = try client.ask(request, version: 9)
+        }
+        var counts: Set<Int> = []
+        for _ in 0..<400 where !counts.contains(written.count) {
+            broker.pass(milliseconds: 100)
+            counts.insert(
+                written.count { broker.shard.partition(groups[$0])?.logStartOffset == Offset(1) }
+            )
+        }
+        #expect(counts.contains(written.count) && !counts.isDisjoint(with: 1..<written.count))
     }
 
     @Test(arguments: [(0, 5), (2_000, 5), (10_000, 25), (200_000, 300)] as [(Int, UInt64)])

@@ -66,7 +66,7 @@ final class FirstElections: RequestHandler {
 
     /// Whether the group exists and this node has never known it to have a leader.
     private func isNew(_ group: GroupID) -> Bool {
-        guard shard.lastTerm(of: group) == .zero, shard.leader(of: group) == nil,
+        guard shard.leader(of: group) == nil, shard.lastTerm(of: group) == .zero,
             let image = shard.metadata
         else { return false }
         return image.partition(of: group) != nil

@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletStreams
 
 /// Finds topics by name or ID, with their settings parsed; an update costs only what has changed.
 ///
@@ -50,6 +51,9 @@ final class TopicIndex {
     private var byID: [TopicID: Entry] = [:]
     private var byKey: [ByteSlice: Entry] = [:]
 
+    /// The coordinator keys of the topics whose roll policy is not the built-in one.
+    private(set) var keysWithRollPolicy: Set<ByteSlice> = []
+
     /// The stored names of the topics with a pinned coordinator key, and the keys of those in the trash.
     private(set) var pinnedNames: [ByteSlice: ByteSlice] = [:]
     private(set) var deletedKeys: Set<ByteSlice> = []
@@ -62,6 +66,7 @@ final class TopicIndex {
         if defaults != self.defaults {
             (records, byName, byID, byKey, lookalikes) = ([], [:], [:], [:], [:])
             (pinnedNames, deletedKeys) = ([:], [])
+            keysWithRollPolicy = []
             self.defaults = defaults
         }
         // A renamed topic has two changes, in either order.
@@ -104,6 +109,9 @@ final class TopicIndex {
 
     private func insert(_ entry: Entry) {
         byKey[entry.coordinatorKey] = entry
+        if entry.settings.rollPolicy != RollPolicy() {
+            keysWithRollPolicy.insert(entry.coordinatorKey)
+        }
         if entry.topic.pinnedKey != nil { pinnedNames[entry.coordinatorKey] = entry.storedName }
         guard !entry.topic.isDeleted else {
             deletedKeys.insert(entry.coordinatorKey)
@@ -124,6 +132,7 @@ final class TopicIndex {
         byKey[coordinatorKey] = nil
         pinnedNames[coordinatorKey] = nil
         deletedKeys.remove(coordinatorKey)
+        keysWithRollPolicy.remove(coordinatorKey)
         guard let key = name.underscored else { return }
         lookalikes[key]?.removeAll { $0 == record.name }
         if lookalikes[key]?.isEmpty == true { lookalikes[key] = nil }

@@ -21,7 +21,19 @@ final class RetentionScheduler: RequestHandler {
         var needsScan = false
     }
 
+    /// A check of all partitions, which takes several ticks on a shard with many.
+    private struct Pass {
+        let start: Instant
+        let topics: SortedRecords<TopicRecord>
+
+        /// The next partition to check.
+        var next = (topic: 0, partition: 0)
+        var partitionCount = 0
+        var storedBytes = 0
+    }
+
     unowned let context: HandlerContext
+    private var pass: Pass?
     private var nextCheck = Instant.zero
     private var pace = CleanupPace()
 
@@ -52,7 +64,11 @@ final class RetentionScheduler: RequestHandler {
     func tick() {
         configureNewReplicas()
         advanceScans()
-        if now >= nextCheck { checkAllPartitions() }
+        if pass == nil, now >= nextCheck {
+            pace.beginCheck(under: clusterSettings, at: now)
+            pass = Pass(start: now, topics: allTopics.records)
+        }
+        advancePass()
         confirmDueCleanups()
     }
 
@@ -65,25 +81,51 @@ final class RetentionScheduler: RequestHandler {
         }
     }
 
-    private func checkAllPartitions() {
+    /// How many partitions this tick may check; cleanups that await confirmation count, as they start together.
+    private var checkBudget: Int {
+        let count = min(shard.groupCount, shard.metadata?.partitionCount ?? 0)
+        guard count > Limits.partitionsCheckedAtOnceMax else { return .max }
+        return min(
+            Limits.partitionsCheckedPerTick,
+            Limits.partitionsCheckedAtOnceMax - dueCleanups.count
+        )
+    }
+
+    private func advancePass() {
+        guard var pass = pass.take() else { return }
         let wallTime = context.wallTime
-        var (partitionCount, storedBytes) = (0, 0)
-        pace.beginCheck(under: clusterSettings, at: now)
-        for entry in allTopics.records.compactMap(allTopics.entry) {
-            partitionCount += entry.topic.partitions.count
-            if entry.settings.remote.isEnabled { context.tiering?.prepare() }
-            for group in ownGroups(of: entry.topic) {
-                check(group, of: entry, wallTime)
-                storedBytes += shard.recordBytes(of: group)
+        var budget = checkBudget
+        while pass.next.topic < pass.topics.count {
+            // The topic may have been changed or deleted since the pass began.
+            if let entry = allTopics.entry(of: pass.topics[pass.next.topic]) {
+                if entry.settings.remote.isEnabled { context.tiering?.prepare() }
+                for partition in entry.topic.partitions.dropFirst(pass.next.partition) {
+                    guard budget > 0 else { return self.pass = pass }
+                    pass.next.partition += 1
+                    guard context.router.owner(of: partition.group) == context.router.shard else {
+                        continue
+                    }
+                    budget -= 1
+                    check(partition.group, of: entry, wallTime)
+                    pass.storedBytes += shard.recordBytes(of: partition.group)
+                }
+                pass.partitionCount += entry.topic.partitions.count
             }
+            pass.next = (pass.next.topic + 1, 0)
         }
-        context.counters.storedRecordBytes = storedBytes
+        finish(pass)
+    }
+
+    private func finish(_ pass: Pass) {
+        context.counters.storedRecordBytes = pass.storedBytes
         let minimum = min(
             settings.retentionCheckNanoseconds,
             clusterSettings.nanoseconds(.retentionCheckInterval),
             clusterSettings.nanoseconds(.cleanerBackoff)
         )
-        nextCheck = now + Self.interval(partitionCount: partitionCount, minimum: minimum)
+        let interval = Self.interval(partitionCount: pass.partitionCount, minimum: minimum)
+        // The last cleanups need time to be confirmed under this pass's pace.
+        nextCheck = max(pass.start + interval, now + minimum)
     }
 
     /// Replicas need their roll policy before their first flush, so that all of them end their segments at
@@ -96,6 +138,7 @@ final class RetentionScheduler: RequestHandler {
         if changed.contains(where: { index[$0.id]?.settings.remote.isEnabled == true }) {
             context.tiering?.prepare()
         }
+        guard !index.keysWithRollPolicy.isEmpty else { return }
         // Replicas also open without a change of their topic, after a restart for example.
         let explained = changed.reduce(0) { $0 + ownGroups(of: $1).count }
         let needsAll =
