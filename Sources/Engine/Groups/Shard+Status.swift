@@ -45,11 +45,7 @@ extension Shard {
     public var haltedGroupCount: Int { engine.replicas.count(where: engine.repair.isHalted) }
 
     /// The groups whose log, snapshot or records are damaged and not repaired yet.
-    public var damagedGroupCount: Int {
-        engine.replicas.count {
-            $0.raft.isDamaged && !$0.isArriving || $0.recordCondition != .intact
-        }
-    }
+    public var damagedGroupCount: Int { engine.replicas.count(where: \.needsRepair) }
 
     /// Whether writes are refused until the disk has space again.
     public var isStorageFull: Bool { engine.journal.isFull }

@@ -84,6 +84,16 @@ public final class Replica {
 
     public var hasKnownLeader: Bool { raft.leader != nil }
 
+    /// Raft's committed configuration, for passes over all replicas: asking Raft copies its whole state.
+    public var committedConfiguration: GroupConfiguration {
+        if !isTouched, let reported = reportedConfiguration.committed,
+            reported == raft.configuration
+        {
+            return reported
+        }
+        return raft.committedConfiguration
+    }
+
     /// Whether the replica's timers are stopped until the `ElectionPacer` gives it a turn.
     public var isAwaitingTurn: Bool { pacing.stage != .running }
 
@@ -95,6 +105,9 @@ public final class Replica {
 
     /// Whether the journal records this replica as damaged.
     public var isMarkedDamaged: Bool { repair.isMarked }
+
+    /// Whether its log, snapshot or records are damaged and not repaired yet.
+    public var needsRepair: Bool { raft.isDamaged && !isArriving || recordCondition != .intact }
 
     /// Whether it is being repaired only because the group is moving to this node.
     public var isArriving: Bool { repair.isArriving }

@@ -286,6 +286,7 @@ extension ReplicationEngine {
             return !(replica.raft.isQuiescent || replica.isAwaitingTurn) || !replica.isIdle
         }
         snapshotSender.finishTick()
+        snapshots.tick()
         journal.tick()
         flow.finishTick()
         transfers.tick(isResigning: !eligibility.isEligible)

@@ -22,6 +22,17 @@ import Testing
         #expect(saves(cluster[leader], .control) == 1)
     }
 
+    @Test func manyPinningGroupsTakeSnapshotsOverSeveralTicks() {
+        let cluster = ShardCluster(nodes: 1)
+        let leader = cluster[cluster.electLeader()]
+        let others = (UInt64(1_000)..<1_600).map { GroupID($0) }
+        leader.shard.completed(.pinned(others + [.control], bytes: 1 << 20))
+        cluster.tick(2)
+        #expect(saves(leader, .control) == 0)
+        cluster.tick(10)
+        #expect(saves(leader, .control) == 1)
+    }
+
     /// A group without a majority must not keep all that the others write meanwhile.
     @Test func whatNoSnapshotCanCoverIsWrittenAgain() throws {
         let cluster = ShardCluster(nodes: 3)

@@ -31,6 +31,9 @@ public final class MemberCensus {
     /// A census visits every group, so the next one waits a tick for each this many.
     private static let groupsPerTick = 1_000
 
+    /// How many more such pauses a summary waits while no member change needs it.
+    private static let routinePauses = 9
+
     init(_ engine: ReplicationEngine, cluster: ClusterState, output: any ControlPlaneOutput) {
         self.engine = engine
         self.cluster = cluster
@@ -128,19 +131,40 @@ public final class MemberCensus {
         guard owesReport || isPeriodic && sent.map(mayHaveChanged) == true else { return }
         beginCensus()
         let image = cluster.image
-        var summary = MembershipSummary(
-            membersVersion: cluster.membersVersion,
-            references: nodeReferences
-        )
-        for node in summary.references.configured { summary.votesHeld[node] = votesHeld(by: node) }
-        for member in image.members {
-            let missing = votesMissing(of: member.id)
-            if missing > 0 { summary.votesMissing[member.id] = missing }
-        }
+        var summary = summarizeGroups()
         summary.readyLearners = image.learningMembers.filter(isCaughtUp)
         guard summary != sent else { return }
         sent = summary
         output.send(.membership(summary), to: .home)
+    }
+
+    /// Visits each replica once; this is not the home shard, so none belongs to the control group.
+    private func summarizeGroups() -> MembershipSummary {
+        var summary = MembershipSummary(
+            membersVersion: cluster.membersVersion,
+            references: NodeReferences()
+        )
+        let members = cluster.image.members.map {
+            (id: $0.id, isControlVoter: isControlVoter($0.id))
+        }
+        for replica in engine.replicas {
+            summary.references.add(replica)
+            let committed = replica.committedConfiguration
+            for node in summary.references.configured where holdsVote(node, in: replica, committed)
+            {
+                summary.votesHeld[node, default: 0] += 1
+            }
+            for member in members
+            where lacksVote(
+                member.id,
+                in: replica,
+                committed,
+                isControlVoter: member.isControlVoter
+            ) {
+                summary.votesMissing[member.id, default: 0] += 1
+            }
+        }
+        return summary
     }
 
     private func beginCensus() {
@@ -149,14 +173,19 @@ public final class MemberCensus {
     }
 
     private func mayHaveChanged(_ summary: MembershipSummary) -> Bool {
-        isStale
-            || engine.context.tick >= nextCensusAt && (hasGroupChanges || isInTransition(summary))
+        guard !isStale else { return true }
+        // An incomplete summary, and one during a member change, can change without an event.
+        let isAwaited = isInTransition(summary)
+        let delay = isAwaited ? 0 : engine.replicas.count / Self.groupsPerTick * Self.routinePauses
+        return engine.context.tick >= nextCensusAt + delay
+            && (hasGroupChanges || isAwaited || summary.references.isIncomplete)
     }
 
-    /// Whether the summary can change without an event that invalidates it.
+    /// Whether a promotion or removal may be waiting for the next summary.
     private func isInTransition(_ summary: MembershipSummary) -> Bool {
         let image = cluster.image
-        return summary.references.isIncomplete || !summary.votesMissing.isEmpty
+        return summary.references.isIncomplete && !image.removed.isEmpty
+            || !summary.votesMissing.isEmpty
             || !image.learningMembers.isEmpty || !image.leavingMembers.isEmpty
             || summary.references.configured.contains { image.member($0) == nil }
     }
@@ -177,42 +206,61 @@ public final class MemberCensus {
         let id = ReplicaID(learner.number)
         return engine.replicas.allSatisfy {
             $0.placement.replicas != nil
-                || $0.raft.configuration.replicas.contains(id)
+                || $0.raft.configuration.includes(id)
                     && (!$0.isLeader || $0.raft.isCaughtUp(id))
         }
     }
 
+    private func isControlVoter(_ member: NodeID) -> Bool {
+        !cluster.image.isPlacementEnabled || cluster.image.controlVoters.contains(member)
+    }
+
     private func votesMissing(of member: NodeID) -> Int {
-        let isControlVoter =
-            !cluster.image.isPlacementEnabled || cluster.image.controlVoters.contains(member)
-        return engine.replicas.count { replica in
-            // A move is not part of a promotion, and may take hours.
-            guard replica.placement.move == nil,
-                replica.placement.replicas?.contains(member) ?? isControlVoter
-            else { return false }
-            let configuration = replica.raft.committedConfiguration
-            return configuration.isJoint || !configuration.voters.contains(ReplicaID(member.number))
+        let isVoter = isControlVoter(member)
+        return engine.replicas.count {
+            lacksVote(member, in: $0, $0.committedConfiguration, isControlVoter: isVoter)
         }
     }
 
     private func votesHeld(by member: NodeID) -> Int {
+        engine.replicas.count { holdsVote(member, in: $0, $0.committedConfiguration) }
+    }
+
+    private func lacksVote(
+        _ member: NodeID,
+        in replica: Replica,
+        _ committed: GroupConfiguration,
+        isControlVoter: Bool
+    ) -> Bool {
+        // A move is not part of a promotion, and may take hours.
+        guard replica.placement.move == nil,
+            replica.placement.replicas?.contains(member) ?? isControlVoter
+        else { return false }
+        return committed.isJoint || !committed.voters.contains(ReplicaID(member.number))
+    }
+
+    private func holdsVote(
+        _ member: NodeID,
+        in replica: Replica,
+        _ committed: GroupConfiguration
+    ) -> Bool {
         let id = ReplicaID(member.number)
-        return engine.replicas.count { replica in
-            // A keyspace's first move does not list the members that were removed before it.
-            let isTracked =
-                replica.placement.move != nil
-                && (replica.placement.leaving.contains(member)
-                    || cluster.image.keyspace(of: replica.id) == nil)
-            guard !isTracked, !engine.repair.isHalted(replica) else { return false }
-            // A follower is never told that its own removal was committed. It has done its part once the
-            // entry that starts the change is on its disk.
-            if member == engine.context.node, !replica.isLeader,
-                replica.raft.heldIndex(of: id) ?? .zero >= replica.raft.configurationIndex
-            {
-                return replica.raft.configuration.voters.contains(id)
-            }
-            let configuration = replica.raft.committedConfiguration
-            return configuration.voters.contains(id) || configuration.outgoingVoters.contains(id)
+        // A keyspace's first move does not list the members that were removed before it.
+        let isTracked =
+            replica.placement.move != nil
+            && (replica.placement.leaving.contains(member)
+                || cluster.image.keyspace(of: replica.id) == nil)
+        guard !isTracked, !engine.repair.isHalted(replica) else { return false }
+        let (didVote, willVote) = (
+            committed.isVoter(id), replica.raft.configuration.voters.contains(id)
+        )
+        // A follower is never told that its own removal was committed. It has done its part once the
+        // entry that starts the change is on its disk.
+        if didVote != willVote, member == engine.context.node, !replica.isLeader,
+            replica.raft.heldIndex(of: id) ?? .zero >= replica.raft.configurationIndex
+        {
+            return willVote
         }
+        return didVote
     }
 }

@@ -23,12 +23,10 @@ struct NodeReferences: Sendable, Equatable {
     }
 
     mutating func add(_ replica: Replica) {
-        let latest = replica.raft.configuration
-        for id in latest.replicas { configured.include(NodeID(id.number)) }
-        for id in replica.raft.committedConfiguration.replicas {
-            configured.include(NodeID(id.number))
-            committed.include(NodeID(id.number))
-        }
+        let (latest, settled) = (replica.raft.configuration, replica.committedConfiguration)
+        configured.include(replicasOf: latest)
+        configured.include(replicasOf: settled)
+        committed.include(replicasOf: settled)
         if let leader = replica.leaderNode { leaders.include(leader) }
         if replica.placement.move == nil, latest.voters.isEmpty || !replica.hasKnownLeader {
             isIncomplete = true
@@ -58,4 +56,18 @@ struct MembershipSummary: Sendable, Equatable {
 
 extension [NodeID] {
     fileprivate mutating func include(_ node: NodeID) { if !contains(node) { append(node) } }
+
+    /// Nearly every group adds nothing, so this checks before `replicas` allocates and sorts.
+    fileprivate mutating func include(replicasOf configuration: GroupConfiguration) {
+        if covers(configuration.voters), covers(configuration.outgoingVoters),
+            covers(configuration.learners)
+        {
+            return
+        }
+        for id in configuration.replicas { include(NodeID(id.number)) }
+    }
+
+    private func covers(_ replicas: [ReplicaID]) -> Bool {
+        replicas.allSatisfy { contains(NodeID($0.number)) }
+    }
 }

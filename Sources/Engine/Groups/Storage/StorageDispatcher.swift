@@ -27,7 +27,7 @@ struct StorageDispatcher {
         case .failed(let reason): engine.context.stop(.storageFailed(reason))
         case .pinned(let groups, let bytes):
             let bulkBytes = partitions.memory.journalBytes
-            engine.snapshots.unpin(groups, journalBytes: bytes, bulkJournalBytes: bulkBytes)
+            engine.snapshots.scheduleUnpin(groups, journalBytes: bytes, bulkJournalBytes: bulkBytes)
         case .groupsDropped(let groups): manager.didRecordDrops(of: groups)
         case .groupsNotDropped(let groups): manager.didFailToRecordDrops(of: groups)
         case .snapshotsDropped(let group): manager.didDeleteFiles(of: group)

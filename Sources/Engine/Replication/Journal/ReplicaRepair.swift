@@ -52,7 +52,7 @@ public final class ReplicaRepair {
 
     /// Whether the replica is damaged and has found no leader to repair it.
     public func isHalted(_ replica: Replica) -> Bool {
-        replica.raft.isDamaged && !replica.hasKnownLeader
+        !replica.hasKnownLeader && replica.raft.isDamaged
             && replica.repair.ticksWithoutLeader >= ticksUntilHalted
     }
 

@@ -1,3 +1,4 @@
+internal import DequeModule
 public import MartletModel
 public import MartletRaftCore
 
@@ -11,6 +12,14 @@ public final class SnapshotScheduler {
     private let context: ReplicationContext
     private let journal: JournalWriter
     private var logs: LogBudget?
+
+    /// The groups that wait to be unpinned, each once, and the journal's latest sizes.
+    private var unpinQueue: Deque<GroupID> = []
+    private var queuedGroups: Set<GroupID> = []
+    private var pinnedBytes = (journal: 0, bulk: 0)
+
+    private static let unpinnedAtOnceMax = 512
+    private static let unpinnedPerTick = 64
 
     init(_ context: ReplicationContext, journal: JournalWriter) {
         self.context = context
@@ -31,6 +40,24 @@ public final class SnapshotScheduler {
     public func requestFlush(_ replica: Replica) {
         replica.snapshots.isFlushRequested = true
         context.replicas.touch(replica)
+    }
+
+    /// Like `unpin`, but spreads a long list over ticks, because each of its replicas wakes.
+    public func scheduleUnpin(_ groups: [GroupID], journalBytes: Int, bulkJournalBytes: Int) {
+        pinnedBytes = (journalBytes, bulkJournalBytes)
+        guard groups.count > Self.unpinnedAtOnceMax else {
+            (unpinQueue, queuedGroups) = ([], [])
+            return unpin(groups, journalBytes: journalBytes, bulkJournalBytes: bulkJournalBytes)
+        }
+        for group in groups where queuedGroups.insert(group).inserted { unpinQueue.append(group) }
+    }
+
+    func tick() {
+        guard !unpinQueue.isEmpty else { return }
+        let groups = Array(unpinQueue.prefix(Self.unpinnedPerTick))
+        unpinQueue.removeFirst(groups.count)
+        queuedGroups.subtract(groups)
+        unpin(groups, journalBytes: pinnedBytes.journal, bulkJournalBytes: pinnedBytes.bulk)
     }
 
     /// Requests snapshots of groups whose entries keep a journal of `journalBytes` from shrinking.
