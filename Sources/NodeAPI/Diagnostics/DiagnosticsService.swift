@@ -1,3 +1,4 @@
+internal import MartletAdministration
 public import MartletController
 public import MartletDiagnosticReports
 internal import MartletDoctor
@@ -75,8 +76,19 @@ public final class DiagnosticsService: Sendable {
     func observe() async -> LocalObservation? {
         guard let post = home.withLock({ $0 }) else { return nil }
         let (results, continuation) = AsyncStream.makeStream(of: LocalObservation.self)
-        post { front in
-            let observed = LocalObservation(front.context)
+        var replies = results.makeAsyncIterator()
+        post { continuation.yield(LocalObservation($0.context)) }
+        guard var partial = await replies.next() else { return nil }
+        for step in partial.survey?.steps(ofSize: Limits.groupsPerStep) ?? [] {
+            post { [partial] front in
+                var next = partial
+                next.survey?.observe(step, on: front.context.shard)
+                continuation.yield(next)
+            }
+            guard let next = await replies.next() else { return nil }
+            partial = next
+        }
+        post { [observed = partial] front in
             // The oldest versions would count each request as a bad one.
             let mayAskPeers = front.context.shard.controlPlane.cluster.commonLevel >= .isolation
             front.collector.begin(
@@ -88,6 +100,6 @@ public final class DiagnosticsService: Sendable {
                 continuation.yield(complete)
             }
         }
-        return await results.first { _ in true }
+        return await replies.next()
     }
 }

@@ -15,6 +15,9 @@ enum Limits {
     /// How long it waits for the metrics or the groups.
     static let largeReportNanoseconds: UInt64 = 20_000_000_000
 
+    /// Groups that a shard inspects between two of its turns.
+    static let groupsPerStep = 4_000
+
     /// A report's JSON.
     static let reportBytesMax = 32 << 20
 

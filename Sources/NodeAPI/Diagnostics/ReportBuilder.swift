@@ -51,12 +51,7 @@ final class ReportBuilder {
             missingCount: shards.count + [.traffic, .metrics].count(where: query.includes) + 1
         )
         for shard in shards {
-            router.send(to: shard) { front in
-                let inspection = ShardInspection(front.context, for: query)
-                front.router.send(to: .home) { home in
-                    home.builder.add(to: id) { $0.shards.append(inspection) }
-                }
-            }
+            router.send(to: shard) { $0.builder.inspect(ShardInspection(), for: query, build: id) }
         }
         if query.includes(.traffic) {
             context.host.collectTraffic { [weak self] report in
@@ -69,6 +64,25 @@ final class ReportBuilder {
             }
         }
         add(to: id) { _ in }
+    }
+
+    /// Continues an inspection of this shard, and sends the result to the home shard.
+    private func inspect(_ partial: ShardInspection, for query: ReportQuery, build id: UInt64) {
+        var inspection = partial
+        while !inspection.advance(context, for: query) {
+            // The detour through a worker lets the event loop poll its sockets before the next step.
+            let ticket = router.offload(
+                to: sources.workers,
+                as: .continuation,
+                { [inspection] in inspection }
+            ) {
+                $0.builder.inspect($1, for: query, build: id)
+            }
+            if ticket != nil { return }
+        }
+        router.send(to: .home) { [inspection] home in
+            home.builder.add(to: id) { $0.shards.append(inspection) }
+        }
     }
 
     private func add(to id: UInt64, _ input: (inout ReportInputs) -> Void) {

@@ -78,7 +78,7 @@ struct ReportInputs: Sendable {
     private func conditions(adding board: ConditionBoard) -> [Condition] {
         var all = board.conditions + (cluster?.all ?? [])
         all += MemoryConditions.all(of: board.memoryGauges + shards.flatMap(\.memoryGauges), image)
-        all += KeyShares.conditions(of: shards.compactMap(\.keyShares), keyMemory, image.tenancy)
+        all += KeyShares.conditions(of: shards.map(\.keyShares), keyMemory, image.tenancy)
         for shard in shards {
             all += shard.conditions + (shard.mirrors?.conditions(atMs: timeMilliseconds) ?? [])
             all += shard.hotSpots?.conditions ?? []

@@ -1,11 +1,12 @@
 internal import MartletController
 internal import MartletDiagnosticReports
 internal import MartletGroups
+internal import MartletKeyspace
 internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
 
-/// What a report needs from one shard, copied on its thread.
+/// What a report needs from one shard, copied on its thread in steps.
 struct ShardInspection: Sendable {
     struct Replica: Sendable {
         let group: GroupID
@@ -26,30 +27,61 @@ struct ShardInspection: Sendable {
     private(set) var transactions: [Transaction] = []
     private(set) var conditions: [Condition] = []
     private(set) var mirrors: MirrorInspection?
-    private(set) var keyShares: KeyShares?
+    private(set) var keyShares = KeyShares()
     private(set) var hotSpots: HotSpots?
     private(set) var memoryGauges: [MemoryGauge] = []
     private(set) var isStorageFull = false
     private(set) var damagedGroupCount = 0
+
+    /// The keyspaces that are mirrors or have a condition.
+    private var notableKeyspaces: [KeyspaceRecord] = []
+    private var haltedGroups: [GroupID] = []
+    private var nextPosition = 0
 
     /// Whether `query` has a section that each shard contributes to.
     static func isNeeded(for query: ReportQuery) -> Bool {
         [.host, .groups, .transactions, .conditions].contains(where: query.includes)
     }
 
-    init(_ context: FrontContext, for query: ReportQuery) {
+    /// Inspects a bounded number of replicas, and returns whether the inspection is complete.
+    mutating func advance(_ context: FrontContext, for query: ReportQuery) -> Bool {
+        let (shard, table) = (context.shard, context.shard.engine.replicas)
+        let end = min(table.positionCount, nextPosition + Limits.groupsPerStep)
+        let step = (nextPosition..<end).compactMap { table[position: $0] }
+        let groups = step.map(\.id)
+        nextPosition = end
+        if query.includes(.host) { damagedGroupCount += step.count(where: \.needsRepair) }
+        if query.includes(.transactions) {
+            transactions += groups.compactMap { Self.longestIdle(in: $0, on: shard) }
+        }
+        if query.includes(.conditions), let image = shard.metadata {
+            let checks = ShardConditions(context: context, image: image)
+            haltedGroups += groups.filter(shard.isHalted)
+            keyShares.addKeys(of: groups, shard, image)
+            notableKeyspaces += groups.filter { group in
+                shard.keyspace(group).map { $0.keyspace.isMirror || checks.hasCondition($0) }
+                    ?? false
+            }.compactMap(image.keyspace(of:))
+        }
+        guard end == table.positionCount else { return false }
+        finish(context, for: query)
+        return true
+    }
+
+    private mutating func finish(_ context: FrontContext, for query: ReportQuery) {
         let shard = context.shard
         if query.includes(.conditions), let image = shard.metadata {
-            conditions = ShardConditions(context: context, image: image).all
-            mirrors = MirrorInspection(shard, image)
-            keyShares = KeyShares(shard, image)
+            let keyspaces = notableKeyspaces.filter { !$0.isDeleted }.sorted { $0.name < $1.name }
+            conditions = ShardConditions(context: context, image: image).all(
+                keyspaces: keyspaces,
+                halted: haltedGroups
+            )
+            mirrors = MirrorInspection(shard, image, keyspaces: keyspaces)
+            keyShares.addViews(shard, image)
             memoryGauges = MemoryConditions.gauges(of: context)
             hotSpots = HotSpots(context, image, for: query.tenant ?? .default)
         }
         isStorageFull = shard.isStorageFull
-        if query.includes(.host) {
-            damagedGroupCount = shard.damagedGroupCount
-        }
         if query.includes(.groups) {
             replicas = shard.groupIDs.compactMap { group in
                 shard.status(group).map {
@@ -61,9 +93,6 @@ struct ShardInspection: Sendable {
                     )
                 }
             }
-        }
-        if query.includes(.transactions) {
-            transactions = shard.groupIDs.compactMap { Self.longestIdle(in: $0, on: shard) }
         }
     }
 

@@ -5,6 +5,12 @@ public import MartletModel
 
 /// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
 public struct HealthSurvey: Sendable {
+    /// The groups to observe between two turns of the shard.
+    public struct Step: Sendable {
+        fileprivate let unplaced: ArraySlice<GroupID>
+        fileprivate let placed: ArraySlice<ReplicatedGroup>
+    }
+
     private static let blockedListedMax = 20
 
     private let source: NodeID
@@ -18,6 +24,12 @@ public struct HealthSurvey: Sendable {
     ///
     /// A closed connection shows a dead member seconds before its missing heartbeats do.
     public init?(_ shard: Shard, isConnected: (NodeID) -> Bool) {
+        self.init(withoutGroups: shard, isConnected: isConnected)
+        for step in steps(ofSize: .max) { observe(step, on: shard) }
+    }
+
+    /// Starts a survey that is complete once each of its `steps` has been observed.
+    public init?(withoutGroups shard: Shard, isConnected: (NodeID) -> Bool) {
         // A replica that is empty or damaged does not know whether authentication is enabled.
         guard let users = shard.status(.defaultKeyspace), !users.isDamaged,
             users.appliedIndex > .zero, let image = shard.metadata, image.isFounded
@@ -44,12 +56,29 @@ public struct HealthSurvey: Sendable {
                 !$0.isEmpty
             }
         }
-        let placed = image.placedGroups
-        for group in image.groupsOnEveryMember + placed.map(\.group)
+    }
+
+    /// Divides all groups into steps, on any thread.
+    public func steps(ofSize size: Int) -> [Step] {
+        var (unplaced, placed) = (image.groupsOnEveryMember[...], image.placedGroups[...])
+        var steps: [Step] = []
+        while !unplaced.isEmpty || !placed.isEmpty {
+            let first = unplaced.prefix(size)
+            let step = Step(unplaced: first, placed: placed.prefix(size - first.count))
+            (unplaced, placed) = (
+                unplaced.dropFirst(first.count), placed.dropFirst(step.placed.count)
+            )
+            steps.append(step)
+        }
+        return steps
+    }
+
+    public mutating func observe(_ step: Step, on shard: Shard) {
+        for group in Array(step.unplaced) + step.placed.map(\.group)
         where shard.leader(of: group) == nil {
             observed.leaderlessGroups.insert(group)
         }
-        for group in placed {
+        for group in step.placed {
             let inSync = shard.inSyncReplicas(of: group)
             if inSync != group.establishedReplicas {
                 observed.inSyncExceptions[group.group] = inSync

@@ -82,10 +82,12 @@ struct LocalObservation: Sendable {
     /// The node's own report, and the other members' clocks.
     var reports: CollectReportsResponse?
 
+    /// Its groups are observed afterwards, in steps.
+    var survey: HealthSurvey?
+
     private let node: NodeID
     private let members: [ClusterMember]
     private let unreachable: [NodeID]
-    private let survey: HealthSurvey?
     private let upgrade: DescribeUpgradeResponse
     private let hasLeader: Bool
     private let standbys: [NodeID]
@@ -96,7 +98,7 @@ struct LocalObservation: Sendable {
         unreachable = members.map(\.id).filter {
             $0 != shard.node && !context.host.isConnected(to: $0)
         }
-        survey = HealthSurvey(shard, isConnected: context.host.isConnected)
+        survey = HealthSurvey(withoutGroups: shard, isConnected: context.host.isConnected)
         upgrade = DescribeUpgradeResponse(shard)
         hasLeader = shard.leader(of: .control) != nil
         standbys = members.map(\.id).filter { shard.metadata?.isStandby($0) == true }

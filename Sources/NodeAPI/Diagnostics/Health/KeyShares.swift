@@ -11,16 +11,27 @@ struct KeyShares: Sendable {
 
     private var held: [TenantID: Int] = [:]
 
-    /// Counts a shard's keyspaces, and on the home shard the services' views.
-    init(_ shard: Shard, _ image: MetadataImage) {
+    /// Counts the keyspaces among a shard's `groups`.
+    mutating func addKeys(of groups: [GroupID], _ shard: Shard, _ image: MetadataImage) {
         guard image.tenancy.dividesBudgets else { return }
-        let loads = shard.id == .home ? shard.controlPlane.loads.reported : [:]
-        for record in image.keyspaces {
-            let stored = shard.keyspace(record.group)?.keyspace.indexByteCount ?? 0
-            let bytes = stored + (loads[record.group]?.viewBytes ?? 0)
-            guard bytes > 0, let tenant = image.tenancy.owner(of: record.name) else { continue }
-            held[tenant.id, default: 0] += bytes
+        for group in groups {
+            add(shard.keyspace(group)?.keyspace.indexByteCount ?? 0, of: group, image)
         }
+    }
+
+    /// On the home shard, counts the services' views.
+    mutating func addViews(_ shard: Shard, _ image: MetadataImage) {
+        guard image.tenancy.dividesBudgets, shard.id == .home else { return }
+        for (group, load) in shard.controlPlane.loads.reported {
+            add(load.viewBytes, of: group, image)
+        }
+    }
+
+    private mutating func add(_ bytes: Int, of group: GroupID, _ image: MetadataImage) {
+        guard bytes > 0, let record = image.keyspace(of: group),
+            let tenant = image.tenancy.owner(of: record.name)
+        else { return }
+        held[tenant.id, default: 0] += bytes
     }
 
     static func conditions(

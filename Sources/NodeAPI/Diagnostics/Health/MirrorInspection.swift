@@ -38,7 +38,7 @@ struct MirrorInspection: Sendable {
     /// A checkpoint may be evicted, so it is read on the worker that builds the report.
     private var checkpoints: [(keyspace: String, read: @Sendable () -> ByteSlice?)] = []
 
-    init(_ shard: Shard, _ image: MetadataImage) {
+    init(_ shard: Shard, _ image: MetadataImage, keyspaces: [KeyspaceRecord]) {
         let coordinators = image.coordinators
         for tenant in image.tenancy.tenants {
             var statuses: OffsetTable?
@@ -56,8 +56,7 @@ struct MirrorInspection: Sendable {
                 candidates.append((topic, statuses))
             }
         }
-        for record in image.keyspaces
-        where !record.isDeleted && shard.servingTerm(record.group) != nil {
+        for record in keyspaces where shard.servingTerm(record.group) != nil {
             guard let machine = shard.keyspace(record.group), machine.keyspace.isMirror else {
                 continue
             }

@@ -18,16 +18,15 @@ struct ShardConditions {
     let context: FrontContext
     let image: MetadataImage
 
-    var all: [Condition] {
+    func all(keyspaces: [KeyspaceRecord], halted: [GroupID]) -> [Condition] {
         let shard = context.shard
-        var found = image.keyspaces.filter { !$0.isDeleted }.compactMap { record in
+        var found = keyspaces.compactMap { record in
             shard.keyspace(record.group).flatMap { condition(of: $0, named: record.name) }?
                 .about(stored: record.name)
         }
         found += context.quotas.rejectedConnections.recent(at: context.clock.now).map(rejection)
-        if shard.haltedGroupCount > 0 {
-            let names = shard.groupIDs.filter(shard.isHalted).map(image.name(of:))
-                .abridged(to: Format.namedMax)
+        if !halted.isEmpty {
+            let names = halted.map(image.name(of:)).abridged(to: Format.namedMax)
             let finding = "damaged, with no leader to repair from: \(names)"
             let fix = "start the nodes with intact replicas, or see docs/operations/damaged-data.md"
             found.append(Condition(.integrity, .critical, finding, fix: fix))
@@ -43,11 +42,16 @@ struct ShardConditions {
         return found
     }
 
+    func hasCondition(_ machine: KeyspaceMachine) -> Bool {
+        !machine.keyspace.alarms.isEmpty || machine.isImporting
+            || Double(machine.keyspace.byteCount) > Self.quotaWarningShare * quota
+    }
+
+    private var quota: Double { context.shard.quotaBytes.map { Double($0) } ?? .infinity }
+
     private func condition(of machine: KeyspaceMachine, named stored: String) -> Condition? {
         let (alarms, size) = (machine.keyspace.alarms, Double(machine.keyspace.byteCount))
-        let quota = context.shard.quotaBytes.map { Double($0) } ?? .infinity
-        let isNearQuota = size > Self.quotaWarningShare * quota
-        guard !alarms.isEmpty || isNearQuota || machine.isImporting else { return nil }
+        guard hasCondition(machine) else { return nil }
         let name = TenantName.localName(of: stored)
         func condition(_ severity: Condition.Severity, _ state: String, _ fix: String) -> Condition
         {
