@@ -9,13 +9,12 @@ import grpc
 import pytest
 
 from harness import cache, wait_until
-from harness.admin import AdminAPI, add_http_listeners
+from harness.admin import AdminAPI
 from harness.xds import ADSStream
 from ports import free_port
 
 
 def prepare(node):
-    add_http_listeners(node)
     cache.add_listeners(node)
     node.ports["xds"] = free_port()
     node.flags += ["--xds", f"{node.cluster.host}:{node.ports['xds']}"]

@@ -14,7 +14,6 @@ from harness.admin import AdminAPI, with_admin_api
 from harness.batch_admin import add_users
 from harness.discovery import dig
 from harness.kafka import wait_for_leaders
-from harness.tenants import Tenants
 
 
 @pytest.fixture(scope="module")
@@ -22,7 +21,7 @@ def tenants(make_module_cluster):
     flags = ["--usage-interval", "500ms", "--shards", "2"]
     cluster = make_module_cluster(1, secured=True, start=False, flags=flags)
     exhaust_work.prepare(cluster.nodes[0])
-    return Tenants(cluster)
+    return with_admin_api(cluster)
 
 
 def test_dns_queries_and_cache_memory_are_billed(tenants):

@@ -32,7 +32,7 @@ from exhaust_ports import (
     watch_request,
 )
 from harness import create_topic, wait_until
-from harness.admin import AdminAPI, APIError
+from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.batch_admin import bulky_topic, errors, read_acl
 from harness.diagnosis import wait_for_check
 from harness.raw_produce import produce_once
@@ -69,7 +69,7 @@ def make_site(make_module_cluster):
             cluster = make_module_cluster(1, secured=True, start=False, flags=FLAGS)
             cluster.nodes[0].wrapper = ["sh", "-c", f'ulimit -n {DESCRIPTORS} && exec "$@"', "sh"]
             getattr(module, "prepare", lambda _: None)(cluster.nodes[0])
-            tenants = Tenants(cluster)
+            tenants = with_admin_api(cluster)
             other = tenants.create_tenant("other")
             create_topic(other, "t")
             started[module] = tenants, other
