@@ -65,6 +65,12 @@ final class ControlMachine: ReplicatedStateMachine {
         }
     }
 
+    func mayThrottle(_ payload: ByteSlice) -> Bool {
+        guard let kind = try? CommandHeader(decoding: payload).kind else { return true }
+        let record = try? ControlRecordCodec.decode(kind, CommandHeader.body(of: payload))
+        return record?.mayThrottle(in: controller.image) ?? true
+    }
+
     func didOpen(_ replica: Replica) { plane.cluster.attach(self, replica) }
 }
 

@@ -37,12 +37,35 @@ final class CoordinatorMachine: ReplicatedStateMachine {
         if let waiter = command.waiter { output.complete(waiter, .streams(.coordinated)) }
     }
 
+    func mayThrottle(_ payload: ByteSlice) -> Bool {
+        let body = CommandHeader.body(of: payload)
+        if (try? CommandHeader(decoding: payload).kind) == .coordinateShareGroup {
+            return (try? ShareGroupCommand(decoding: body))?.kind == .upsert
+        }
+        return (try? CoordinatorCommand(decoding: body))?.mayThrottle ?? true
+    }
+
     func snapshot() -> any MachineSnapshot { state }
 
     func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? CoordinatorState else { return false }
         state = restored
         return true
+    }
+}
+
+extension CoordinatorCommand {
+    /// False for deletions and for the end of a transaction, on which read-committed consumers wait.
+    fileprivate var mayThrottle: Bool {
+        switch self {
+        case .commitOffsets, .pendOffsets: true
+        case .storeGroup(_, let record): !record.members.isEmpty
+        case .changeConsumers(_, let change): !change.changed.isEmpty
+        case .storeTransaction(_, let record): record.phase == .empty || record.phase == .ongoing
+        case .deleteGroups, .deleteOffsets, .expireOffsets, .endOffsets, .takeProducers,
+            .forgetTransaction, .forgetProducers, .advanceTime:
+            false
+        }
     }
 }
 

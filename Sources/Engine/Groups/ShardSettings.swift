@@ -22,6 +22,9 @@ public struct ShardSettings: Sendable {
     /// What all partitions together may have of their records in memory.
     public var recordMemoryBytes = Limits.recordMemoryBytes
 
+    /// See `PartitionStateMemory`; only for a node whose `NodeResources` are made from these settings.
+    public var partitionStateBytes = Int.max
+
     /// A short flush puts off its snapshot while the node has applied less than so many times that memory
     /// since the partition's last: the journal is longer by as much, and a start reads it.
     public var snapshotAgeInRecordMemories = 2
@@ -95,6 +98,10 @@ public struct ShardSettings: Sendable {
 
 extension NodeResources {
     public convenience init(_ settings: ShardSettings, shardCount: Int) {
-        self.init(shardCount: shardCount, diskReserveBytes: settings.diskReserveBytes)
+        self.init(
+            shardCount: shardCount,
+            diskReserveBytes: settings.diskReserveBytes,
+            partitionStateBytes: settings.partitionStateBytes
+        )
     }
 }

@@ -202,6 +202,8 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         return isThrottled ? .tooManyRequests : nil
     }
 
+    public func mayThrottle(_ payload: ByteSlice) -> Bool { KeyspaceCommand.mayGrow(payload) }
+
     /// A replica that waits for a repair keeps appending, since its group may need it for a majority.
     public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
         !pause.isBacklogged || append.entries.isEmpty || stalledValue != nil

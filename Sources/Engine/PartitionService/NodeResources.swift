@@ -26,6 +26,7 @@ public final class NodeResources: Sendable {
     public let keyMemory: KeyMemory?
     public let stateMemory: PartitionStateMemory
     let coordination = CoordinationActivity()
+    let heldLogs = HeldLogs()
     let writeLoad = WriteLoad()
     private let recordBytesInMemory = Atomic(0)
 

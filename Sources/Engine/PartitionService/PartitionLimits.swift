@@ -46,6 +46,9 @@ enum PartitionLimits {
     /// How long they are remembered: a minute, far more than clients wait between retries.
     static let rejectedProducerTicks = 1_200
 
+    /// The least time that a producer's reservation lasts: 15 minutes, the default limit of a transaction.
+    static let reservationTicks: UInt64 = 18_000
+
     /// The latest entries that are searched for a new producer's first batch.
     static let entriesSearchedForProducerMax = 256
 

@@ -95,6 +95,7 @@ final class PartitionMachine: BulkStateMachine {
             return
         }
         hasChanges = true
+        if !stateCharge.reservations.isEmpty { settleReservation(of: command) }
         if case .success(.appended(let appended)) = result {
             retention.note(appended)
             if !appended.isDuplicate, endsWithLargeBatch(command) {
@@ -123,7 +124,8 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
-        guard service.resources.stateMemory.admits(payload, to: partition, for: payer.holder) else {
+        let memory = service.resources.stateMemory
+        guard memory.admits(payload, to: partition, charged: stateCharge) else {
             return .memoryFull
         }
         return service.diskSpace.reserve(for: payload, in: replica) ? nil : .storageFull
@@ -136,7 +138,8 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
-        service.memory.accepts(append, for: payer.holder) && service.diskSpace.reserve(for: append)
+        service.memory.accepts(append, in: replica, for: payer.holder)
+            && service.diskSpace.reserve(for: append)
     }
 
     func hasSpace(forCopyOf byteCount: Int) -> Bool {
@@ -211,6 +214,34 @@ final class PartitionMachine: BulkStateMachine {
     /// Frees the records that are in segments, except for about the last `byteCount` bytes.
     func release(keeping byteCount: Int) {
         if let end = segments.endOffset { partition.release(before: end, keeping: byteCount) }
+    }
+
+    /// Returns false if the budget has no room for the state that a producer's marker would add.
+    func reserve(_ producer: ProducerID, in replica: Replica) -> Bool {
+        stateCharge.replicaCount = max(1, replica.raft.configuration.voters.count)
+        return service.resources.stateMemory.reserve(producer, in: partition, charged: &stateCharge)
+    }
+
+    var hasReservations: Bool { !stateCharge.reservations.isEmpty }
+
+    func expireReservations() {
+        stateCharge.reservations.expire()
+        recountState()
+    }
+
+    private func settleReservation(of command: CommittedCommand) {
+        var producer: ProducerID?
+        if command.header.kind == .append {
+            producer = try? RecordBatch(command.body).header.producerID
+        } else if command.header.kind == .changePartition {
+            switch try? PartitionCommand(decoding: command.body) {
+            case .appendGuarded(let batch, _): producer = try? RecordBatch(batch).header.producerID
+            case .writeMarker(let marker): producer = marker.producerID
+            case .deleteRecords, .configure, .compact, nil: break
+            }
+        }
+        guard let producer, partition.producer(producer) != nil else { return }
+        stateCharge.reservations.remove(producer)
     }
 
     private func recountState() {

@@ -45,6 +45,9 @@ public final class PartitionService {
     public let repairs: RecordRepair
     private var isReclaiming = false
 
+    /// The partitions that may have reservations for producers.
+    private var reserving: Set<GroupID> = []
+
     let engine: ReplicationEngine
     let plane: ControlPlane
     let settings: PartitionSettings
@@ -119,7 +122,19 @@ public final class PartitionService {
         engine.replicas.touch(replica)
     }
 
+    /// Charges the state that a transaction's marker would add to a partition.
+    ///
+    /// - Returns: False if the memory is full, and nil if this shard has no such partition.
+    public func reserve(_ producer: ProducerID, in group: GroupID) -> Bool? {
+        guard let (machine, replica) = table[group] else { return nil }
+        defer { if machine.hasReservations { reserving.insert(group) } }
+        return machine.reserve(producer, in: replica)
+    }
+
     public func tick() {
+        if engine.context.tick.number % PartitionLimits.reservationTicks == 0 {
+            expireReservations()
+        }
         memory.tick()
         diskSpace.tick()
         repairs.tick()
@@ -129,6 +144,14 @@ public final class PartitionService {
         else { return }
         isReclaiming = true
         output.submit(.reclaim)
+    }
+
+    private func expireReservations() {
+        for group in reserving.sorted() {
+            let machine = table[group]?.machine
+            machine?.expireReservations()
+            if machine?.hasReservations != true { reserving.remove(group) }
+        }
     }
 
     /// A `SegmentJob.reclaim` has ended.

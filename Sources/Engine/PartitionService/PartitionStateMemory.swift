@@ -11,17 +11,28 @@ internal import Synchronization
 /// budget. Applying the log never depends on it. All shards of a node share this object.
 public final class PartitionStateMemory: Sendable {
     /// What one replica holds.
-    struct Charge: Equatable {
-        var bytes = 0
-        var holder = BudgetHolder.soleTenant
+    struct Charge {
+        fileprivate var bytes = 0
+        fileprivate var holder = BudgetHolder.soleTenant
+        var reservations = ProducerReservations()
+
+        /// A reservation counts once per replica, because their nodes cannot see each other's.
+        var replicaCount = 1
+
+        fileprivate func bytes(of kind: PartitionStateKind, in partition: Partition) -> Int {
+            let reserved = kind == .producers ? reservations.count * replicaCount : 0
+            return partition.memoryBytes(of: kind) + reserved * kind.itemBytes
+        }
     }
 
     /// What a partition may hold of each kind without a charge, so that others cannot make it unusable.
     static let freeBytes = 2 << 10
 
-    /// A share group's unfinished records in a partition while the budget is full, and if its ranges are charged.
-    private static let locksWhenFull: Int32 = 100
-    private static let locksWhenCharged: Int32 = 4
+    /// The unfinished records that a share group may always have in a partition.
+    private static let locksMin: Int32 = 4
+
+    /// False if nothing is ever rejected.
+    public let isLimited: Bool
 
     private let tally: Mutex<BudgetTally>
 
@@ -29,7 +40,10 @@ public final class PartitionStateMemory: Sendable {
     private let isFilling = Atomic(false)
     private let rejections = Atomic<UInt64>(0)
 
-    init(limitBytes: Int) { tally = Mutex(BudgetTally(limit: limitBytes)) }
+    init(limitBytes: Int) {
+        isLimited = limitBytes < .max
+        tally = Mutex(BudgetTally(limit: limitBytes))
+    }
 
     public var usedBytes: Int { tally.withLock { $0.used } }
 
@@ -40,38 +54,54 @@ public final class PartitionStateMemory: Sendable {
     /// Brings a replica's charge up to date.
     func recount(_ charge: inout Charge, of partition: Partition, for holder: BudgetHolder) {
         let bytes = PartitionStateKind.allCases.reduce(0) {
-            $0 + max(0, partition.memoryBytes(of: $1) - Self.freeBytes)
+            $0 + max(0, charge.bytes(of: $1, in: partition) - Self.freeBytes)
         }
-        replace(&charge, with: Charge(bytes: bytes, holder: holder))
+        set(bytes, for: holder, in: &charge)
     }
 
-    func release(_ charge: inout Charge) { replace(&charge, with: Charge()) }
+    func release(_ charge: inout Charge) { set(0, for: charge.holder, in: &charge) }
 
     /// Returns false for a command that would add state beyond the holder's share.
-    func admits(_ payload: ByteSlice, to partition: Partition, for holder: BudgetHolder) -> Bool {
-        guard isFilling.load(ordering: .relaxed),
-            Self.state(addedBy: payload, to: partition)
-                .contains(where: { partition.memoryBytes(of: $0) >= Self.freeBytes }),
-            tally.withLock({ $0.available(to: holder) <= 0 })
-        else { return true }
-        rejections.add(1, ordering: .relaxed)
-        return false
+    func admits(_ payload: ByteSlice, to partition: Partition, charged charge: Charge) -> Bool {
+        guard isFilling.load(ordering: .relaxed) else { return true }
+        let added = Self.state(addedBy: payload, to: partition, charge.reservations)
+        return hasRoom(for: added, in: partition, charge)
     }
 
-    /// The rules for an acquisition, with fewer locks while the holder has no room.
+    /// Charges a producer that the partition does not know; false if that exceeds the holder's share.
+    func reserve(_ id: ProducerID, in partition: Partition, charged charge: inout Charge) -> Bool {
+        guard isLimited, partition.producer(id) == nil else { return true }
+        guard charge.reservations.contains(id) || hasRoom(for: [.producers], in: partition, charge)
+        else { return false }
+        charge.reservations.insert(id)
+        recount(&charge, of: partition, for: charge.holder)
+        return true
+    }
+
+    /// The rules for a group's next acquisition, with no more locks than the holder has room for.
     ///
-    /// Acknowledgements split ranges and cannot be rejected, so it is new records that wait.
+    /// Locks leave a quarter of the budget free, because fewer of them only slow a queue.
     public func limit(
         _ rules: ShareRules,
+        for share: SharePartition,
         in partition: Partition,
-        for holder: BudgetHolder
+        of holder: BudgetHolder
     ) -> ShareRules {
-        guard isFilling.load(ordering: .relaxed), tally.withLock({ $0.available(to: holder) <= 0 })
-        else { return rules }
-        let isCharged = partition.memoryBytes(of: .shareRanges) >= Self.freeBytes
+        let (own, recordBytes) = (Int(share.unfinishedCount), Self.recordBytes)
+        let free = Self.freeBytes - max(partition.memoryBytes(of: .shareRecords), own * recordBytes)
+        let room = tally.withLock {
+            holder.available(limit: $0.limit / 4 * 3, used: $0.used, held: $0.held(by: holder))
+        }
+        let count = own + (max(0, free) + max(0, room)) / recordBytes
         var rules = rules
-        rules.locksMax = min(rules.locksMax, isCharged ? Self.locksWhenCharged : Self.locksWhenFull)
+        rules.locksMax = min(rules.locksMax, max(Self.locksMin, Int32(clamping: count)))
         return rules
+    }
+
+    /// Charges the new records of an acquisition that is not applied yet; a negative count releases them.
+    public func addPending(recordCount: Int64, for holder: BudgetHolder) {
+        guard recordCount != 0 else { return }
+        update { $0.add(Int(recordCount) * Self.recordBytes, for: holder) }
     }
 
     /// The configuration that a leader should propose so that idle producers expire, if any.
@@ -95,19 +125,40 @@ public final class PartitionStateMemory: Sendable {
         return isCharged && partition.wouldExpireProducers(at: time) ? wanted : nil
     }
 
-    private func replace(_ charge: inout Charge, with new: Charge) {
-        guard charge != new else { return }
-        let old = exchange(&charge, with: new)
+    private static var recordBytes: Int { PartitionStateKind.shareRecords.itemBytes }
+
+    private func hasRoom(
+        for kinds: [PartitionStateKind],
+        in partition: Partition,
+        _ charge: Charge
+    ) -> Bool {
+        guard kinds.contains(where: { charge.bytes(of: $0, in: partition) >= Self.freeBytes }),
+            tally.withLock({ $0.available(to: charge.holder) <= 0 })
+        else { return true }
+        rejections.add(1, ordering: .relaxed)
+        return false
+    }
+
+    private func set(_ bytes: Int, for holder: BudgetHolder, in charge: inout Charge) {
+        guard bytes != charge.bytes || holder != charge.holder else { return }
+        update {
+            $0.add(-charge.bytes, for: charge.holder)
+            $0.add(bytes, for: holder)
+        }
+        (charge.bytes, charge.holder) = (bytes, holder)
+    }
+
+    private func update(_ change: (inout BudgetTally) -> Void) {
         tally.withLock {
-            $0.add(-old.bytes, for: old.holder)
-            $0.add(new.bytes, for: new.holder)
+            change(&$0)
             isFilling.store($0.used >= $0.limit / 4, ordering: .relaxed)
         }
     }
 
     private static func state(
         addedBy payload: ByteSlice,
-        to partition: Partition
+        to partition: Partition,
+        _ reservations: ProducerReservations
     ) -> [PartitionStateKind] {
         guard let kind = try? CommandHeader(decoding: payload).kind else { return [] }
         if kind.isShareChange {
@@ -123,7 +174,8 @@ public final class PartitionStateMemory: Sendable {
             let batch = FirstBatchGuard.batch(in: payload), batch.producerID != .none
         else { return [] }
         let producer = partition.producer(batch.producerID)
-        var added: [PartitionStateKind] = producer == nil ? [.producers] : []
+        let isNew = producer == nil && !reservations.contains(batch.producerID)
+        var added: [PartitionStateKind] = isNew ? [.producers] : []
         // An abort cannot be rejected, so the transaction needs room when it begins.
         if batch.attributes.isTransactional, producer?.transactionStart == nil {
             added.append(.abortedTransactions)

@@ -53,6 +53,7 @@ public final class RecordMemory {
         journalBudget = JournalBudget(engine, cluster: cluster)
         engine.journal.share(resources.coordination)
         engine.journal.share(resources.writeLoad)
+        engine.logThrottle.share(resources.heldLogs)
         engine.flow.limitMemory(to: settings.recordMemoryBytes, shardCount: resources.shardCount)
     }
 
@@ -94,11 +95,12 @@ public final class RecordMemory {
     /// Whether a follower has memory for an append.
     ///
     /// Leaders continue with any majority, and wait for a slow node only briefly. An append is
-    /// dropped only while memory is being freed; otherwise there would be nothing to wait for. It is also
-    /// dropped if its tenant has filled its share of the journal's queue, which the others need.
-    func accepts(_ append: AppendEntries, for holder: BudgetHolder) -> Bool {
+    /// dropped only while memory is being freed, or the partition's flushes fail; otherwise there would be
+    /// nothing to wait for. It is also dropped if its tenant has filled its share of the journal's queue,
+    /// which the others need.
+    func accepts(_ append: AppendEntries, in replica: Replica, for holder: BudgetHolder) -> Bool {
         let lacksMemory = isFlushing && resources.recordBytes > budget && !hasShare(for: holder)
-        guard lacksMemory || isQueueFull(for: holder),
+        guard lacksMemory || isStalled(replica) || isQueueFull(for: holder),
             append.entries.contains(where: { $0.kind == .command })
         else { return true }
         engine.context.counters.appendsDeclined += 1
@@ -164,6 +166,12 @@ public final class RecordMemory {
     private var budget: Int { settings.recordMemoryBytes }
 
     private var isDiskWritable: Bool { !engine.journal.isFull && resources.diskPressure == .normal }
+
+    /// Whether failed flushes have left more in memory than a leader with the same fault would have admitted.
+    private func isStalled(_ replica: Replica) -> Bool {
+        replica.snapshots.hasFailed && isDiskWritable
+            && resources.recordBytes > budget * (PartitionLimits.recordMemoryExcess + 1)
+    }
 
     /// No flush can free the records that wait for the journal, so they have their own limit.
     private func isQueueFull(for holder: BudgetHolder) -> Bool {

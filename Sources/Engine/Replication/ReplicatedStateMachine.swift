@@ -31,6 +31,9 @@ public protocol ReplicatedStateMachine: AnyObject {
     /// Returns the reason to keep a command out of the log, if any. It is also called on followers.
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal?
 
+    /// Whether a command may be rejected while the log waits for a snapshot; deletions and remedies may not.
+    func mayThrottle(_ payload: ByteSlice) -> Bool
+
     /// Returns false to drop the leader's append for lack of resources; Raft sends it again.
     func accepts(_ append: AppendEntries, in replica: Replica) -> Bool
 
@@ -81,6 +84,7 @@ extension ReplicatedStateMachine {
 
     public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
     public func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? { nil }
+    public func mayThrottle(_ payload: ByteSlice) -> Bool { true }
     public func accepts(_ append: AppendEntries, in replica: Replica) -> Bool { true }
     public func isIdle(in replica: Replica) -> Bool { true }
     public func nextDeadline(in replica: Replica) -> Instant? { nil }

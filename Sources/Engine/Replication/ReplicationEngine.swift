@@ -22,6 +22,7 @@ public final class ReplicationEngine {
     public let reads: ReadIndexPipeline
     public let readiness: ReadinessTracker
     public let snapshots: SnapshotScheduler
+    public let logThrottle: LogThrottle
     public let snapshotSender: SnapshotSender
     public let snapshotInstaller: SnapshotInstaller
     public let pacer: ElectionPacer
@@ -57,7 +58,14 @@ public final class ReplicationEngine {
         journal = JournalWriter(context)
         flow = FlowControl(context)
         repair = ReplicaRepair(context, journal: journal)
-        proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
+        logThrottle = LogThrottle(context)
+        proposals = ProposalPipeline(
+            context,
+            journal: journal,
+            peers: peers,
+            repair: repair,
+            logThrottle: logThrottle
+        )
         pacer = ElectionPacer(context, peers: peers)
         readiness = ReadinessTracker(context, repair: repair, pacer: pacer)
         reads = ReadIndexPipeline(context, peers: peers, repair: repair, readiness: readiness)
@@ -150,6 +158,7 @@ public final class ReplicationEngine {
         transfers.finish(replica, .refused(refusal))
         replica.machine.willClose(replica, failingWith: refusal)
         unusedSequence = max(unusedSequence, replica.proposals.nextSequence)
+        logThrottle.forget(replica)
         journal.forget(replica)
         sleep.discard(replica)
         replicas.remove(replica)
@@ -224,7 +233,10 @@ public final class ReplicationEngine {
         {
             return replica.raft.decline(message)
         }
-        if case .append(let append) = message.body, !replica.machine.accepts(append, in: replica) {
+        if case .append(let append) = message.body,
+            !replica.machine.accepts(append, in: replica)
+                || !logThrottle.accepts(append, in: replica)
+        {
             return
         }
         pacer.willReceiveMessage(in: replica)
@@ -287,6 +299,7 @@ extension ReplicationEngine {
         }
         snapshotSender.finishTick()
         snapshots.tick()
+        logThrottle.tick()
         journal.tick()
         flow.finishTick()
         transfers.tick(isResigning: !eligibility.isEligible)
@@ -306,6 +319,7 @@ extension ReplicationEngine {
         replica.machine.tick(replica)
         snapshotInstaller.tick(replica)
         snapshotSender.tick(replica)
+        if replica.snapshots.isSaving { logThrottle.recount(replica) }
         context.cluster.tick(replica)
         sleep.update(replica)
         if needsStep(replica) { replicas.touch(replica) }
@@ -368,6 +382,7 @@ extension ReplicationEngine {
         replica.machine.didStep(replica)
         replica.stageTimer?.sweep(replica, at: context.tick)
         snapshots.saveIfNeeded(replica)
+        logThrottle.recount(replica)
         sleep.update(replica)
         if !replica.isAwake { replicas.scheduleWake(of: replica) }
     }

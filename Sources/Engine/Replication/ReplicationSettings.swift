@@ -23,6 +23,8 @@ public struct ReplicationSettings: Sendable {
     public var readRetryTicks = 10
 
     /// How long a snapshot transfer may make no progress before it is abandoned.
+    ///
+    /// A save that takes longer is overdue, and its entries count towards `heldLogBytesMax`.
     public var snapshotStallTicks = 100
 
     /// A snapshot is due after this many applied entries.
@@ -34,7 +36,7 @@ public struct ReplicationSettings: Sendable {
     /// The memory for the logs of all the shard's groups except bulk machines; nil for no limit.
     public var logBudgetBytes: Int?
 
-    /// The `Replica.heldLogBytes` above which a keyspace throttles writes.
+    /// The most that one log may hold of entries that wait for a snapshot; see `LogThrottle`.
     public var heldLogBytesMax = Int.max
 
     /// How long an append may take before the shard transfers its leaderships.

@@ -6,10 +6,13 @@ public import MartletController
 public enum MemoryUse: String, CaseIterable, Sendable {
     case coordinator = "a coordinator's groups and transactional IDs"
     case partitionState = "partitions' producers, aborted transactions and share groups"
-    case heldLog = "log entries that wait for a snapshot transfer"
+    case heldLog = "log entries that wait for a snapshot"
     case topicSettings = "topic settings"
     case groupSettings = "group settings"
     case acls = "ACLs"
+    case users = "users, memberships and quotas"
+    case revocations
+    case logouts
     case etcdRequests = "incomplete etcd requests"
     case etcdResponses = "unread etcd responses"
     case etcdCalls = "open etcd calls and watches"

@@ -11,6 +11,7 @@ extension FuzzTarget {
     static let peerMethodTargets: [FuzzTarget] = [
         FuzzTarget("peer-methods", bytesPerByte: 128, samples: peerMethodSamples) { input, run in
             roundTrip(PeerCall<ImportQuery>.self, input, run)
+            roundTrip(PeerCall<ReservationRequest>.self, input, run)
             _ = run.decoding { try? PeerCall<StoreInventoryRequest>(decoding: input) }
             _ = run.decoding { try? PeerCall<QuorumQuery>(decoding: input) }
             _ = run.decoding { try? PeerCall<ConnectionQuery>(decoding: input) }
@@ -37,6 +38,11 @@ extension FuzzTarget {
             .request(id: 7, .held), .response(id: 7, StoreInventory()),
             .request(id: 7, .tiered(held: StoreInventory())),
         ]
-        return stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
+        let reservations: [PeerCall<ReservationRequest>] = [
+            .request(id: 7, ReservationRequest(producer: ProducerID(3), groups: [GroupID(9)])),
+            .response(id: 7, .init(hasRoom: true)),
+        ]
+        let notes = stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
+        return notes + reservations.map(\.encoded)
     }
 }

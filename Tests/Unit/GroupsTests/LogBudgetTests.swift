@@ -79,6 +79,7 @@ struct LogBudgetTests {
         }
         #expect((2 * Self.limitBytes..<3 * Self.limitBytes).contains(replica.logMemoryBytes))
         replica.snapshots.outgoing = []
+        cluster.tick()
         cluster.put("k", "later", at: 1, as: 2_000)
         cluster.settle()
         #expect(cluster.value(of: "k", at: 1) == "later")

@@ -22,8 +22,21 @@ struct PartitionStateMemoryTests {
             return memory.admits(
                 body.withUnsafeBytes { header.payload($0) },
                 to: partition,
-                for: holder
+                charged: charge
             )
+        }
+
+        mutating func reserve(_ number: Int64) -> Bool {
+            memory.reserve(ProducerID(number), in: partition, charged: &charge)
+        }
+
+        /// Returns how many new records the group got.
+        mutating func acquire(for group: String) -> Int64 {
+            guard let before = partition.share(of: ByteSlice(group)) else { return 0 }
+            let rules = memory.limit(ShareRules(), for: before, in: partition, of: holder)
+            let span = ShareSpan(before.endOffset..<partition.highWatermark, isDeliverable: true)
+            _ = share(group, .acquire(member: "m", [span], rules))
+            return (partition.share(of: ByteSlice(group))?.endOffset ?? .zero) - before.endOffset
         }
 
         mutating func produce(as producer: ProducerID) -> Bool {
@@ -96,21 +109,47 @@ struct PartitionStateMemoryTests {
         #expect(count == 54 && results == [true, true])
     }
 
-    @Test func locksCountAndAFullBudgetHoldsBackNewRecords() {
+    @Test func acknowledgementsThatSplitLocksAreChargedBeforehand() {
         var leader = Leader(memory: memory)
-        _ = leader.share("g", .initialize(.zero, stamp: 1))
-        for number in 0..<300 as Range<Int64> {
-            _ = leader.produce(as: .none)
-            let span = ShareSpan(Offset(number)..<Offset(number + 1), isDeliverable: true)
-            let rules = memory.limit(ShareRules(), in: leader.partition, for: .soleTenant)
-            _ = leader.share("g", .acquire(member: ByteSlice("m\(number)"), [span], rules))
+        for _ in 0..<500 { _ = leader.produce(as: .none) }
+        for group in ["g", "late"] { _ = leader.share(group, .initialize(.zero, stamp: 1)) }
+        let counts = [
+            leader.acquire(for: "g"), leader.acquire(for: "g"), leader.acquire(for: "late"),
+        ]
+        #expect(counts == [166, 0, 4])
+        let charged = memory.usedBytes
+        let releases = stride(from: Int64(0), to: 166, by: 2).map {
+            ShareAcknowledgement(Offset($0)..<Offset($0 + 1), .release)
         }
-        #expect(leader.partition.share(of: "g")?.acquiredCount == 216)
-        let accepted = ShareAcknowledgement(Offset(0)..<Offset(1), .accept)
-        _ = leader.share("g", .acknowledge(member: "m0", [accepted], lockMilliseconds: 1_000))
-        #expect(memory.usedBytes == 25_600 - 128)
+        _ = leader.share("g", .acknowledge(member: "m", releases, lockMilliseconds: 1_000))
+        #expect(leader.partition.share(of: "g")?.ranges.count == 166)
+        #expect(memory.usedBytes == charged && charged < 25_600)
         _ = leader.share("g", .delete(stamp: 2))
         #expect(memory.usedBytes == 0)
+    }
+
+    @Test func acquisitionsInFlightTakeTheirRoom() {
+        var leader = Leader(memory: memory)
+        for _ in 0..<200 { _ = leader.produce(as: .none) }
+        _ = leader.share("g", .initialize(.zero, stamp: 1))
+        memory.addPending(recordCount: 100, for: .soleTenant)
+        let count = leader.acquire(for: "g")
+        #expect(count == 66)
+    }
+
+    @Test func reservationsCountPerReplicaUntilTheyExpire() {
+        var leader = Leader(memory: memory)
+        leader.charge.replicaCount = 3
+        let count = (0..<100).count { leader.reserve($0) }
+        let others = [
+            leader.reserve(0), leader.produce(as: ProducerID(99)),
+            leader.produce(as: ProducerID(0)),
+        ]
+        #expect(count == 36 && others == [true, false, true])
+        for remaining in [36, 0] {
+            leader.charge.reservations.expire()
+            #expect(leader.charge.reservations.count == remaining)
+        }
     }
 
     @Test func idleProducersExpireEarlyWhileMemoryIsShort() {

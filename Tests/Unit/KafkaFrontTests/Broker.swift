@@ -27,12 +27,14 @@ final class Broker {
         of nodes: [NodeID],
         settings: KafkaFrontSettings = KafkaFrontSettings(),
         recordMemoryBytes: Int = 256 << 20,
+        partitionStateBytes: Int = .max,
         disk: BrokerDisk? = nil,
         tokens: (any TokenVerifier)? = nil,
         schemas: (any SchemaIDVerifier)? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.recordMemoryBytes = recordMemoryBytes
+        shardSettings.partitionStateBytes = partitionStateBytes
         var runtime = RuntimeSettings.inMemory(id, of: nodes)
         runtime.registersNode = false
         runtime.tokens = tokens
@@ -78,6 +80,7 @@ final class Broker {
         isRegistered: Bool = true,
         settings: KafkaFrontSettings = KafkaFrontSettings(),
         recordMemoryBytes: Int = 256 << 20,
+        partitionStateBytes: Int = .max,
         disk: BrokerDisk? = nil,
         schemas: (any SchemaIDVerifier)? = nil
     ) {
@@ -87,6 +90,7 @@ final class Broker {
             of: [id],
             settings: settings,
             recordMemoryBytes: recordMemoryBytes,
+            partitionStateBytes: partitionStateBytes,
             disk: disk,
             schemas: schemas
         )
@@ -109,7 +113,7 @@ final class Broker {
     var requiresPassword = false
 
     /// Registers the node with the default listener, followed by `endpoints`.
-    func register(also endpoints: [KafkaEndpoint] = []) {
+    func register(also endpoints: [KafkaEndpoint] = [], replicaCapacity: Int? = nil) {
         var record = NodeRecord(
             id: shard.node,
             name: "n\(shard.node)",
@@ -118,6 +122,7 @@ final class Broker {
             kafkaAddress: "127.0.0.1:\(9_092 + (shard.node.number - 1) % 3)",
             rack: rack
         )
+        record.replicaCapacity = replicaCapacity
         if !endpoints.isEmpty {
             record.kafkaEndpoints = record.advertisedKafkaEndpoints + endpoints
         }

@@ -21,9 +21,9 @@ final class BrokerCluster {
     private var clogged: Set<Link> = []
     private var heldFrames: [(source: NodeID, target: NodeID, bytes: ByteSlice)] = []
 
-    init() {
+    init(partitionStateBytes: Int = .max) {
         let nodes = (1...3).map { NodeID($0) }
-        brokers = nodes.map { Broker($0, of: nodes) }
+        brokers = nodes.map { Broker($0, of: nodes, partitionStateBytes: partitionStateBytes) }
         for broker in brokers {
             let node = broker.shard.node
             broker.node.send = { [unowned self] in frames.append((node, $1, $0.joined)) }

@@ -8,7 +8,7 @@ import Testing
 struct CoordinatorMemoryTests {
     @Test func aSoleTenantStopsAtTheBudgetAndKeepsWhatItHas() throws {
         var settings = KafkaFrontSettings()
-        settings.groups.stateBytesMax = 32_000
+        settings.groups.stateBytesMax = 40 * 1_824
         let broker = Broker(settings: settings)
         let client = Client(broker)
         try broker.create("orders")
@@ -17,7 +17,7 @@ struct CoordinatorMemoryTests {
             version: 4
         )
         broker.pass(milliseconds: 1_000)
-        // Each ID is counted as 800 bytes, and "a" and "q" select the same coordinator.
+        // Each ID is counted as 1,824 bytes, and "a" and "q" select the same coordinator.
         func start(_ number: Int) throws -> KafkaErrorCode {
             let id =
                 String(repeating: "a", count: number) + String(repeating: "q", count: 96 - number)

@@ -45,6 +45,8 @@ public enum CoordinatorResource: Int, Sendable, CaseIterable {
         case (.groups, .group), (.shareGroups, .shareGroup), (.transactionalIDs, .transaction): 1
         case (.longGroupIDBytes, .group(let id)): id.count > Limits.shortNameBytesMax ? id.count : 0
         // The state, the budget, and the leader's groups or EndTxn fence each have a copy of the ID.
+        case (.stateBytes, .transaction(let id)):
+            Footprint.entity + 3 * id.count + Footprint.markers
         case (.stateBytes, _): Footprint.entity + 3 * item.id.count
         case (.listedBytes, .group(let id)):
             id.count + Footprint.listEntry + Limits.shortNameBytesMax
@@ -60,6 +62,9 @@ public enum CoordinatorResource: Int, Sendable, CaseIterable {
 enum Footprint {
     /// A group, a member or a transactional ID without its names.
     static let entity = 512
+
+    /// A producer's last marker in each of the 16 coordinators, none of which may reject it.
+    static let markers = 16 * 64
 
     /// A partition or a name in a list, without its variable part.
     static let element = 64

@@ -34,8 +34,8 @@ public struct Partition: Sendable {
     /// The progress of share groups, by their stored IDs.
     var shares: [ByteSlice: SharePartition] = [:]
 
-    /// The unfinished ranges of all `shares`.
-    var shareRangeCount = 0
+    /// The unfinished records of all `shares`.
+    var shareRecordCount: Int64 = 0
 
     /// The time of the next scan for expired producers.
     var nextProducerSweep = GroupTime.zero

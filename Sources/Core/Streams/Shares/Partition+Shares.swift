@@ -33,11 +33,11 @@ extension Partition {
         if case .delete(let stamp) = command.action {
             guard stamp >= share.stamp else { return .failure(.outdated) }
             shares[command.group] = nil
-            shareRangeCount -= share.ranges.count
+            shareRecordCount -= share.unfinishedCount
             return .success(ShareOutcome())
         }
-        shareRangeCount -= share.ranges.count
-        defer { shareRangeCount += share.ranges.count }
+        shareRecordCount -= share.unfinishedCount
+        defer { shareRecordCount += share.unfinishedCount }
         var outcome = ShareOutcome()
         outcome.expiredCount = share.advance(to: self.time, epoch: epoch, logStart: logStartOffset)
         defer { shares[command.group] = share }

@@ -116,7 +116,7 @@ extension Partition {
         guard shares.updateValue(share, forKey: group) == nil else {
             throw .malformed("duplicate share group")
         }
-        shareRangeCount += ranges.count
+        shareRecordCount += share.unfinishedCount
     }
 }
 

@@ -34,6 +34,9 @@ public struct ShareOffer: Sendable {
     /// The offset whose batch the source did not have, if the offer ended there.
     public private(set) var missingOffset: Offset?
 
+    /// The deliverable records that the group has never acquired.
+    public private(set) var newRecordCount: Int64 = 0
+
     private let budget: ShareBudget
     private var recordCount: Int64 = 0
     private var byteCount = 0
@@ -61,7 +64,9 @@ public struct ShareOffer: Sendable {
             else { return }
         }
         guard share.endOffset < end, case let room = share.room(rules), room > 0 else { return }
+        let redeliveredCount = recordCount
         _ = take(share.endOffset..<end, atMost: room, source)
+        newRecordCount = recordCount - redeliveredCount
     }
 
     /// Adds up to `limit` deliverable offsets, and returns whether it reached the end of the range.

@@ -22,9 +22,6 @@ final class ReplicaValues {
 
     private unowned let service: KeyspaceService
 
-    /// Nil until the replica is open.
-    private var group: GroupID?
-
     /// Nil until the keyspace has a layout.
     private var address: (group: GroupID, slot: Int)?
 
@@ -39,20 +36,13 @@ final class ReplicaValues {
     var awaitsFlush: Bool { isOverfull && !storage.hasSaveFailed }
 
     /// While flushes fail, writes are rejected instead, so that a deletion can still make room.
-    ///
-    /// So they are while a transfer keeps too many of their values in the log.
-    var rejectsWrites: Bool {
-        let held = group.flatMap { service.engine.replicas[$0] }?.heldLogBytes ?? 0
-        return storage.hasSaveFailed && isOverfull
-            || held > service.engine.context.settings.heldLogBytesMax
-    }
+    var rejectsWrites: Bool { storage.hasSaveFailed && isOverfull }
 
     private var isOverfull: Bool { usesFiles && service.cache.isOverfull(cached.footprint) }
     private var now: Tick { service.engine.context.tick }
 
     /// Takes up a state that was opened or installed, or has just been given a layout.
     func join(_ keyspace: Keyspace, in replica: Replica) {
-        group = replica.id
         guard keyspace.valueLayout != nil else { return }
         if !usesFiles { service.cache.add(self, of: replica) }
         address = (replica.id, replica.slot)

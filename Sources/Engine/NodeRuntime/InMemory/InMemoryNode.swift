@@ -134,10 +134,7 @@ public final class InMemoryNode {
         let configuration = GroupConfiguration(voters: voters.map { ReplicaID($0.number) })
         let seeds = GroupSeed.ofNewCluster(configuration, machines: settings.machines)
         let map = ShardMap(count: runtime.shardCount)
-        let resources = NodeResources(
-            shardCount: map.count,
-            diskReserveBytes: settings.diskReserveBytes
-        )
+        let resources = NodeResources(settings, shardCount: map.count)
         return map.shards.map { id in
             Shard(
                 node: node,

@@ -14,17 +14,20 @@ public final class ProposalPipeline {
     private let journal: JournalWriter
     private let peers: PeerMessenger
     private let repair: ReplicaRepair
+    private let logThrottle: LogThrottle
 
     init(
         _ context: ReplicationContext,
         journal: JournalWriter,
         peers: PeerMessenger,
-        repair: ReplicaRepair
+        repair: ReplicaRepair,
+        logThrottle: LogThrottle
     ) {
         self.context = context
         self.journal = journal
         self.peers = peers
         self.repair = repair
+        self.logThrottle = logThrottle
     }
 
     /// Builds a command's payload, with header and body in one allocation.
@@ -188,7 +191,7 @@ public final class ProposalPipeline {
                 ? fail(sequence, in: replica, .notLeader) : enqueue(payload, sequence, in: replica)
         case .undetermined, .supported: break
         }
-        if let refusal = replica.machine.validate(payload, in: replica) {
+        if let refusal = validate(payload, in: replica) {
             return fail(sequence, in: replica, refusal)
         }
         let wantsReceipt = hasUnsyncedWaiters(in: replica)
@@ -206,6 +209,11 @@ public final class ProposalPipeline {
 
     private func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Refusal? {
         journal.isFull ? .storageFull : replica.machine.reserveSpace(for: payload, in: replica)
+    }
+
+    private func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
+        logThrottle.admits(payload, to: replica)
+            ? replica.machine.validate(payload, in: replica) : .tooManyRequests
     }
 
     private func takesProposals(_ replica: Replica) -> Bool {
@@ -309,7 +317,7 @@ extension ProposalPipeline {
         guard journal.localQueuedBytes < ReplicationLimits.gatheredBytesMax else {
             return .tooManyUncommittedBytes
         }
-        guard let refusal = replica.machine.validate(payload, in: replica) else { return nil }
+        guard let refusal = validate(payload, in: replica) else { return nil }
         if refusal == .tooManyRequests { return .tooManyUncommittedBytes }
         return refusal == .learnerNotReady || refusal == .olderNodes ? .learnerNotReady : .notLeader
     }

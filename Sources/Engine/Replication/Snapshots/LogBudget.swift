@@ -47,8 +47,10 @@ struct LogBudget {
         for replica in covered where Self.tailBytes(of: replica) > tailShare {
             trimTail(of: replica)
         }
-        let logs = covered.map { (replica: $0, excess: Self.excess(of: $0)) }
-            .filter { $0.excess > 0 }
+        let logs = covered.map {
+            (replica: $0, excess: Self.excess($0.snapshots.unsavedLogBytes, in: $0))
+        }
+        .filter { $0.excess > 0 }
         let total = logs.reduce(0) { $0 + $1.excess }
         guard total > limitBytes else { return [] }
         return logs.filter { $0.excess >= total / logs.count / 2 }.map(\.replica)
@@ -74,22 +76,17 @@ struct LogBudget {
         max(0, replica.logMemoryBytes - replica.snapshots.unsavedLogBytes)
     }
 
-    fileprivate static func excess(of replica: Replica) -> Int {
-        let (unsaved, last) = (replica.snapshots.unsavedLogBytes, replica.snapshots.lastBytes)
-        guard unsaved > 0 else { return 0 }
+    /// What `bytes` of a replica's entries take of the budget; negative if they need none of it.
+    static func excess(_ bytes: Int, in replica: Replica) -> Int {
+        guard bytes > 0 else { return 0 }
+        let last = replica.snapshots.lastBytes
         let machine = replica.machine as? any LogSizingStateMachine
         let rewritten = machine?.rewrittenBytes(afterSnapshotOf: last) ?? last
-        return unsaved - rewritten / ReplicationLimits.snapshotStateShare
+        return bytes - rewritten / ReplicationLimits.snapshotStateShare
     }
 }
 
 extension Replica {
-    /// What a leader's log takes of the budget while a follower's transfer or catch-up defers its snapshot.
-    public var heldLogBytes: Int {
-        guard snapshots.isFileInUse || !snapshots.catchingUp.isEmpty, isLeader else { return 0 }
-        return max(0, LogBudget.excess(of: self))
-    }
-
     /// The memory of the Raft log, with the overhead of its entries.
     public var logMemoryBytes: Int {
         let (entryCount, payloadBytes) = raft.logSize

@@ -89,6 +89,7 @@ public final class SnapshotInstaller {
         replica.snapshots.entriesSince = 0
         replica.snapshots.bytesSince = 0
         replica.snapshots.unsavedLogBytes = 0
+        replica.snapshots.hasFailed = false
         replica.snapshots.savedIndex = metadata.index
         replica.snapshots.savedAt = nil
         // A bulk machine's next snapshot does not rewrite the files that came with this one.

@@ -81,6 +81,7 @@ public final class SnapshotScheduler {
     /// A snapshot is durable.
     public func didSave(_ metadata: SnapshotMetadata, byteCount: Int, in replica: Replica) {
         replica.snapshots.saving = nil
+        replica.snapshots.hasFailed = false
         replica.snapshots.lastBytes = byteCount
         replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, metadata.index)
         replica.raft.snapshotTaken(metadata)
@@ -93,6 +94,7 @@ public final class SnapshotScheduler {
     ///
     /// Raft's log is compacted, but the journal keeps the entries.
     public func didFlush(_ metadata: SnapshotMetadata, in replica: Replica) {
+        replica.snapshots.hasFailed = false
         precondition(replica.snapshots.saving?.metadata == metadata, "no such flush is in progress")
         replica.snapshots.saving = nil
         replica.raft.snapshotTaken(metadata)
@@ -106,6 +108,7 @@ public final class SnapshotScheduler {
         context.replicas.touch(replica)
         guard replica.snapshots.saving?.metadata == metadata else { return false }
         replica.snapshots.saving = nil
+        replica.snapshots.hasFailed = true
         replica.snapshots.savedAt = nil
         replica.snapshots.retryAt = context.tick + context.settings.storageRetryTicks
         let unflushed = replica.bulkMachine?.unflushedByteCount ?? 0
@@ -157,6 +160,8 @@ public final class SnapshotScheduler {
         replica.snapshots.isSnapshotRequested = false
         replica.snapshots.isFlushRequested = false
         replica.snapshots.bytesSince = 0
+        let graceTicks = replica.snapshots.hasFailed ? 0 : context.settings.snapshotStallTicks
+        replica.snapshots.savingLog = (replica.snapshots.unsavedLogBytes, context.tick + graceTicks)
         replica.snapshots.unsavedLogBytes = 0
         guard kind == .snapshot else { return }
         replica.snapshots.entriesSince = 0

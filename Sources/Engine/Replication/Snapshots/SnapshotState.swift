@@ -32,6 +32,16 @@ public struct SnapshotState {
     /// After a failure, optional snapshots wait until this tick.
     public internal(set) var retryAt = Tick.zero
 
+    /// Whether the last snapshot or flush to end has failed.
+    public internal(set) var hasFailed = false
+
+    /// The memory that the save in progress will free, and the tick from which that save is overdue.
+    var savingLog = (bytes: 0, overdueAt: Tick.zero)
+
+    /// What `LogThrottle` has charged for the log, and the `unfreedLogBytes` from which it derived that.
+    var heldLogBytes = 0
+    var countedLogBytes = 0
+
     /// The peer that was asked for a snapshot because the entry after `applied` cannot be applied here.
     var bypass: (source: NodeID, applied: LogIndex)?
 
@@ -68,6 +78,11 @@ public struct SnapshotState {
         return outgoing.contains {
             $0.isStreaming && ($0.received < $0.fileEnd || $0.pin != nil && !isNeeded)
         }
+    }
+
+    /// The memory of the entries that no save is about to free.
+    func unfreedLogBytes(at now: Tick) -> Int {
+        unsavedLogBytes + (isSaving && now >= savingLog.overdueAt ? savingLog.bytes : 0)
     }
 
     var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil && catchingUp.isEmpty }

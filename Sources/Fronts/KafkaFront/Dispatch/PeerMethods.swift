@@ -20,6 +20,7 @@ extension HandlerContext {
         coordinators.servePeers()
         peers.serve(QuorumQuery.self) { $1(.init(quorum: QuorumHandler(context: self).quorum)) }
         peers.serve(ImportQuery.self, ImportGuard(context: self).inspect)
+        peers.serve(ReservationRequest.self, ProducerReserver(context: self).serve)
         peers.serve(SharePeerBatch.self) {
             SharePeers(context: self).serve($0.requests, of: $0.group, completion: $1)
         }

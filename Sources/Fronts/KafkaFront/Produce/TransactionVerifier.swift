@@ -66,6 +66,12 @@ final class TransactionVerifier: RequestHandler {
         let isOpen = producer?.transactionStart != nil && producer?.epoch == header.producerEpoch
         if isOpen, earlier == nil { return propose(batch) }
         guard account.available(to: append.holder) > 0 else { throw .code(.notEnoughReplicas) }
+        // Once the partition is in the transaction, it gets a marker even if it rejects the batch.
+        if append.version.addsPartitionsImplicitly,
+            shard.partitions.reserve(header.producerID, in: append.group) == false
+        {
+            throw .code(.kafkaStorageError)
+        }
         if let earlier {
             // It shares the earlier batch's verification, which says nothing about later markers.
             batch.lastMarker = earlier.lastMarker

@@ -78,7 +78,8 @@ final class SharePartitionLeader: RequestHandler {
         if let forecast = share.proposer.forecast(in: partition) {
             guard let settings else { return .pending }
             let end = partition.end(for: settings.isolation)
-            let rules = limit(settings.rules, in: partition, for: caller)
+            let holder = caller.call.scope.holder
+            let rules = stateMemory.limit(settings.rules, for: forecast, in: partition, of: holder)
             return .available(forecast.availableCount(before: end, rules))
         }
         do throws(ShareError) {
@@ -103,15 +104,17 @@ final class SharePartitionLeader: RequestHandler {
         guard !caller.call.client.isClosed, let settings = currentSettings(of: share),
             let forecast = share.proposer.forecast(in: partition)
         else { return completion(.nothing) }
-        let isolation = settings.isolation
-        let rules = limit(settings.rules, in: partition, for: caller)
+        let (isolation, holder) = (settings.isolation, caller.call.scope.holder)
+        let rules = stateMemory.limit(settings.rules, for: forecast, in: partition, of: holder)
         let end = partition.end(for: isolation)
         let offer = ShareOffer(from: forecast, before: end, rules, budget) {
             share.records.batch(from: $0, in: partition, under: isolation)
         }
         guard offer.spans.isEmpty else {
             let action = ShareCommand.Action.acquire(member: caller.member, offer.spans, rules)
+            stateMemory.addPending(recordCount: offer.newRecordCount, for: holder)
             return share.proposer.propose(action) { [self] in
+                stateMemory.addPending(recordCount: -offer.newRecordCount, for: holder)
                 completion(acquisition($0, of: offer, in: id, for: caller))
                 share.deadLetters.run()
             }
@@ -235,6 +238,8 @@ final class SharePartitionLeader: RequestHandler {
         }
     }
 
+    private var stateMemory: PartitionStateMemory { shard.partitions.resources.stateMemory }
+
     /// Nil unless this node leads the partition and has applied an entry of its own term.
     private func find(_ group: ByteSlice, in id: GroupID) -> (Share, Partition)? {
         guard let replica = try? LocalReplica(of: id, on: shard) else { return nil }
@@ -267,15 +272,6 @@ final class SharePartitionLeader: RequestHandler {
             share.settings = (shard.metadataVersion, value)
         }
         return share.settings?.value
-    }
-
-    private func limit(
-        _ rules: ShareRules,
-        in partition: Partition,
-        for caller: ShareCaller
-    ) -> ShareRules {
-        let memory = shard.partitions.resources.stateMemory
-        return memory.limit(rules, in: partition, for: caller.call.scope.holder)
     }
 
     private func notLeader(_ id: GroupID?, _ caller: ShareCaller) -> ShareError {

@@ -42,6 +42,10 @@ struct MarkerWriter: RequestHandler {
         }
         var marker = write.marker
         if write.isFromClient {
+            // This fails only for an unknown producer, which has no transaction to end.
+            guard shard.partitions.reserve(marker.producerID, in: replica.group) != false else {
+                return completion(.kafkaStorageError)
+            }
             let known = replica.partition.producer(marker.producerID)?.coordinatorEpoch
             marker.coordinatorEpoch = min(marker.coordinatorEpoch, known ?? -1)
         }

@@ -131,8 +131,16 @@ struct TransactionHandler: RequestHandler {
             raisesEpoch: call.version >= 5,
             partitions: places
         )
-        coordinators.peers.serve(peerRequest) { response in
-            completion(response.codes.map { $0.ofProducer(call, fencedSince: 2) })
+        let reservation = ReservationRequest(
+            producer: ProducerID(transaction.producerID),
+            groups: transaction.verifyOnly ? [] : places.compactMap(context.group)
+        )
+        ProducerReserver(context: context).reserve(reservation) { hasRoom in
+            // Unlike KAFKA_STORAGE_ERROR, this code makes every client retry this request.
+            guard hasRoom else { return completion(places.map { _ in .coordinatorLoadInProgress }) }
+            coordinators.peers.serve(peerRequest) { response in
+                completion(response.codes.map { $0.ofProducer(call, fencedSince: 2) })
+            }
         }
     }
 

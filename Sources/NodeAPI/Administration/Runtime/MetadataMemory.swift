@@ -4,13 +4,19 @@ public import MartletSessions
 
 /// The parts of the metadata that no count keeps small, and whose limits therefore follow `--memory`.
 public enum MetadataMemory: CaseIterable, Sendable {
-    case topicSettings, groupSettings, acls
+    case topicSettings, groupSettings, acls, users
+
+    /// They have budgets of their own, so that nothing else can keep a credential from being revoked.
+    case revocations, logouts
 
     var resource: MetadataResource {
         switch self {
         case .topicSettings: .settingBytes
         case .groupSettings: .groupSettingBytes
         case .acls: .aclBytes
+        case .users: .userBytes
+        case .revocations: .revocationBytes
+        case .logouts: .logoutBytes
         }
     }
 
@@ -19,19 +25,36 @@ public enum MetadataMemory: CaseIterable, Sendable {
         case .topicSettings: .topicSettings
         case .groupSettings: .groupSettings
         case .acls: .acls
+        case .users: .users
+        case .revocations: .revocations
+        case .logouts: .logouts
         }
     }
 
-    /// Every member holds the metadata, so the smallest decides: 1/16 of its memory, or 1/32.
+    /// The part of a node's memory, as its divisor.
+    private var divisor: Int {
+        switch self {
+        case .topicSettings: 16
+        case .groupSettings, .acls, .users: 32
+        case .revocations, .logouts: 128
+        }
+    }
+
+    /// Every member holds the metadata, so the smallest decides.
     func limitBytes(in image: MetadataImage) -> Int {
         // A node registers room for one replica per 32 KiB.
         let capacity = image.nodes.compactMap(\.replicaCapacity).reduce(Int(Int32.max), min)
-        return capacity * (self == .topicSettings ? 2 << 10 : 1 << 10)
+        return capacity * (32 << 10) / divisor
     }
 
     /// The part of the limit that several tenants divide, including the admins' reserve.
     func sharedBytes(in image: MetadataImage) -> Int {
-        let bytesMax = self == .acls ? AdminLimits.allACLBytesMax : AdminLimits.allSettingBytesMax
+        let bytesMax =
+            switch self {
+            case .topicSettings, .groupSettings: AdminLimits.allSettingBytesMax
+            case .acls: AdminLimits.allACLBytesMax
+            case .users, .revocations, .logouts: Int.max
+            }
         return min(bytesMax, limitBytes(in: image))
     }
 
@@ -46,7 +69,22 @@ public enum MetadataMemory: CaseIterable, Sendable {
                 let bytes = config.group.count + config.settings.textBytes
                 tally.add(bytes, for: .tenant(TenantID(owning: config.group)))
             }
-            return (tally.used, { [tally] in tally.held(by: .tenant($0.id)) })
+            return tally.usage
+        case .users:
+            var tally = BudgetTally(limit: 0)
+            for tenant in image.tenancy.tenants {
+                tally.add(tenant.userBytes, for: .tenant(tenant.id))
+            }
+            for user in image.users.users {
+                let tenant = image.identity(ofLogin: user.name)?.tenant ?? .default
+                tally.add(user.memoryBytes, for: .tenant(tenant))
+            }
+            return tally.usage
+        case .revocations, .logouts:
+            let bytes = { @Sendable (tenant: TenantRecord) in
+                tenant.access.revocationBytes(ofLogouts: self == .logouts)
+            }
+            return (image.tenancy.tenants.sum(bytes), bytes)
         }
     }
 
@@ -57,6 +95,12 @@ public enum MetadataMemory: CaseIterable, Sendable {
             guard let id else { return usage.total }
             return image.tenancy[id].map(usage.of) ?? 0
         }
+    }
+}
+
+extension BudgetTally {
+    fileprivate var usage: (total: Int, of: @Sendable (TenantRecord) -> Int) {
+        (used, { held(by: .tenant($0.id)) })
     }
 }
 

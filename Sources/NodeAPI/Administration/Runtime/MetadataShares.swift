@@ -105,17 +105,10 @@ final class MetadataShares {
     private func growth(by record: ClusterRecord) -> [MetadataResource: Int] {
         switch record {
         case .userChanged(let change):
-            return image.users[change.name] == nil && !change.credentials.isEmpty
-                ? [.users: 1] : [:]
-        case .tenancyChanged(.aclsCreated(let id, let acls)):
-            let new = (image.tenancy[id] ?? tenant).missing(among: acls)
-            return [.acls: new.count, .aclBytes: new.textBytes]
-        case .tenancyChanged(.quotasSet(_, let user?, let quotas, _)):
-            let isKnown = tenant.userQuotas.contains { ExactName($0.user) == ExactName(user) }
-            return isKnown || quotas.isEmpty ? [:] : [.userQuotas: 1]
-        case .tenancyChanged(.clientQuotasSet(_, let entry, _)):
-            return tenant[client: entry.entity] != nil || entry.quotas.isEmpty
-                ? [:] : [.userQuotas: 1]
+            let old = image.users[change.name]
+            let isNew = old == nil && !change.credentials.isEmpty
+            return [.users: isNew ? 1 : 0, .userBytes: change.growth(of: old)]
+        case .tenancyChanged(let change): return growth(by: change)
         case .groupConfigured(let config, let removed):
             let old = image.settings(ofGroup: config.group)
             let bytes = old.growth(setting: config.settings, removing: removed)
@@ -156,6 +149,29 @@ final class MetadataShares {
         }
     }
 
+    private func growth(by change: TenancyChange) -> [MetadataResource: Int] {
+        func record(_ id: TenantID) -> TenantRecord { image.tenancy[id] ?? tenant }
+        switch change {
+        case .aclsCreated(let id, let acls):
+            let new = record(id).missing(among: acls)
+            return [.acls: new.count, .aclBytes: new.textBytes]
+        case .quotasSet(let id, let user?, let quotas, _):
+            let isKnown = record(id).userQuotas.contains { ExactName($0.user) == ExactName(user) }
+            return isKnown || quotas.isEmpty
+                ? [:] : [.userQuotas: 1, .userBytes: UserFootprint.ofQuotas(user: user)]
+        case .clientQuotasSet(let id, let entry, _):
+            return record(id)[client: entry.entity] != nil || entry.quotas.isEmpty
+                ? [:] : [.userQuotas: 1, .userBytes: UserFootprint.ofQuotas(entry.entity)]
+        case .accessChanged(let id, let change): return record(id).access.growth(by: change)
+        case .tenantCreated(_, let admins, _, _):
+            return [.userBytes: UserFootprint.of(names: admins)]
+        case .tenantUpdated(let name, let admins?, _):
+            let old = image.tenancy[name: name]?.admins ?? []
+            return [.userBytes: UserFootprint.of(names: admins) - UserFootprint.of(names: old)]
+        default: return [:]
+        }
+    }
+
     private func usage(of resource: MetadataResource) -> Usage {
         func ofTenants(_ limit: Int, _ amount: (TenantRecord) -> Int) -> Usage {
             (amount(tenant), image.tenancy.tenants.sum(amount), limit)
@@ -183,6 +199,9 @@ final class MetadataShares {
             return (own, image.groupConfigs.count, GroupConfig.countMax)
         case .settingBytes: return ofMemory(.topicSettings)
         case .groupSettingBytes: return ofMemory(.groupSettings)
+        case .userBytes: return ofMemory(.users)
+        case .revocationBytes: return ofMemory(.revocations)
+        case .logoutBytes: return ofMemory(.logouts)
         case .replicas:
             let unlimited = Int(Int32.max)
             let unplaced = keyspaces.unplacedCount * image.members.count

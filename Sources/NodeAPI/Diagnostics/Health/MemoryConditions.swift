@@ -19,11 +19,8 @@ enum MemoryConditions {
             gauges.append(
                 MemoryGauge(.partitionState, shard.partitions.resources.stateMemory.usage)
             )
-        }
-        let limit = shard.engine.context.settings.heldLogBytesMax
-        for replica in shard.engine.replicas {
-            let bytes = replica.heldLogBytes
-            guard bytes > 0, shard.keyspace(replica.id) != nil else { continue }
+            let limit = shard.engine.context.settings.heldLogBytesMax
+            let bytes = shard.engine.logThrottle.held.byteCount
             gauges.append(MemoryGauge(.heldLog, limitBytes: limit) { $0 == nil ? bytes : 0 })
         }
         return gauges
@@ -89,11 +86,13 @@ extension MemoryUse {
                 "reuse producers, delete unused share groups, shorten the retention of topics with aborts"
             )
         case .heldLog:
-            ("the keyspace's puts are throttled", "wait for the transfer, or speed it up")
+            ("writes are throttled", "fix what makes snapshots fail, or wait for the transfer")
         case .topicSettings:
             ("long values are rejected", "remove long settings and purge the trash")
         case .groupSettings: ("new ones are rejected", "remove the settings of unused groups")
         case .acls: ("new ones are rejected", "replace ACLs with fewer prefixed ones")
+        case .users: ("new ones are rejected", "delete unused users, user groups and quotas")
+        case .revocations, .logouts: ("new ones are rejected", "issue shorter-lived credentials")
         case .etcdRequests, .httpBuffers: ("large requests are rejected", smaller)
         case .etcdResponses: ("watches and ranges pause", readers)
         case .kafkaResponses: ("fetches return no records", readers)

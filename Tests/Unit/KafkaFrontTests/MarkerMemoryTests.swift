@@ -1,0 +1,84 @@
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
+import Testing
+
+@testable import MartletKafkaFront
+
+/// A marker adds its producer to a partition, even one that has no batch of it.
+@Suite(.shards(1, 3)) struct MarkerMemoryTests {
+    /// Room for four producers, beyond the eight that each partition may have.
+    private static let limitBytes = 1_024
+
+    private func usedBytes(_ broker: Broker) -> Int {
+        broker.shard.partitions.resources.stateMemory.usedBytes
+    }
+
+    @Test(arguments: [Transactor.Age.old, .new])
+    func transactionsWaitForRoomAndAlwaysEnd(age: Transactor.Age) throws {
+        let broker = Broker(partitionStateBytes: Self.limitBytes)
+        broker.shard.propose(.coordinatorsFounded)
+        try broker.create("orders")
+        let client = Client(broker)
+        var producers = (0..<16).map { Transactor(ByteSlice("t\($0)"), age) }
+        var codes: [KafkaErrorCode?] = []
+        for index in producers.indices {
+            try producers[index].begin(client)
+            if age == .new {
+                codes.append(try producers[index].write("v", client))
+            } else {
+                let request = producers[index].add("orders")
+                let response: AddPartitionsToTxnResponse = try client.ask(request, version: 3)
+                codes.append(response.errorCodes.first ?? KafkaErrorCode.none)
+            }
+        }
+        let error: KafkaErrorCode = age == .old ? .coordinatorLoadInProgress : .kafkaStorageError
+        #expect(codes == (0..<16).map { $0 < 12 ? KafkaErrorCode.none : error })
+        for index in producers.indices {
+            let code = try producers[index].end(false, client)
+            #expect(code == .none || index >= 12)
+        }
+        broker.pass(milliseconds: 200)
+        let group = try #require(broker.shard.metadata?.lastGroup)
+        #expect(broker.owner(of: group).partition(group)?.activeProducers.count == 12)
+        #expect(usedBytes(broker) == Self.limitBytes)
+        #expect(try producers[0].write("again", client) == .none)
+    }
+
+    @Test func aCoordinatorWithoutAReplicaAsksTheLeader() throws {
+        let cluster = BrokerCluster(partitionStateBytes: Self.limitBytes)
+        try cluster.prepareOrders(replicas: 1)
+        let leader = try #require(cluster.leader(of: cluster.group(ofPartition: 0)))
+        var addedCount = 0
+        for number in 0..<16 {
+            var producer = Transactor(ByteSlice("t\(number)"), .old)
+            let broker = try #require(cluster.leader(of: cluster.group(coordinating: producer.id)))
+            producer.become(try cluster.ask(broker, producer.initProducer, version: 4))
+            let added: AddPartitionsToTxnResponse =
+                try cluster.ask(broker, producer.add("orders"), version: 3)
+            guard added.errorCodes.isEmpty else { continue }
+            addedCount += 1
+            let _: EndTxnResponse = try cluster.ask(broker, producer.end(false), version: 3)
+        }
+        cluster.pass(milliseconds: 200)
+        #expect(addedCount == 12 && usedBytes(leader) == Self.limitBytes)
+    }
+
+    @Test func anAdminsMarkersAddNoProducersBeyondTheBudget() throws {
+        let broker = Broker(partitionStateBytes: Self.limitBytes)
+        try broker.create("orders")
+        let client = Client(broker)
+        for producer in 0..<16 as Range<Int64> {
+            let topic = WriteTxnMarkersRequest.Topic(name: "orders", partitions: [0])
+            let request = WriteTxnMarkersRequest(markers: [
+                .init(producerID: producer, topics: [topic])
+            ])
+            let response: WriteTxnMarkersResponse = try client.ask(request, version: 1)
+            #expect(response.errorCodes == (producer < 12 ? [] : [.kafkaStorageError]))
+        }
+        #expect(usedBytes(broker) == Self.limitBytes)
+    }
+}
