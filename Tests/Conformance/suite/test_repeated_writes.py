@@ -21,10 +21,14 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 from access.exchanges import EXCHANGES, KAFKA_FIELDS, Kafka
 from access.kafka_codec import APIS
 from access.repeats import repeater
+from exhaust_counts import limit_users
 from exhaust_ports import POLICY_VIOLATION, commit_offset, settled, string
 from harness import create_topic, wait_until
-from harness.admin import AdminAPI
+from harness.admin import AdminAPI, APIError, with_admin_api
+from harness.batch_admin import add_users
 from harness.diagnosis import wait_for_check
+from harness.file_faults import FileFaults
+from harness.share import configure
 from test_access_matrix import Site, table
 from test_key_memory import OPEN_API, status_mib
 
@@ -33,7 +37,8 @@ ROUNDS = int(os.environ.get("SWEEP_ROUNDS", "6"))
 FLAGS = ["--memory", f"{MEMORY_MIB}MiB", "--shards", "1"]
 # The journal grows and shrinks by whole files.
 JOURNAL_FILE_MIB = 64
-STORAGE_ERROR, REGISTRY_TIMEOUT = 56, 50002
+PARTITION_STATE_BYTES = MEMORY_MIB << 17
+LOAD_IN_PROGRESS, NOT_AVAILABLE, STORAGE_ERROR, REGISTRY_TIMEOUT = 14, 15, 56, 50002
 READS = re.compile(
     r"^GET |^grpc\.|^Sasl|^ApiVersions|^Fetch|/evaluate|/(range|rangestream|leader)$"
     r"|describe|list|watch|observe|snapshot|status|hash|get$",
@@ -115,6 +120,22 @@ def request(operation, **fields):
     return APIS[operation].frame(KAFKA_FIELDS | fields)
 
 
+def ask(connection, operation, frame=None, **fields):
+    """Return the response's numeric fields by name, and its highest error code as "error"."""
+    connection.socket.sendall(frame or request(operation, **fields))
+    numbers = APIS[operation].numbers(connection.read_frame())
+    error = max(value for _, kind, value in numbers if kind == "error")
+    return {name: value for name, _, value in numbers} | {"error": error}
+
+
+def succeed(connection, operation, **fields):
+    def attempt():
+        response = ask(connection, operation, **fields)
+        return response["error"] == 0 and response
+
+    return wait_until(attempt, operation)
+
+
 def produce(number, producer=-1, size=1):
     sequence = min(producer, 0)
     batch = DefaultRecordBatchBuilder(2, 0, False, producer, sequence, sequence, 1 << 20)
@@ -184,6 +205,112 @@ def test_a_flood_levels_off(make_cluster, flood):
     if error:
         use = "partitions' producers" if error == STORAGE_ERROR else "a coordinator's groups"
         wait_for_check(cluster, "memory", "critical", use)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_markers_of_transactions_without_records_fit_the_budget(make_cluster):
+    cluster, width = make_cluster(1, flags=FLAGS), 256
+    create_topic(cluster, "t", width)
+    partitions = struct.pack(">i", 1) + string("t") + struct.pack(f">i{width}i", width, *range(width))
+    with cluster.raw_kafka() as connection:
+        for number in range(300):
+            name = f"x{number}"
+            started = succeed(connection, "InitProducerId", transactionalId=name, transactionTimeoutMs=60_000)
+            producer = {key: started[key] for key in ("producerId", "producerEpoch")}
+            body = string(name) + struct.pack(">qh", *producer.values()) + partitions
+            if code := int.from_bytes(connection.call_bytes(24, 0, body)[-2:], "big"):
+                break
+            succeed(connection, "EndTxn", transactionalId=name, **producer)
+    assert cluster.nodes[0].metric("martlet_partition_state_bytes") <= PARTITION_STATE_BYTES + 256
+    assert code == LOAD_IN_PROGRESS
+
+
+def acquire(connection, group):
+    """Lock what the group may have. Return the count, and a request that accepts every other record."""
+    member = {"groupId": group, "memberId": "m"}
+
+    def join():
+        return ask(connection, "ShareGroupHeartbeat", subscribedTopicNames="t", **member).get("topicId")
+
+    fields = member | {"topicId": wait_until(join, "an assignment"), "forgottenTopics": []}
+
+    def fetch():
+        response = ask(connection, "ShareFetch", maxRecords=10_000, acknowledgementBatches=[], **fields)
+        return response.get("lastOffset")
+
+    count = wait_until(fetch, "records") + 1
+    batch = {"shareSessionEpoch": 1, "lastOffset": count - 1, "acknowledgeTypes": 1}
+    frame = request("ShareAcknowledge", **fields, **batch)
+    # The codec writes lists of one element. This one is followed by the tags of four structures.
+    length = bytes([count + 1] if count < 127 else [(count + 1) & 127 | 128, (count + 1) >> 7])
+    body = frame[4:-6] + length + bytes(1 + offset % 2 for offset in range(count)) + bytes(4)
+    return count, struct.pack(">i", len(body)) + body
+
+
+@pytest.mark.long
+def test_acknowledgements_that_split_locks_fit_the_budget(make_cluster):
+    cluster = make_cluster(1, flags=FLAGS)
+    create_topic(cluster, "t")
+    batch = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
+    for offset in range(10_000):
+        batch.append(offset, None, None, b"", [])
+    settings = {"share.auto.offset.reset": "earliest", "share.partition.max.record.locks": "10000"}
+    groups = [f"g{number}" for number in range(32)]
+    for group in groups:
+        configure(cluster, group, settings | {"share.record.lock.duration.ms": "60000"})
+    with cluster.raw_kafka() as connection:
+        succeed(connection, "Produce", acks=-1, records=bytes(batch.build()))
+        counts, frames = zip(*(acquire(connection, group) for group in groups), strict=True)
+        assert {ask(connection, "ShareAcknowledge", frame)["error"] for frame in frames} == {0}
+    assert cluster.nodes[0].metric("martlet_partition_state_bytes") <= PARTITION_STATE_BYTES
+    assert counts[0] == 10_000 > counts[-1]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_users_fill_their_budget_but_not_that_of_revocations(make_cluster):
+    root = with_admin_api(make_cluster(1, secured=True, start=False, flags=FLAGS)).root
+    api, full = AdminAPI.of(root), "bytes of users, memberships and quotas; delete some"
+    members = {"members": [f"{number}".ljust(250, "x") for number in range(1_000)]}
+    for number in range(9):
+        api.put(f"user-groups/g{number}", members)
+    with root.raw_kafka() as kafka:
+        batches = ([f"u{batch}-{index}" for index in range(100)] for batch in range(40))
+        assert any(full in str(add_users(kafka, names)) for names in batches)
+        assert full in str(limit_users(kafka, ["a", "b", "c"]))
+    with pytest.raises(APIError, match=full):
+        api.put("user-groups/late", members)
+    wait_for_check(root, "memory", "warning", "users")
+    api.post("revocations", {"id": f"token-5-{'0' * 32}"})
+    api.put("user-groups/g0", {"members": []})
+    api.put("user-groups/late", {"members": ["u"]})
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_a_flood_waits_while_snapshots_fail(make_cluster):
+    cluster = make_cluster(1, start=False, flags=FLAGS)
+    node = cluster.nodes[0]
+    faults = FileFaults(node.folder, Path(node.data, "shard-0/groups"))
+    node.env |= faults.env
+    cluster.start()
+    create_topic(cluster, "t", PARTITIONS)
+    usage, codes = Usage(node), Counter()
+    with cluster.raw_kafka() as connection:
+        for letter in "abcdefghijklmnop":
+            assert settled(lambda *_, name=letter: commit_offset(connection, name, 0), connection, 0) == 0
+        faults.fail_at_random(seed=1, rate=1, faults=["EIO"])
+        frames = [commit(letter, "m" * 2_000) for letter in "abcdefghijklmnop"]
+        for _ in range(12):
+            codes.update(ask(connection, "OffsetCommit", frame)["error"] for frame in frames * 12)
+            usage.sample()
+        usage.check()
+        assert set(codes) == {0, NOT_AVAILABLE}
+        wait_for_check(cluster, "memory", "warning", "wait for a snapshot")
+        assert ask(connection, "DeleteGroups", groups="a", groupIds="a")["error"] == 0
+        faults.stop()
+        wait_until(lambda: ask(connection, "OffsetCommit", frames[1])["error"] == 0, "a commit")
 
 
 # Texts of about 400 kB, which take as much memory as possible when they are parsed.
