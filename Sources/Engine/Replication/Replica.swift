@@ -84,16 +84,6 @@ public final class Replica {
 
     public var hasKnownLeader: Bool { raft.leader != nil }
 
-    /// Raft's committed configuration, for passes over all replicas: asking Raft copies its whole state.
-    public var committedConfiguration: GroupConfiguration {
-        if !isTouched, let reported = reportedConfiguration.committed,
-            reported == raft.configuration
-        {
-            return reported
-        }
-        return raft.committedConfiguration
-    }
-
     /// Whether the replica's timers are stopped until the `ElectionPacer` gives it a turn.
     public var isAwaitingTurn: Bool { pacing.stage != .running }
 

@@ -20,6 +20,7 @@ final class DiagnosticsFront: ProtocolFront {
     let collector: MemberCollector
     private var sampler: TrafficSampler
     private let board: ConditionBoard
+    private let workers: any Workers
     private var shedCount: UInt64 = 0
 
     /// Other members' collections for which a report is being built, so that duplicates are ignored.
@@ -37,6 +38,7 @@ final class DiagnosticsFront: ProtocolFront {
         )
         sampler = TrafficSampler(context, sources)
         board = sources.board
+        workers = sources.workers
         router.attach(self)
         context.peers.handle(DiagnosticsMessage.self) { [self] note, node in
             if case .request(let query) = note.body {
@@ -72,6 +74,23 @@ final class DiagnosticsFront: ProtocolFront {
                 samples.add(Exposition.labels([("limit", limit.rawValue)]), counts[limit] ?? 0)
             }
         }
+    }
+
+    /// Calls `step` on this shard until it returns true, and serves clients and peers between the calls.
+    func runInSteps<State: Sendable>(
+        _ start: State,
+        step: @escaping @Sendable (inout State, FrontContext) -> Bool,
+        completion: @escaping @Sendable (DiagnosticsFront, State) -> Void
+    ) {
+        var state = start
+        while !step(&state, context) {
+            // The detour through a worker lets the event loop poll its sockets.
+            let ticket = router.offload(to: workers, as: .continuation, { [state] in state }) {
+                $0.runInSteps($1, step: step, completion: completion)
+            }
+            if ticket != nil { return }
+        }
+        completion(self, state)
     }
 
     private func answer(_ query: ReportQuery, in collection: UInt64, to node: NodeID) {

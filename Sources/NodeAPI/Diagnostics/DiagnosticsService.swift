@@ -76,30 +76,22 @@ public final class DiagnosticsService: Sendable {
     func observe() async -> LocalObservation? {
         guard let post = home.withLock({ $0 }) else { return nil }
         let (results, continuation) = AsyncStream.makeStream(of: LocalObservation.self)
-        var replies = results.makeAsyncIterator()
-        post { continuation.yield(LocalObservation($0.context)) }
-        guard var partial = await replies.next() else { return nil }
-        for step in partial.survey?.steps(ofSize: Limits.groupsPerStep) ?? [] {
-            post { [partial] front in
-                var next = partial
-                next.survey?.observe(step, on: front.context.shard)
-                continuation.yield(next)
-            }
-            guard let next = await replies.next() else { return nil }
-            partial = next
-        }
-        post { [observed = partial] front in
-            // The oldest versions would count each request as a bad one.
-            let mayAskPeers = front.context.shard.controlPlane.cluster.commonLevel >= .isolation
-            front.collector.begin(
-                ReportQuery(sectionNames: ClusterFacts.sections.map(\.rawValue), tenant: nil),
-                peerQuery: mayAskPeers ? ReportQuery(sectionNames: [], tenant: nil) : nil
-            ) {
-                var complete = observed
-                complete.reports = $0
-                continuation.yield(complete)
+        post { front in
+            front.runInSteps(LocalObservation(front.context)) {
+                $0.survey?.observe(Limits.groupsPerStep, on: $1.shard) ?? true
+            } completion: { front, observed in
+                // The oldest versions would count each request as a bad one.
+                let mayAskPeers = front.context.shard.controlPlane.cluster.commonLevel >= .isolation
+                front.collector.begin(
+                    ReportQuery(sectionNames: ClusterFacts.sections.map(\.rawValue), tenant: nil),
+                    peerQuery: mayAskPeers ? ReportQuery(sectionNames: [], tenant: nil) : nil
+                ) {
+                    var complete = observed
+                    complete.reports = $0
+                    continuation.yield(complete)
+                }
             }
         }
-        return await replies.next()
+        return await results.first { _ in true }
     }
 }

@@ -51,7 +51,15 @@ final class ReportBuilder {
             missingCount: shards.count + [.traffic, .metrics].count(where: query.includes) + 1
         )
         for shard in shards {
-            router.send(to: shard) { $0.builder.inspect(ShardInspection(), for: query, build: id) }
+            router.send(to: shard) { front in
+                front.runInSteps(ShardInspection()) {
+                    $0.advance($1, for: query)
+                } completion: { front, inspection in
+                    front.router.send(to: .home) {
+                        $0.builder.add(to: id) { $0.shards.append(inspection) }
+                    }
+                }
+            }
         }
         if query.includes(.traffic) {
             context.host.collectTraffic { [weak self] report in
@@ -64,25 +72,6 @@ final class ReportBuilder {
             }
         }
         add(to: id) { _ in }
-    }
-
-    /// Continues an inspection of this shard, and sends the result to the home shard.
-    private func inspect(_ partial: ShardInspection, for query: ReportQuery, build id: UInt64) {
-        var inspection = partial
-        while !inspection.advance(context, for: query) {
-            // The detour through a worker lets the event loop poll its sockets before the next step.
-            let ticket = router.offload(
-                to: sources.workers,
-                as: .continuation,
-                { [inspection] in inspection }
-            ) {
-                $0.builder.inspect($1, for: query, build: id)
-            }
-            if ticket != nil { return }
-        }
-        router.send(to: .home) { [inspection] home in
-            home.builder.add(to: id) { $0.shards.append(inspection) }
-        }
     }
 
     private func add(to id: UInt64, _ input: (inout ReportInputs) -> Void) {

@@ -51,6 +51,16 @@ struct ShardInspection: Sendable {
         let groups = step.map(\.id)
         nextPosition = end
         if query.includes(.host) { damagedGroupCount += step.count(where: \.needsRepair) }
+        if query.includes(.groups) {
+            replicas += step.map {
+                Replica(
+                    group: $0.id,
+                    shard: shard.id,
+                    status: $0.status,
+                    members: shard.members($0.id)
+                )
+            }
+        }
         if query.includes(.transactions) {
             transactions += groups.compactMap { Self.longestIdle(in: $0, on: shard) }
         }
@@ -82,18 +92,6 @@ struct ShardInspection: Sendable {
             hotSpots = HotSpots(context, image, for: query.tenant ?? .default)
         }
         isStorageFull = shard.isStorageFull
-        if query.includes(.groups) {
-            replicas = shard.groupIDs.compactMap { group in
-                shard.status(group).map {
-                    Replica(
-                        group: group,
-                        shard: shard.id,
-                        status: $0,
-                        members: shard.members(group)
-                    )
-                }
-            }
-        }
     }
 
     /// Idle time is measured by the group's clock, because producers choose their records' timestamps.

@@ -20,6 +20,10 @@ struct ConfigurationHistory: Sendable {
     var latest: Change { changes[changes.count - 1] }
 
     /// Returns the configuration in effect at `index`, or the oldest one retained.
+    ///
+    /// Out of line, it leaves Raft's accessors small enough for other modules to inline. A call of one
+    /// would first copy the whole Raft state.
+    @inline(never)
     func configuration(at index: LogIndex) -> GroupConfiguration {
         (changes.last { $0.index <= index } ?? changes[0]).configuration
     }

@@ -149,7 +149,7 @@ public final class MemberCensus {
         }
         for replica in engine.replicas {
             summary.references.add(replica)
-            let committed = replica.committedConfiguration
+            let committed = replica.raft.committedConfiguration
             for node in summary.references.configured where holdsVote(node, in: replica, committed)
             {
                 summary.votesHeld[node, default: 0] += 1
@@ -218,12 +218,12 @@ public final class MemberCensus {
     private func votesMissing(of member: NodeID) -> Int {
         let isVoter = isControlVoter(member)
         return engine.replicas.count {
-            lacksVote(member, in: $0, $0.committedConfiguration, isControlVoter: isVoter)
+            lacksVote(member, in: $0, $0.raft.committedConfiguration, isControlVoter: isVoter)
         }
     }
 
     private func votesHeld(by member: NodeID) -> Int {
-        engine.replicas.count { holdsVote(member, in: $0, $0.committedConfiguration) }
+        engine.replicas.count { holdsVote(member, in: $0, $0.raft.committedConfiguration) }
     }
 
     private func lacksVote(

@@ -23,7 +23,7 @@ struct NodeReferences: Sendable, Equatable {
     }
 
     mutating func add(_ replica: Replica) {
-        let (latest, settled) = (replica.raft.configuration, replica.committedConfiguration)
+        let (latest, settled) = (replica.raft.configuration, replica.raft.committedConfiguration)
         configured.include(replicasOf: latest)
         configured.include(replicasOf: settled)
         committed.include(replicasOf: settled)

@@ -38,3 +38,11 @@ public struct DrainSurvey: Sendable {
         )
     }
 }
+
+extension MetadataImage {
+    /// The groups that are not among `placedGroups`.
+    fileprivate var groupsOnEveryMember: [GroupID] {
+        [.control, .defaultKeyspace]
+            + keyspaces.filter { $0.placed == nil && $0.group != .defaultKeyspace }.map(\.group)
+    }
+}

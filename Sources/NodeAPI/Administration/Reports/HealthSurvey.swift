@@ -5,17 +5,13 @@ public import MartletModel
 
 /// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
 public struct HealthSurvey: Sendable {
-    /// The groups to observe between two turns of the shard.
-    public struct Step: Sendable {
-        fileprivate let unplaced: ArraySlice<GroupID>
-        fileprivate let placed: ArraySlice<ReplicatedGroup>
-    }
-
     private static let blockedListedMax = 20
 
     private let source: NodeID
     private let image: MetadataImage
     private var observed: GroupObservations
+    private var unobservedKeyspaces: Slice<SortedRecords<KeyspaceRecord>>
+    private var unobservedTopics: Slice<SortedRecords<TopicRecord>>
 
     /// The keyspaces that a node has no memory for.
     private let blocked: [(group: GroupID, node: NodeID)]
@@ -25,10 +21,10 @@ public struct HealthSurvey: Sendable {
     /// A closed connection shows a dead member seconds before its missing heartbeats do.
     public init?(_ shard: Shard, isConnected: (NodeID) -> Bool) {
         self.init(withoutGroups: shard, isConnected: isConnected)
-        for step in steps(ofSize: .max) { observe(step, on: shard) }
+        _ = observe(.max, on: shard)
     }
 
-    /// Starts a survey that is complete once each of its `steps` has been observed.
+    /// Starts a survey that is complete once `observe` returns true.
     public init?(withoutGroups shard: Shard, isConnected: (NodeID) -> Bool) {
         // A replica that is empty or damaged does not know whether authentication is enabled.
         guard let users = shard.status(.defaultKeyspace), !users.isDamaged,
@@ -44,6 +40,7 @@ public struct HealthSurvey: Sendable {
         self.blocked = blocked.sorted { ($0.group, $0.node) < ($1.group, $1.node) }
         source = shard.node
         self.image = image
+        (unobservedKeyspaces, unobservedTopics) = (image.keyspaces[...], image.topics[...])
         observed = GroupObservations(
             down: image.members.map(\.id).filter {
                 $0 != shard.node && (shard.isDown($0) || !isConnected($0) || !image.hasStarted($0))
@@ -58,32 +55,41 @@ public struct HealthSurvey: Sendable {
         }
     }
 
-    /// Divides all groups into steps, on any thread.
-    public func steps(ofSize size: Int) -> [Step] {
-        var (unplaced, placed) = (image.groupsOnEveryMember[...], image.placedGroups[...])
-        var steps: [Step] = []
-        while !unplaced.isEmpty || !placed.isEmpty {
-            let first = unplaced.prefix(size)
-            let step = Step(unplaced: first, placed: placed.prefix(size - first.count))
-            (unplaced, placed) = (
-                unplaced.dropFirst(first.count), placed.dropFirst(step.placed.count)
-            )
-            steps.append(step)
-        }
-        return steps
-    }
-
-    public mutating func observe(_ step: Step, on shard: Shard) {
-        for group in Array(step.unplaced) + step.placed.map(\.group)
-        where shard.leader(of: group) == nil {
-            observed.leaderlessGroups.insert(group)
-        }
-        for group in step.placed {
-            let inSync = shard.inSyncReplicas(of: group)
-            if inSync != group.establishedReplicas {
-                observed.inSyncExceptions[group.group] = inSync
+    /// Observes about `groupCount` more groups, and returns whether all have been observed.
+    public mutating func observe(_ groupCount: Int, on shard: Shard) -> Bool {
+        var remaining = groupCount
+        while remaining > 0 {
+            if let keyspace = unobservedKeyspaces.popFirst() {
+                observeLeader(of: keyspace.group, on: shard)
+                if let placed = keyspace.placed { observeReplicas(of: placed, on: shard) }
+                remaining -= 1
+            } else if let topic = unobservedTopics.popFirst() {
+                observe(topic.partitions, on: shard)
+                remaining -= topic.partitions.count
+            } else {
+                observeLeader(of: .control, on: shard)
+                observeLeader(of: .defaultKeyspace, on: shard)
+                observe(image.coordinators, on: shard)
+                return true
             }
         }
+        return false
+    }
+
+    private mutating func observe(_ groups: [ReplicatedGroup], on shard: Shard) {
+        for group in groups {
+            observeLeader(of: group.group, on: shard)
+            observeReplicas(of: group, on: shard)
+        }
+    }
+
+    private mutating func observeLeader(of group: GroupID, on shard: Shard) {
+        if shard.leader(of: group) == nil { observed.leaderlessGroups.insert(group) }
+    }
+
+    private mutating func observeReplicas(of group: ReplicatedGroup, on shard: Shard) {
+        let inSync = shard.inSyncReplicas(of: group)
+        if inSync != group.establishedReplicas { observed.inSyncExceptions[group.group] = inSync }
     }
 
     public var response: DescribeHealthResponse {
@@ -131,13 +137,5 @@ public struct HealthSurvey: Sendable {
             desired: Int64(group.desiredCount),
             missing: group.missing.map(\.number)
         )
-    }
-}
-
-extension MetadataImage {
-    /// The groups that are not among `placedGroups`.
-    var groupsOnEveryMember: [GroupID] {
-        [.control, .defaultKeyspace]
-            + keyspaces.filter { $0.placed == nil && $0.group != .defaultKeyspace }.map(\.group)
     }
 }

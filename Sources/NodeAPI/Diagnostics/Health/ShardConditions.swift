@@ -108,7 +108,8 @@ struct ShardConditions {
                 "keyspace \(name) is halted on this node: a committed write needs the value of revision "
                 + "\(needed.position.revision), of which no replica has an intact copy"
             fix =
-                "if this lasts and no other replica serves it, accept the loss with 'martlet recover' or restore a backup"
+                "if this lasts and no other replica serves it, keep the data directory, and restore a backup "
+                + "or accept the loss with 'martlet recover'"
         } else {
             // Whoever may see the cluster's health need not be allowed to list a guarded keyspace.
             let showsKeys = context.shard.keyspace(group)?.isGuarded == false
