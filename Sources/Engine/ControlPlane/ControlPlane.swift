@@ -200,6 +200,7 @@ public final class ControlPlane {
             cluster.local.hasAppliedKnownCommits = true
             compareImageOnAllShards(from: .zero)
         }
+        if !groupChanges.isEmpty { balancer.noteChange() }
         defer { groupChanges = GroupChanges() }
         return groupChanges
     }
@@ -405,7 +406,9 @@ extension ControlPlane: ClusterPolicy {
         membership.reset(replica)
         inSync.reset(replica)
         leaders.noteChange(in: replica.id)
-        if replica.isLeader { leaders.announce(replica) }
+        guard replica.isLeader else { return }
+        leaders.announce(replica)
+        balancer.noteChange()
     }
 
     public func configurationCommitted(

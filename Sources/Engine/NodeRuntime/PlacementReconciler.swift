@@ -120,7 +120,9 @@ final class PlacementReconciler {
         let isOutdated =
             scheduler.isEmpty && (shard.metadataVersion != basis?.version || hasNewLoad)
             && planAgeRounds > pause
-        if isOutdated || planAgeRounds > Self.planLifetimeRounds { plan(shard, image, premises) }
+        // An idle cluster spends the same share of a core on planning at any size.
+        let lifetime = Self.planLifetimeRounds * (scheduler.isEmpty ? 1 + pause : 1)
+        if isOutdated || planAgeRounds > lifetime { plan(shard, image, premises) }
     }
 
     private var hasNewLoad: Bool {

@@ -16,6 +16,7 @@ public final class DiskSpaceGuard {
     private let memory: RecordMemory
     private let monitor: PeerMonitor
     private let shard: ShardID
+    private var unwritten: UnwrittenBytes
 
     /// The number of measurements that this shard has acted on.
     private var measurementCount: UInt64 = 0
@@ -33,6 +34,7 @@ public final class DiskSpaceGuard {
         self.memory = memory
         monitor = plane.monitor
         shard = plane.cluster.shard
+        unwritten = UnwrittenBytes(engine.replicas, table: table)
         engine.snapshotInstaller.hasSpace = { byteCount, replica in
             Self.hasSpace(for: byteCount, isNew: replica.isArriving, in: resources.diskReserve)
         }
@@ -45,8 +47,8 @@ public final class DiskSpaceGuard {
 
     /// Starts a measurement, which the driver must order after the journal jobs it has been given.
     public func beginMeasurement() {
-        let unwritten = publishUnwrittenBytes()
-        resources.updateReserve { $0.beginMeasurement(unwrittenBytes: unwritten) }
+        let byteCount = publishUnwrittenBytes()
+        resources.updateReserve { $0.beginMeasurement(unwrittenBytes: byteCount) }
     }
 
     public func finishMeasurement(availableBytes: Int) {
@@ -109,15 +111,10 @@ public final class DiskSpaceGuard {
     }
 
     func tick() {
-        if shard != .home {
-            // On a small disk the sum visits every replica, so an idle shard takes it only once per measurement.
-            if engine.replicas.hasAwake
-                || resources.diskReserve.measurementCount != measurementCount
-            {
-                publishUnwrittenBytes()
-            }
-            actOnMeasurement()
+        if engine.replicas.hasAwake || resources.diskReserve.measurementCount != measurementCount {
+            publishUnwrittenBytes()
         }
+        if shard != .home { actOnMeasurement() }
         let pressure = resources.diskPressure
         monitor.announce(pressure)
         guard engine.context.tick.number % PartitionLimits.ticksBetweenReclaims == 0 else { return }
@@ -150,10 +147,9 @@ public final class DiskSpaceGuard {
     /// Returns the sum over all shards.
     @discardableResult
     private func publishUnwrittenBytes() -> Int {
-        let unsaved =
-            isAmple
-            ? memory.shardBytes
-            : engine.replicas.reduce(0) { $0 + nextSaveBytes(of: $1) + unflushedValueBytes(of: $1) }
+        let isAmple = isAmple
+        if isAmple { unwritten.reset() } else { unwritten.update() }
+        let unsaved = isAmple ? memory.shardBytes : unwritten.total
         let byteCount = unsaved + 2 * engine.journal.queuedBytes
         return resources.publish(byteCount, as: \.unwrittenBytes, of: shard)
     }
@@ -165,25 +161,10 @@ public final class DiskSpaceGuard {
         monitor.announce(reserve.pressure)
         guard reserve.pressure == .normal, !isAmple else { return }
         // Flushing early keeps the journal's second copy of the records from rejecting producers.
-        let unflushed = table.all.reduce(0) { $0 + nextSaveBytes(of: $1.replica) }
-        if unflushed > max(reserve.headroom / 4 / resources.shardCount, reclaimBytesMin) {
+        unwritten.update()
+        if unwritten.ofRecords > max(reserve.headroom / 4 / resources.shardCount, reclaimBytesMin) {
             reclaimSpace()
         }
-    }
-
-    /// An estimate of what the next snapshot writes before it frees anything.
-    private func nextSaveBytes(of replica: Replica) -> Int {
-        guard let machine = table[replica] else { return replica.snapshots.lastBytes }
-        let start = max(machine.segments.endOffset ?? .zero, machine.partition.localStartOffset)
-        return machine.partition.byteCount(from: start)
-    }
-
-    /// The most that a keyspace's next snapshot adds to its value files.
-    private func unflushedValueBytes(of replica: Replica) -> Int {
-        guard table[replica] == nil, let keyspace = replica.machine as? any SizedStateMachine,
-            keyspace.indexByteCount != nil
-        else { return 0 }
-        return min(replica.snapshots.bytesSince, keyspace.dataByteCount)
     }
 
     /// Takes the snapshots that release journal files and deleted segments, as far as they fit.
@@ -193,7 +174,7 @@ public final class DiskSpaceGuard {
         var budget = max(0, (reserve.availableBytes ?? 0) - floor)
         let growthMin = reclaimBytesMin
         for replica in engine.replicas where replica.hasUnsavedEntries {
-            let cost = nextSaveBytes(of: replica)
+            let cost = unwritten.nextSaveBytes(of: replica)
             let journalGrowth =
                 engine.snapshots.appliedBytes - (replica.snapshots.savedAt ?? 0)
                 + replica.snapshots.entriesSince * ReplicationLimits.entryOverheadBytes

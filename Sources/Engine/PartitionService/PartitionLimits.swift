@@ -58,6 +58,9 @@ enum PartitionLimits {
     /// With more free space than this many reserves, pending writes are estimated instead of counted.
     static let reservesOfAmpleDisk = 16
 
+    /// The sleeping replicas whose pending writes are counted again in one tick.
+    static let replicasSummedPerTick = 256
+
     /// Journal growth of the reserve divided by this justifies an early snapshot.
     static let reclaimsPerReserve = 16
 }

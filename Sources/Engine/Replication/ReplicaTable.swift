@@ -26,6 +26,9 @@ public final class ReplicaTable: Sequence {
 
     public var hasAwake: Bool { !awake.isEmpty }
 
+    /// The positions of the awake replicas, and of those that were closed since the last tick.
+    public var awakePositions: [Int] { awake.map(\.position) }
+
     var hasTouched: Bool { !touched.isEmpty }
 
     public subscript(id: GroupID) -> Replica? { index[id].flatMap { slots[$0] } }

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletController
 import MartletModel
 import Testing
 
@@ -69,6 +70,32 @@ import Testing
             cluster.tick(5)
             return storedBytes(at: leader) > before
         }
+    }
+
+    @Test func pendingRecordsAreCountedAmongManySleepingPartitions() throws {
+        var settings = ShardSettings()
+        settings.diskReserveBytes = 1_000_000
+        let cluster = ShardCluster(nodes: 1, settings: settings)
+        let count = 4 * PartitionLimits.replicasSummedPerTick
+        cluster.createTopic(partitions: count, replicas: 1, at: 1)
+        cluster.tick(200)
+        let shard = cluster[1].shard
+        func headroom() -> Int {
+            shard.beginDiskMeasurement()
+            shard.finishDiskMeasurement(availableBytes: 2_000_000)
+            return shard.partitions.resources.diskReserve.headroom
+        }
+        _ = headroom()
+        let before = headroom()
+        let partitions = try #require(shard.metadata?.topics.first).partitions.map(\.group)
+        let written = stride(from: 0, to: count, by: 100).map { partitions[$0] }
+        for partition in written { cluster.produce(1, to: partition, at: 1) }
+        cluster.tick()
+        // The first measurement also counts the records as recently accepted.
+        _ = headroom()
+        let stored = written.reduce(0) { $0 + shard.recordBytes(of: $1) }
+        #expect(stored > 0)
+        #expect(before - headroom() == stored)
     }
 
     @Test func aLowFollowerStopsProducersUntilItRecoversOrDies() throws {

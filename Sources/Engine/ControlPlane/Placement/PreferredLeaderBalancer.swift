@@ -21,6 +21,9 @@ final class PreferredLeaderBalancer {
     /// Those of them that an administrator has requested.
     private var urgent: Set<GroupID> = []
 
+    /// Whether the shard led no group in place of another node, and nothing has changed since.
+    private var isSettled = false
+
     init(_ engine: ReplicationEngine, cluster: ClusterState, monitor: PeerMonitor) {
         self.engine = engine
         self.cluster = cluster
@@ -28,7 +31,8 @@ final class PreferredLeaderBalancer {
     }
 
     func tick() {
-        guard engine.eligibility.isEligible else { return }
+        if cluster.image.isDrained(engine.context.node) { isSettled = false }
+        guard engine.eligibility.isEligible, !isSettled else { return }
         switch engine.context.tick.number % Limits.ticksBetweenLeaderBalancing {
         case 0: return balance(urgent: [])
         case Limits.ticksBetweenLeaderBalancing - Limits.ticksToKeepUp:
@@ -36,10 +40,14 @@ final class PreferredLeaderBalancer {
             for replica in engine.replicas where preferredLeader(of: replica) != nil {
                 requiredIndexes[replica.id] = replica.raft.commitIndex
             }
+            isSettled = requiredIndexes.isEmpty && pending.isEmpty
         case _: break
         }
         startTransfers()
     }
+
+    /// A group's placement has changed, or this shard has become its leader.
+    func noteChange() { isSettled = false }
 
     func forget(_ group: GroupID) { returns.forget(group) }
 
