@@ -43,6 +43,11 @@ public struct ConnectionSlot {
     /// Whether the connection must be closed to make room for others.
     public func isEvicted(at now: Instant) -> Bool {
         holder == .unauthenticated && now >= openedAt + Self.loginNanoseconds
-            && budget.available(to: .unauthenticated) < 0
+            && Self.mustEvict(from: budget)
+    }
+
+    /// Whether some connections that have not logged in must be closed, once they have had time to.
+    public static func mustEvict(from budget: SharedBudget) -> Bool {
+        budget.held(by: .unauthenticated) > 0 && budget.available(to: .unauthenticated) < 0
     }
 }

@@ -1,3 +1,4 @@
+import MartletController
 import Testing
 
 @testable import MartletSessions
@@ -28,5 +29,13 @@ import Testing
             ticked.formUnion(due)
         }
         #expect(ticked.count == count)
+    }
+
+    @Test func aSoleTenantsConnectionsBeyondTheBudgetNeedNoEvictionPass() {
+        let budget = SharedBudget(limit: 10)
+        budget.add(11, for: .soleTenant)
+        #expect(!ConnectionSlot.mustEvict(from: budget))
+        budget.add(1, for: .unauthenticated)
+        #expect(ConnectionSlot.mustEvict(from: budget))
     }
 }

@@ -100,7 +100,7 @@ final class ConnectionRegistry {
     /// Runs the connections' timeouts, and closes stalled ones, largest first, while their share is short.
     func tick() {
         var stalled: [ClientConnection] = []
-        let mustEvict = budgets.tenantConnections.available(to: .unauthenticated) < 0
+        let mustEvict = ConnectionSlot.mustEvict(from: budgets.tenantConnections)
         for connection in mustEvict ? all : table.takeDue() {
             connection.tick()
             if connection.isDirect || connection.charges.queuedBytes > 0 {

@@ -97,7 +97,7 @@ final class SessionRegistry {
 
     func tick() {
         hasRequestedEviction = false
-        let mustEvict = shared.tenantConnections.available(to: .unauthenticated) < 0
+        let mustEvict = ConnectionSlot.mustEvict(from: shared.tenantConnections)
         for session in mustEvict ? all : table.takeDue() { session.tick() }
         abortSlowReaders()
         // No holder exceeds its share while half of the budget is free.
