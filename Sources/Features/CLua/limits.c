@@ -32,7 +32,10 @@ static int64_t now(clockid_t clock) {
 }
 
 int64_t sandbox_elapsed(const martlet_lua *sandbox) {
-    if (sandbox->time.uses_cpu_clock) return now(CLOCK_THREAD_CPUTIME_ID) - sandbox->time.cpu_origin;
+    if (sandbox->time.uses_cpu_clock) {
+        int64_t elapsed = now(CLOCK_THREAD_CPUTIME_ID) - sandbox->time.cpu_origin;
+        return elapsed > sandbox->time.checked ? elapsed : sandbox->time.checked;
+    }
     int64_t wall = now(CLOCK_MONOTONIC) - sandbox->time.start;
     return wall < WALL_NANOSECONDS_MAX ? wall : WALL_NANOSECONDS_MAX;
 }
@@ -48,10 +51,26 @@ static bool may_continue(martlet_lua *sandbox) {
     if (!sandbox->time.uses_cpu_clock) {
         sandbox->time.cpu_origin = now(CLOCK_THREAD_CPUTIME_ID) - elapsed;
         sandbox->time.uses_cpu_clock = true;
+    } else if (elapsed == sandbox->time.checked) {
+        // Commands are timed by the wall clock, so the time in which one was preempted has been exempted too.
+        int64_t excess = sandbox->time.cpu_origin - (now(CLOCK_THREAD_CPUTIME_ID) - elapsed);
+        sandbox->time.cpu_origin -= excess;
+        sandbox->job->exempt_nanoseconds += excess;
     }
+    sandbox->time.checked = elapsed;
     if (elapsed < sandbox->job->nanoseconds) return true;
     sandbox->status = martlet_lua_out_of_time;
     return false;
+}
+
+void sandbox_execute(martlet_lua *sandbox, martlet_lua_bytes request) {
+    int64_t start = now(CLOCK_MONOTONIC);
+    if (!sandbox->job->execute(sandbox->job->host, request, sandbox->version)) return;
+    int64_t duration = now(CLOCK_MONOTONIC) - start, *rest = &sandbox->job->exempt_nanoseconds;
+    if (duration > *rest) duration = *rest;
+    *rest -= duration;
+    sandbox->time.start += duration;
+    sandbox->time.cpu_origin += duration;
 }
 
 void sandbox_check(lua_State *L) {
@@ -82,6 +101,7 @@ void sandbox_start_limits(martlet_lua *sandbox) {
     sandbox->time.start = now(CLOCK_MONOTONIC);
     sandbox->time.next_check = now(CLOCK_MONOTONIC_COARSE) + CHECK_NANOSECONDS;
     sandbox->time.uses_cpu_clock = false;
+    sandbox->time.cpu_origin = 0;
     schedule_collection(sandbox);
     set_hook(sandbox);
 }

@@ -21,7 +21,7 @@ static int redis_pcall(lua_State *L) {
     martlet_lua_bytes request = {sandbox->buffer.bytes + mark, sandbox->buffer.count - mark};
     sandbox->buffer.count = mark;
     sandbox->watchdog.may_interrupt = false;
-    sandbox->job->execute(sandbox->job->host, request, sandbox->version);
+    sandbox_execute(sandbox, request);
     sandbox->watchdog.may_interrupt = true;
     sandbox_check(L);
     sandbox_push_resp(L, mark);

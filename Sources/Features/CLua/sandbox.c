@@ -104,7 +104,7 @@ martlet_lua_status martlet_lua_run(martlet_lua *sandbox, martlet_lua_job *job, m
     sandbox->error_line = 1;
     sandbox_start_limits(sandbox);
     // A script's math.randomseed must not determine the next script's numbers.
-    uint64_t seed = (uint64_t)sandbox->time.start * 0x9e3779b97f4a7c15;
+    uint64_t seed = (job->seed ? job->seed : (uint64_t)sandbox->time.start) * 0x9e3779b97f4a7c15;
     memcpy(sandbox->random, &seed, sizeof sandbox->random);
 
     // `run` catches the script's errors, so what arrives here is a limit or a lack of stack space.

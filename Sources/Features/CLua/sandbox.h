@@ -49,9 +49,10 @@ struct martlet_lua {
         volatile sig_atomic_t may_interrupt;
     } watchdog;
 
-    /// In nanoseconds. `cpu_origin` is valid once `uses_cpu_clock` is set.
+    /// In nanoseconds. `cpu_origin` is valid once `uses_cpu_clock` is set; `checked` is the elapsed time
+    /// at the last check.
     struct {
-        int64_t start, next_check, cpu_origin;
+        int64_t start, next_check, cpu_origin, checked;
         bool uses_cpu_clock;
     } time;
 
@@ -101,6 +102,9 @@ static inline double float_from_bits(uint64_t bits, size_t size) {
 void *sandbox_allocate(void *sandbox, void *bytes, size_t old_size, size_t size);
 void sandbox_start_limits(martlet_lua *sandbox);
 int64_t sandbox_elapsed(const martlet_lua *sandbox);
+
+/// Has the host execute a request, and stops the script's clock for that time if the host says so.
+void sandbox_execute(martlet_lua *sandbox, martlet_lua_bytes request);
 
 /// Ends the script if it has reached a limit. Every loop whose length a script controls calls this.
 void sandbox_check(lua_State *L);

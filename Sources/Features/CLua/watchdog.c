@@ -54,6 +54,8 @@ static void interrupt(int signal, siginfo_t *info, void *context) {
     if (program_counter(context) - lua_code.start >= lua_code.size) return;
     martlet_lua *sandbox = watched;
     if (!sandbox || !sandbox->watchdog.may_interrupt) return;
+    // The timer also counts the time of commands.
+    if (sandbox_elapsed(sandbox) < sandbox->job->nanoseconds + GRACE_NANOSECONDS) return;
     sandbox->watchdog.may_interrupt = false;
     siglongjmp(sandbox->watchdog.exit, 1);
 }

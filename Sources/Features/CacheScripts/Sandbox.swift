@@ -38,16 +38,17 @@ final class Sandbox: @unchecked Sendable {
         _ request: Request,
         keys: Range<Int>,
         version: RESPVersion,
+        seed: UInt64,
         budget: inout ScriptBudget,
         execute: ScriptEngine.Executor
     ) throws(ScriptError) -> ByteSlice {
         pass(keys, of: request)
         pass(keys.upperBound..<request.count, of: request)
         var job = martlet_lua_job()
-        job.version = version.rawValue
+        (job.version, job.seed) = (version.rawValue, seed)
         job.host = Unmanaged.passUnretained(self).toOpaque()
         job.execute = { host, request, version in
-            Sandbox.at(host)?.respond(to: request, in: version == 3 ? .three : .two)
+            Sandbox.at(host)?.respond(to: request, in: version == 3 ? .three : .two) ?? false
         }
         job.hash = { host, bytes in
             Sandbox.at(host)?.write(Script.sha(of: ByteSlice(copying: bytes.buffer)))
@@ -69,7 +70,7 @@ final class Sandbox: @unchecked Sendable {
         budget: inout ScriptBudget
     ) throws(ScriptError) -> ByteSlice {
         var job = job
-        job.nanoseconds = budget.nanoseconds
+        (job.nanoseconds, job.exempt_nanoseconds) = (budget.nanoseconds, budget.exemptNanoseconds)
         var output = martlet_lua_bytes()
         let status = script.code.withLuaBytes { code in
             script.sha.withLuaBytes { sha in
@@ -77,7 +78,7 @@ final class Sandbox: @unchecked Sendable {
                 return martlet_lua_run(handle, &job, &output)
             }
         }
-        budget.nanoseconds = job.nanoseconds
+        (budget.nanoseconds, budget.exemptNanoseconds) = (job.nanoseconds, job.exempt_nanoseconds)
         if status == martlet_lua_returned { return ByteSlice(copying: output.buffer) }
         if status == martlet_lua_failed {
             throw ScriptError(ByteSlice(copying: output.buffer).text)
@@ -93,17 +94,19 @@ final class Sandbox: @unchecked Sendable {
         flush()
     }
 
-    private func respond(to request: martlet_lua_bytes, in version: RESPVersion) {
+    private func respond(to request: martlet_lua_bytes, in version: RESPVersion) -> Bool {
+        var isExempt = false
         writer.version = version
         parser.append(request.buffer)
         if (try? parser.parse()) == true {
-            execute?(parser.request, &writer)
+            isExempt = execute?(parser.request, &writer) ?? false
             parser.consume()
         } else {
             writer.error("ERR a command has at most \(RequestParser.argumentsMax) arguments")
             parser = RequestParser(requestBytesMax: bytesMax)
         }
         flush()
+        return isExempt
     }
 
     private func flush() {

@@ -4,12 +4,16 @@ internal import MartletModel
 public import MartletRESPWire
 internal import Synchronization
 
-/// The CPU time that remains for the scripts of one command or transaction, and for the commands they call.
+/// The CPU time that remains for the scripts of one command or transaction.
 public struct ScriptBudget: Sendable {
     public static let milliseconds: Int64 = 100
 
+    /// The most time in commands that can be exempt, in case their work is underestimated.
+    private static let exemptMilliseconds: Int64 = 1_000
+
     private let total: Int64
     var nanoseconds: Int64
+    var exemptNanoseconds = exemptMilliseconds * 1_000_000
 
     public init(milliseconds: Int64 = ScriptBudget.milliseconds) {
         total = milliseconds * 1_000_000
@@ -32,7 +36,9 @@ public enum ScriptOutcome: Sendable {
 /// Caches and runs the Lua scripts of a node's tenants, one at a time.
 public final class ScriptEngine: Sendable {
     /// Executes a script's command and writes exactly one reply; it must not use the engine.
-    public typealias Executor = (Request, inout RESPWriter) -> Void
+    ///
+    /// It returns whether the command's time is exempt from the script's budget.
+    public typealias Executor = (Request, inout RESPWriter) -> Bool
 
     private struct State: Sendable {
         let runBytesMax: Int
@@ -127,13 +133,15 @@ public final class ScriptEngine: Sendable {
 
     /// Runs a script, which need not be cached, and writes exactly one reply.
     ///
-    /// `KEYS` holds the request's arguments at `keys`, and `ARGV` those that follow.
+    /// `KEYS` holds the request's arguments at `keys`, and `ARGV` those that follow. A `seed` other
+    /// than zero determines the numbers of `math.random`.
     @discardableResult
     public func run(
         _ script: Script,
         _ request: Request,
         keys: Range<Int>,
         for tenant: TenantID,
+        seed: UInt64 = 0,
         budget: inout ScriptBudget,
         reply: inout RESPWriter,
         execute: Executor
@@ -146,6 +154,7 @@ public final class ScriptEngine: Sendable {
                     request,
                     keys: keys,
                     version: reply.version,
+                    seed: seed,
                     budget: &budget,
                     execute: execute
                 )

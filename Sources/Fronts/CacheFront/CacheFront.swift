@@ -136,6 +136,9 @@ public final class CacheFront: ProtocolFront {
         return hasSeenIsolationLevel
     }
 
+    /// Whether all nodes rehearse commands, and let scripts use undeclared keys.
+    var hasScaleLevel: Bool { (context.shard.metadata?.level ?? .first) >= .scale }
+
     /// Returns the session's number, which is unique on the node.
     func register(_ session: any CommandSource) -> UInt64 {
         lastNumber += 1

@@ -144,9 +144,14 @@ final class CacheState {
 
     /// Whether a session that knows `routing` may execute a command on the key without a batch.
     func serves(_ key: CacheKey, isWrite: Bool, by routing: Routing, at now: Moment) -> Bool {
-        routing.version == rulesVersion && tenure(of: key.partition, at: now) != nil
-            && timeShares?.mustWait(routing.tenant, at: now.instant) != true
+        serves(by: routing, at: now) && tenure(of: key.partition, at: now) != nil
             && !locks.blocks(key, isWrite: isWrite, of: routing.tenant)
+    }
+
+    /// The conditions of that which do not depend on the key.
+    func serves(by routing: Routing, at now: Moment) -> Bool {
+        routing.version == rulesVersion && hasLease(at: now)
+            && timeShares?.mustWait(routing.tenant, at: now.instant) != true
     }
 
     /// Whether a batch of commands on single keys can run now without a lock or a keyspace.
@@ -265,13 +270,24 @@ final class CacheState {
                 foreignKeys: Set(foreign)
             )
         }
+        let reach = (batch.isUnrestricted ? rules[tenant] : nil).map {
+            LocalKeys(
+                state: self,
+                tenant: tenant,
+                rules: $0,
+                epoch: batch.epoch,
+                now: now,
+                access: nil
+            )
+        }
         return .done(
             store.execute(
                 operations,
                 of: batch,
                 now: now.milliseconds,
                 scripts: scripts,
-                uncounted: rules[tenant]?.prefixes ?? []
+                uncounted: rules[tenant]?.prefixes ?? [],
+                reach: reach
             )
         )
     }

@@ -168,14 +168,19 @@ def test_copies_of_keys_count_against_the_buffers(make_cluster):
     with RawConnection(*address) as ours, RawConnection(*address) as other:
         wait_until(lambda: ours.call("EVAL", "return 1", 0)[0] == ":", "scripts")
         ours.call("SET", "large", bytes(3_000_000))
-        read = ["EVAL", "return redis.call('strlen', 'large')", 0]
-        write = ["EVAL", "return redis.call('set', 'new', ('x'):rep(2e6))", 0]
+
+        def coordinate(script):
+            """On one node, only a transaction with watched keys needs a coordinator."""
+            kind, value = ours.pipeline([["WATCH", "w"], ["MULTI"], ["EVAL", script, 0], ["EXEC"]])[-1]
+            return value[0][1] if kind == "*" else value[:3]
+
+        read, write = "return #redis.call('get', 'large')", "return redis.call('set', 'new', ('x'):rep(2e6))"
         for words in [["MULTI"]] + [["SET", "queued", bytes(1 << 18)]] * 250:
             other.call(*words)
-        assert [ours.call(*words)[1][:3] for words in (read, write)] == [b"OOM"] * 2
-        assert ours.call("EVAL", "return redis.call('exists', 'new')", 0) == (":", b"0")
+        assert [coordinate(script) for script in (read, write)] == [b"OOM"] * 2
+        assert coordinate("return redis.call('exists', 'new')") == b"0"
         other.call("DISCARD")
-        assert [ours.call(*read) for _ in range(25)] == [(":", b"3000000")] * 25
+        assert [coordinate(read) for _ in range(25)] == [b"3000000"] * 25
 
 
 def test_a_sliding_window_counts_every_request(ours):

@@ -46,6 +46,7 @@ private let respSamples: [ByteSlice] = [
     "zadd z gt ch 1.5e-7 a inf b\nzrange z (1 +inf byscore limit 0 1\nzinterstore y 2 z z weights 0 2\nzremrangebylex y [a +\nzmpop 1 z max count 2\n",
     "rpush l a b a\nlpos l a rank -1 count 0\nlinsert l after b c\nlmove l m left right\nltrim l 1 -1\nlrem l -1 a\nexportkey m\n",
     "importkey k \u{4}00000000\u{1}a\nlrange k 0 -1\nmsetnx a 1 b 2\nmget a k\ndel a b\n",
+    "rpush l a\nrehearsekey l \u{2}\u{1}\u{5}rpush\u{1}b\namendkey l \u{2}\u{1}\u{5}rpush\u{1}b\nexportkey l 0\n",
 ]
 
 private var batchSample: ByteSlice {

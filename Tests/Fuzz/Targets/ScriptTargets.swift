@@ -49,7 +49,10 @@ private func evaluate(
             for: .default,
             budget: &budget,
             reply: &reply
-        ) { $1.ok() }
+        ) {
+            $1.ok()
+            return false
+        }
     } catch {
         reply.error(error.text)
     }

@@ -48,6 +48,9 @@ struct ScriptEngineTests {
             for: .default,
             budget: &budget,
             reply: &reply
-        ) { $1.ok() }
+        ) {
+            $1.ok()
+            return false
+        }
     }
 }

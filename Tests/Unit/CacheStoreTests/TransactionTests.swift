@@ -25,6 +25,10 @@ private final class Cluster: CoordinatorContext {
     let entryBytesMax = 1 << 20
     let scripts = ScriptEngine()
     var random: EvictionPolicy
+    var canRehearse = true
+
+    /// The size of the batches and of their replies so far.
+    private(set) var sentBytes = 0
 
     /// The write-through prefix of all keys, if any.
     var prefix: Int?
@@ -52,6 +56,7 @@ private final class Cluster: CoordinatorContext {
     func site(of key: CacheKey) -> Site {
         Site(node: ownership.owners[key.partition].node, prefix: prefix)
     }
+    func owner(of name: String) -> NodeID { site(of: CacheKey(ByteSlice(name))).node }
     func isWriteThrough(prefix: Int) -> Bool { true }
     func permissions(on key: CacheKey) -> Command.Access { [.read, .write] }
     func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError? {
@@ -101,6 +106,24 @@ private final class Cluster: CoordinatorContext {
             {
                 waiting.remove(at: index).reply(ticket == nil ? .rejected : .done)
             }
+        }
+    }
+
+    /// Runs a unit alone, and returns its replies; `beforeCommit` runs when its writes are next.
+    @discardableResult
+    func run(_ commands: [String]..., beforeCommit: () -> Void = {}) throws -> [Reply] {
+        start(commands)
+        while !isIdle {
+            if network.first?.batch.lock?.action == .finish { beforeCommit() }
+            try step()
+        }
+        guard case .replies(let replies) = finished.last?.outcome else { return [] }
+        return replies.map(\.decoded)
+    }
+
+    func evict(_ name: ByteSlice) {
+        for store in stores {
+            store.put(nil, at: CacheKey(name, database: 1), of: .default, now: 1)
         }
     }
 
@@ -168,7 +191,9 @@ private final class Cluster: CoordinatorContext {
         case .announce: tables[node].announce(operations, under: lock.id, of: .default)
         case .tryRead, .execute, .executeJointly, .finish:
             if lock.action == .finish { _ = tables[node].release(lock.id, of: .default) }
-            return stores[node].execute(operations, of: batch, now: 1, scripts: scripts)
+            let result = stores[node].execute(operations, of: batch, now: 1, scripts: scripts)
+            if case .replies(_, let bytes, _) = result { sentBytes += writer.count + bytes.count }
+            return result
         }
         return .done
     }
@@ -207,6 +232,59 @@ private final class Cluster: CoordinatorContext {
         #expect([torn, stuck] == [0, 0])
         #expect(reads > 40)
         #expect(faults == [hasFaults, hasFaults])
+    }
+
+    /// Every writer moves an amount between two large keys, unless one of them has been lost.
+    @Test(arguments: [false, true]) func transfersBetweenLargeKeysKeepTheirSum(
+        hasFaults: Bool
+    ) throws {
+        let open =
+            "for n = 0, 1 do redis.call('hset', KEYS[n + 1], 'n', 0, 'pad', ('x'):rep(17e3)) end"
+        let transfer = """
+            if redis.call('exists', ARGV[1], ARGV[2]) < 2 then return 0 end
+            return redis.call('hincrby', ARGV[1], 'n', 1) + redis.call('hincrby', ARGV[2], 'n', -1)
+            """
+        var sums: [Int64] = []
+        for seed: UInt64 in 1...3 {
+            let cluster = Cluster(seed: seed, hasFaults: hasFaults)
+            let other = try #require(
+                keys.first { cluster.owner(of: $0) != cluster.owner(of: keys[0]) }
+            )
+            for number in 0..<30 {
+                let script =
+                    number % 10 == 0 ? [open, "2"] : [transfer, number % 2 == 0 ? "2" : "0"]
+                cluster.start([["eval"] + script + [keys[0], other, keys[0], other]])
+                for _ in 0..<cluster.random.random(below: 40) { try cluster.step() }
+            }
+            for _ in 0..<5_000 where !cluster.isIdle { try cluster.step() }
+            for case (_, .replies(let replies)) in cluster.finished {
+                sums += replies.compactMap(\.decoded.integer)
+            }
+        }
+        #expect(sums.count > 10 && sums.allSatisfy { $0 == 0 })
+    }
+
+    @Test(arguments: [false, true]) func aLargeKeyIsCopiedOnlyForOlderOwners(
+        canRehearse: Bool
+    ) throws {
+        let cluster = Cluster(seed: 1, hasFaults: false)
+        cluster.canRehearse = canRehearse
+        try cluster.run(["zadd", "board"] + (0..<2_000).flatMap { ["\($0)", "player\($0)"] })
+        let formerBytes = cluster.sentBytes
+        let script =
+            "redis.call('zincrby', 'board', 9, 'player7') return redis.call('zrank', 'board', 'player7')"
+        #expect(try cluster.run(["eval", script, "0"]) == [.integer(16)])
+        #expect((cluster.sentBytes - formerBytes < 2_000) == canRehearse)
+        #expect(try cluster.run(["zscore", "board", "player7"]) == [.bulk("16")])
+    }
+
+    @Test func aLargeKeyThatIsEvictedBeforeTheCommitStaysAbsent() throws {
+        let cluster = Cluster(seed: 1, hasFaults: false)
+        try cluster.run(["sadd", "set"] + (0..<500).map { "\($0)" })
+        let script = "return redis.call('sadd', 'set', 'new')"
+        let replies = try cluster.run(["eval", script, "0"]) { cluster.evict("set") }
+        #expect(replies == [.integer(1)])
+        #expect(try cluster.run(["exists", "set"]) == [.integer(0)])
     }
 
     @Test(arguments: [false, true]) func aJointCommitIsAcknowledgedOnlyUnderAllLocks(

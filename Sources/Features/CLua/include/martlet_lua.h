@@ -4,6 +4,7 @@
 // Arguments, commands and replies cross this interface as RESP.
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -35,11 +36,18 @@ typedef struct {
     /// The CPU time that remains; the run subtracts what it used.
     int64_t nanoseconds;
 
+    /// The same for the commands that are exempt from `nanoseconds`.
+    int64_t exempt_nanoseconds;
+
+    /// Determines the numbers of `math.random`, unless it is zero.
+    uint64_t seed;
+
     /// Passed to the callbacks. If it is null, the script is only compiled.
     void *host;
 
     /// Executes a request, and writes one reply with `martlet_lua_write`, which invalidates `request`.
-    void (*execute)(void *host, martlet_lua_bytes request, uint8_t version);
+    /// Returns whether the time that it took is exempt from `nanoseconds`.
+    bool (*execute)(void *host, martlet_lua_bytes request, uint8_t version);
 
     /// Writes the hexadecimal SHA-1 of `bytes` with `martlet_lua_write`.
     void (*hash)(void *host, martlet_lua_bytes bytes);

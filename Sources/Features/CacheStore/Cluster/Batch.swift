@@ -24,6 +24,7 @@ public struct Batch: Sendable, Equatable {
 
     /// Set in the byte of the RESP version if a lock follows, so that a node without locks rejects it.
     private static let lockFlag: UInt8 = 0x80
+    private static let unrestrictedFlag: UInt8 = 0x40
 
     /// What a coordinator asks of an owner.
     public enum LockAction: UInt8, Sendable {
@@ -62,6 +63,11 @@ public struct Batch: Sendable, Equatable {
 
     /// Present if the batch is a step of a `Coordinator`.
     public var lock: Lock?
+
+    /// Whether no ACL restricts the caller, so that its scripts may use undeclared keys at the owner.
+    ///
+    /// Nodes below feature level 15 reject such a batch.
+    public var isUnrestricted = false
     public var tenant: TenantID
     public var version: RESPVersion
 
@@ -96,10 +102,12 @@ public struct Batch: Sendable, Equatable {
     public init(from reader: inout ByteReader) throws(DecodeError) {
         tenant = TenantID(try reader.integer())
         let flags = try reader.byte()
-        guard let version = RESPVersion(rawValue: flags & ~Self.lockFlag) else {
+        guard let version = RESPVersion(rawValue: flags & ~(Self.lockFlag | Self.unrestrictedFlag))
+        else {
             throw .malformed("unknown RESP version")
         }
         self.version = version
+        isUnrestricted = flags & Self.unrestrictedFlag != 0
         epoch = try reader.varint()
         rules = try reader.integer()
         units = try reader.counts()
@@ -114,7 +122,8 @@ public struct Batch: Sendable, Equatable {
 
     public func write(to writer: inout ByteWriter) {
         writer.integer(tenant.number)
-        writer.byte(version.rawValue | (lock == nil ? 0 : Self.lockFlag))
+        let flags = (lock == nil ? 0 : Self.lockFlag) | (isUnrestricted ? Self.unrestrictedFlag : 0)
+        writer.byte(version.rawValue | flags)
         writer.varint(epoch)
         writer.integer(rules)
         writer.counts(units)
@@ -163,7 +172,7 @@ public enum BatchResult: Sendable, Equatable {
     /// The batch may or may not have been executed.
     case unknown
 
-    /// Nothing was executed, because a script of the first unit uses keys that it has not declared.
+    /// Nothing was executed, because a script of the first unit needs keys that the owner cannot give it.
     case needsKeys
 
     /// The success of a step that executes nothing.

@@ -8,13 +8,15 @@ extension Store {
     ///
     /// `isBacked` says that this store holds copies of a keyspace's keys for one round of batches.
     /// `partcount` leaves out the keys of database 0 with the prefixes in `uncounted`.
+    /// Without a `reach`, scripts can use only the keys that they declare.
     public func execute(
         _ operations: [Operation],
         of batch: Batch,
         now: Int64,
         scripts: ScriptEngine,
         isBacked: Bool = false,
-        uncounted: [ByteSlice] = []
+        uncounted: [ByteSlice] = [],
+        reach: (any ScriptReach)? = nil
     ) -> BatchResult {
         var reply = RESPWriter(batch.version)
         var (lengths, surcharge) = ([Int](), Surcharge.zero)
@@ -40,7 +42,13 @@ extension Store {
             }
             // The batches of a round share the soft limit, as the tenant is charged only afterwards.
             if isBacked, workBytes > Batch.softWorkBytes { break }
-            let scope = DeclaredKeys(in: self, of: batch.tenant, now: now, isBacked: isBacked)
+            let scope = OwnerScope(
+                in: self,
+                of: batch.tenant,
+                now: now,
+                isBacked: isBacked,
+                reach: reach
+            )
             var runner = ScriptRunner(scripts, on: self, for: batch.tenant, now: now, scope: scope)
             execute(unit, reply: &reply, lengths: &lengths) { runner.execute($0, reply: &$1) }
             guard scope.needsKeys || runner.stopReply != nil, scope.rollBack() else {
@@ -125,6 +133,15 @@ extension Store {
                 reply.error(.replyTooLarge)
             }
             lengths.append(reply.count - start)
+        }
+    }
+
+    /// Executes an operation on one key.
+    @discardableResult
+    func reply(to operation: Operation, of tenant: TenantID, now: Int64) -> ByteSlice {
+        guard let key = operation.key else { preconditionFailure("the operation has no key") }
+        return RESPWriter.encode {
+            execute(operation.command, operation.request, on: key, of: tenant, now: now, reply: &$0)
         }
     }
 

@@ -30,9 +30,9 @@ public struct Surcharge: Sendable, Equatable {
 extension Operation {
     /// What the client's request has paid to the write quota.
     ///
-    /// `importkey` comes from a coordinator, and a script's source may come from the script cache.
+    /// `importkey` and `amendkey` come from a coordinator, and a script's source may come from the script cache.
     var paidBytes: Int {
-        guard isWrite, command != .importkey else { return 0 }
+        guard isWrite, command != .importkey, command != .amendkey else { return 0 }
         return request.byteCount - (isScript ? request[1].count : 0)
     }
 }

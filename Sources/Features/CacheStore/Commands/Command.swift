@@ -35,7 +35,12 @@ public enum Command: UInt8, Sendable, CaseIterable {
     case keyversion, checkversion
 
     /// Read and replace a whole key of any type, with its expiry.
+    ///
+    /// With a second argument, `exportkey` returns only the size of a key that has more bytes than that.
     case exportkey, importkey
+
+    /// Execute a `KeyProgram` on a key if it exists; `rehearsekey` undoes it, and returns its replies.
+    case rehearsekey, amendkey
 
     /// One partition's share of a command on all keys; the first argument is the partition.
     case partusage, partscan, partkeys, partflush, partscript
@@ -135,13 +140,13 @@ public enum Command: UInt8, Sendable, CaseIterable {
     public var signature: Signature {
         switch self {
         case .get, .strlen, .hgetall, .hlen, .hkeys, .hvals, .type, .ttl, .pttl, .expiretime,
-            .pexpiretime, .getstring, .keyversion, .exportkey, .scard, .smembers, .zcard, .llen:
+            .pexpiretime, .getstring, .keyversion, .scard, .smembers, .zcard, .llen:
             Signature(2, .key, .read)
-        case .hget, .hexists, .hstrlen, .checkversion, .sismember, .zscore, .lindex:
+        case .hget, .hexists, .hstrlen, .checkversion, .sismember, .zscore, .lindex, .rehearsekey:
             Signature(3, .key, .read)
         case .hmget, .hscan, .smismember, .sscan, .zmscore, .zrank, .zrevrank, .zscan, .lpos:
             Signature(-3, .key, .read)
-        case .hrandfield, .srandmember, .zrandmember: Signature(-2, .key, .read)
+        case .hrandfield, .srandmember, .zrandmember, .exportkey: Signature(-2, .key, .read)
         case .zrange, .zrevrange, .zrangebyscore, .zrevrangebyscore, .zrangebylex, .zrevrangebylex:
             Signature(-4, .key, .read)
         case .getrange, .zcount, .zlexcount, .lrange: Signature(4, .key, .read)
@@ -153,7 +158,7 @@ public enum Command: UInt8, Sendable, CaseIterable {
         case .set, .hdel, .expire, .pexpire, .expireat, .pexpireat, .sadd, .srem, .zrem, .lpush,
             .rpush, .lpushx, .rpushx:
             Signature(-3, .key, .write)
-        case .setnx, .append, .importkey: Signature(3, .key, .write)
+        case .setnx, .append, .importkey, .amendkey: Signature(3, .key, .write)
         case .setex, .psetex, .setrange, .hsetnx, .zremrangebyrank, .zremrangebyscore,
             .zremrangebylex, .lset, .lrem, .ltrim:
             Signature(4, .key, .write)
@@ -195,7 +200,8 @@ public enum Command: UInt8, Sendable, CaseIterable {
     public var isInternal: Bool {
         switch self {
         case .usage, .getstring, .keyversion, .checkversion, .partusage, .partscan, .partkeys,
-            .partflush, .partscript, .partcount, .partclear, .exportkey, .importkey:
+            .partflush, .partscript, .partcount, .partclear, .exportkey, .importkey, .rehearsekey,
+            .amendkey:
             true
         default: false
         }
@@ -208,7 +214,8 @@ public enum Command: UInt8, Sendable, CaseIterable {
     public var needsIsolationLevel: Bool {
         switch self {
         case .msetnx, .hrandfield, .rename, .renamenx, .copy, .eval, .evalsha, .evalRO, .evalshaRO,
-            .script, .exportkey, .importkey, .partscript, .partcount, .partclear:
+            .script, .exportkey, .importkey, .partscript, .partcount, .partclear, .rehearsekey,
+            .amendkey:
             true
         default: isOnCollection && valueType != .hash
         }

@@ -13,6 +13,10 @@ extension Store {
         reply: inout RESPWriter
     ) {
         guard key.bytes.count <= CacheKey.bytesMax else { return reply.error(.keyTooLarge) }
+        guard command != .rehearsekey, command != .amendkey else {
+            let program = KeyProgram(request[2], on: key, of: tenant, in: self, now: now)
+            return command == .amendkey ? program.apply(&reply) : program.rehearse(&reply)
+        }
         commandStartWork = workBytes
         withKey(key, of: tenant, now: now) { slot in
             do throws(CommandError) {
@@ -145,7 +149,11 @@ extension KeySlot {
             noteRead()
             reply.flag(exists)
         case .type: reply.status(type?.name ?? "none")
-        case .exportkey: reply.bulk(try exported())
+        case .exportkey:
+            let (size, limit) = (
+                entry?.heapBytes ?? 0, request.count > 2 ? try request.integer(2) : .max
+            )
+            size > limit ? reply.integer(size) : reply.bulk(try exported())
         case .importkey:
             try restore(request[2])
             reply.ok()

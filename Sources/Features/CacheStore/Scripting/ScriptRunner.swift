@@ -3,23 +3,53 @@ internal import MartletCacheScripts
 internal import MartletController
 public import MartletRESPWire
 
-/// Decides which keys the operations of a unit with scripts can reach, and tracks what they write.
+/// Decides which keys the operations of a unit with scripts can reach, and executes their commands.
+///
+/// A function with a `reply` writes exactly one.
 protocol ScriptScope: AnyObject {
     /// Precedes each operation of the unit, which does not run if this throws.
     func begin(_ operation: Operation) throws(CommandError)
 
     /// Precedes each use of a key by a script.
     func admit(_ command: Command, _ access: Command.Access, on key: CacheKey) throws(CommandError)
+    func execute(_ command: Command, _ request: Request, on key: CacheKey, reply: inout RESPWriter)
+
+    /// Takes a command that can have several keys.
+    func execute(
+        _ command: Command,
+        _ request: Request,
+        in database: UInt8,
+        reply: inout RESPWriter
+    )
     func keys(matching pattern: ByteSlice, in database: UInt8) throws(CommandError) -> [ByteSlice]
+    func countKeys(in database: UInt8) throws(CommandError) -> Int
+    func scan(
+        _ plan: ScanPlan,
+        in database: UInt8
+    ) throws(CommandError) -> (cursor: UInt64, keys: [ByteSlice])
 }
 
 /// Executes the operations of a unit with scripts on a store, and serves their `redis.call`.
 struct ScriptRunner {
+    /// What makes a unit's scripts issue the same commands each time they run.
+    struct Inputs {
+        /// Zero for different random numbers each time.
+        var seed: UInt64 = 0
+
+        /// What `TIME` has told each script so far; it is recorded only with a seed.
+        var microseconds: [Int64] = []
+    }
+
     /// Converts the time of scripts to `Store.workBytes`.
     private static let workBytesPerNanosecond = 3
 
+    /// The work of a script's command for each key, or without any, beside what the store counts.
+    private static let workBytesPerKey = 1_024
+
+    var inputs = Inputs()
+
     /// Shared by the unit's scripts.
-    var budget = ScriptBudget()
+    private var budget = ScriptBudget()
 
     /// The error of the first script that has exceeded a limit.
     private(set) var stopReply: ByteSlice?
@@ -27,6 +57,10 @@ struct ScriptRunner {
 
     /// What `TIME` tells the current script.
     private var microseconds: Int64 = 0
+    private var scriptCount = 0
+
+    /// The work of the scripts' commands; up to the limit of a unit, their time is exempt from `budget`.
+    private var calledWork = 0
 
     private let engine: ScriptEngine
     private let store: Store
@@ -53,9 +87,7 @@ struct ScriptRunner {
         do throws(CommandError) { try scope.begin(operation) } catch { return reply.error(error) }
         let formerBytes = store.generatedBytes
         defer { surcharge.writtenBytes += store.generatedBytes &- formerBytes }
-        guard operation.isScript else {
-            return store.execute(operation, of: tenant, now: now, scripts: engine, reply: &reply)
-        }
+        guard operation.isScript else { return executeCommand(operation, reply: &reply) }
         var remaining = budget
         do throws(ScriptError) {
             if let script {
@@ -72,6 +104,33 @@ struct ScriptRunner {
         budget = remaining
     }
 
+    private func executeCommand(_ operation: Operation, reply: inout RESPWriter) {
+        if let key = operation.key {
+            scope.execute(operation.command, operation.request, on: key, reply: &reply)
+        } else if operation.isOnPartition {
+            store.execute(operation, of: tenant, now: now, scripts: engine, reply: &reply)
+        } else {
+            scope.execute(
+                operation.command,
+                operation.request,
+                in: operation.database,
+                reply: &reply
+            )
+        }
+    }
+
+    /// Sets the time of the next script, and returns its seed.
+    private mutating func beginScript() -> UInt64 {
+        defer { scriptCount += 1 }
+        if scriptCount < inputs.microseconds.count {
+            microseconds = inputs.microseconds[scriptCount]
+        } else {
+            microseconds = engine.nextMicrosecond(from: now)
+            if inputs.seed != 0 { inputs.microseconds.append(microseconds) }
+        }
+        return inputs.seed == 0 ? 0 : (inputs.seed &+ 2 * UInt64(scriptCount)) | 1
+    }
+
     private mutating func run(
         _ script: Script,
         as operation: Operation,
@@ -81,41 +140,59 @@ struct ScriptRunner {
         guard operation.isWrite || !script.declaresWrites else {
             return reply.error(ScriptError.declaresWrites.text)
         }
-        microseconds = engine.nextMicrosecond(from: now)
+        let seed = beginScript()
         let (start, mayWrite) = (reply.count, operation.isWrite && !script.isReadOnly)
         let keys = 3..<3 + operation.uses.count
         var database = operation.database
         var owed = Surcharge(requests: -1, writtenBytes: -operation.paidBytes)
+        var (work, uncountedWork) = (calledWork, 0)
         let outcome = engine.run(
             script,
             operation.request,
             keys: keys,
             for: tenant,
+            seed: seed,
             budget: &budget,
             reply: &reply
         ) {
             request,
             reply in
+            let formerWork = store.workBytes
+            var keyCount = 1
             do throws(CommandError) {
-                try call(request, in: &database, mayWrite: mayWrite, owed: &owed, reply: &reply)
+                keyCount = try call(
+                    request,
+                    in: &database,
+                    mayWrite: mayWrite,
+                    owed: &owed,
+                    reply: &reply
+                )
             } catch {
                 reply.error(error)
+                // A command may fail after it has gone through all of its arguments.
+                keyCount = request.count
             }
+            let ownWork = keyCount * Self.workBytesPerKey + request.byteCount + reply.count
+            uncountedWork += ownWork
+            work += ownWork + (store.workBytes &- formerWork)
+            return work <= Batch.workBytesMax
         }
+        calledWork = work
+        store.workBytes &+= uncountedWork
         surcharge.add(owed)
         if case .stopped = outcome, stopReply == nil {
             stopReply = reply.slice[start..<reply.count].compacted
         }
     }
 
-    /// Writes the reply, unless it throws.
+    /// Writes the reply and returns the number of keys, or one for none, unless it throws.
     private func call(
         _ request: Request,
         in database: inout UInt8,
         mayWrite: Bool,
         owed: inout Surcharge,
         reply: inout RESPWriter
-    ) throws(CommandError) {
+    ) throws(CommandError) -> Int {
         guard let command = Command(request), !command.isInternal else {
             throw CommandError(ScriptError.unknownCommand.text)
         }
@@ -132,21 +209,17 @@ struct ScriptRunner {
         case .key:
             let key = CacheKey(request[1], database: database)
             try scope.admit(command, command.access(for: request), on: key)
-            store.execute(command, request, on: key, of: tenant, now: now, reply: &reply)
+            scope.execute(command, request, on: key, reply: &reply)
         case .keys where command != .watch, .pairs, .compound:
-            for (index, access) in try command.keys(in: request) {
+            let uses = try command.keys(in: request)
+            for (index, access) in uses {
                 try scope.admit(command, access, on: CacheKey(request[index], database: database))
             }
-            store.execute(
-                command,
-                request,
-                inDatabase: database,
-                of: tenant,
-                now: now,
-                reply: &reply
-            )
+            scope.execute(command, request, in: database, reply: &reply)
+            return uses.count
         default: try callWithoutKeys(command, request, in: &database, reply: &reply)
         }
+        return 1
     }
 
     private func callWithoutKeys(
@@ -165,19 +238,17 @@ struct ScriptRunner {
         case .select:
             database = try request.database(1)
             reply.ok()
-        case .dbsize: reply.integer(try scope.keys(matching: "*", in: database).count)
+        case .dbsize: reply.integer(try scope.countKeys(in: database))
         case .keys:
             reply.bulks(try scope.keys(matching: ScanOptions.pattern(request[1]), in: database))
         case .scan:
-            // One page has all keys, whatever the cursor, which the protocol allows.
-            _ = try ScanOptions.cursor(request[1])
-            let options = try ScanOptions(request, of: .scan)
-            guard options.type == "any" else {
+            let plan = try ScanPlan(request)
+            guard plan.options.type == "any" else {
                 throw CommandError("ERR a script cannot use SCAN with TYPE")
             }
-            let keys = try scope.keys(matching: options.pattern, in: database)
+            let (cursor, keys) = try scope.scan(plan, in: database)
             reply.array(2)
-            reply.text("0")
+            reply.text(String(cursor))
             reply.bulks(keys)
         default: throw CommandError(ScriptError.notAllowed.text)
         }

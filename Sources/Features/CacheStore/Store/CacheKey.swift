@@ -6,7 +6,7 @@ public struct CacheKey: Sendable, Hashable {
     public static let bytesMax = Int(UInt16.max)
     public static let databaseCount = 16
 
-    public let bytes: ByteSlice
+    public private(set) var bytes: ByteSlice
     public let partition: Int
 
     /// Below `databaseCount`; it has no influence on the partition.
@@ -35,6 +35,18 @@ public struct CacheKey: Sendable, Hashable {
     /// For finding a field or member in another table, without hashing it again.
     init(matching element: Entry) {
         (bytes, partition, database, hash) = (element.key, 0, 0, element.hash)
+    }
+
+    /// The same key without the rest of the buffer that it was parsed from.
+    var compacted: CacheKey {
+        var key = self
+        key.bytes = bytes.compacted
+        return key
+    }
+
+    /// An order that does not depend on the process's hash seed.
+    public func precedes(_ other: CacheKey) -> Bool {
+        (database, bytes) < (other.database, other.bytes)
     }
 
     public func hash(into hasher: inout Hasher) { hasher.combine(hash) }

@@ -73,6 +73,16 @@ final class EntryTable {
         entries = smaller
     }
 
+    /// Swaps the last entry with another, which undoes the move that a removal has made.
+    func moveLast(to position: Int) {
+        let last = count - 1
+        guard position < last else { return }
+        let (lastSlot, otherSlot) = (slot(of: last), slot(of: position))
+        slots[lastSlot] = Self.content(entries[last].hash, position)
+        slots[otherSlot] = Self.content(entries[position].hash, last)
+        entries.swapAt(position, last)
+    }
+
     /// Frees up to `limit` entries of a table that will not be used again, and passes on their containers.
     func dismantle(_ limit: Int, nested: (Container) -> Void) {
         slots = []
@@ -147,7 +157,7 @@ extension EntryTable {
     func set(_ name: ByteSlice, to value: ByteSlice) {
         let key = CacheKey(element: name)
         if let position = position(of: key) {
-            recordElement(at: position)
+            recordElement(at: position, isRemoved: false)
             update(at: position) { $0.setValue(value) }
         } else {
             _ = insert(Entry(key, value: value))
@@ -157,13 +167,16 @@ extension EntryTable {
 
     func remove(_ name: ByteSlice) {
         guard let position = position(of: CacheKey(element: name)) else { return }
-        recordElement(at: position)
+        recordElement(at: position, isRemoved: true)
         remove(at: position)
     }
 
-    private func recordElement(at position: Int) {
+    private func recordElement(at position: Int, isRemoved: Bool) {
         guard let undoLog else { return }
         let former = entries[position]
-        undoLog.record(keeping: former.heapBytes) { self.set(former.key, to: former.value) }
+        undoLog.record(keeping: former.heapBytes) {
+            self.set(former.key, to: former.value)
+            if isRemoved { self.moveLast(to: position) }
+        }
     }
 }

@@ -34,7 +34,10 @@ final class SortedSet {
         precondition(!score.isNaN, "scores must have an order")
         let key = CacheKey(element: name)
         let existing = table.position(of: key)
-        if let existing { unlink(at: rank(of: member(at: existing))) }
+        if let existing {
+            let former = order.remove(at: rank(of: member(at: existing)))
+            undoLog?.record(keeping: name.count) { self.set(former.name, score: former.score) }
+        }
         let position = existing ?? table.insert(Entry(key, value: .empty))
         table.update(at: position) { $0.score = score }
         let member = member(at: position)
@@ -44,12 +47,11 @@ final class SortedSet {
 
     func remove(_ name: ByteSlice) {
         guard let position = table.position(of: CacheKey(element: name)) else { return }
-        unlink(at: rank(of: member(at: position)))
-        table.remove(at: position)
+        remove(rank: rank(of: member(at: position)))
     }
 
     func remove(ranks: Range<Int>) {
-        for rank in ranks.reversed() { table.remove(unlink(at: rank).name) }
+        for rank in ranks.reversed() { remove(rank: rank) }
     }
 
     /// Frees up to `limit` members of a set that will not be used again.
@@ -59,12 +61,16 @@ final class SortedSet {
         for _ in 0..<min(limit, order.count) { order.remove(at: order.count - 1) }
     }
 
-    /// Takes a member out of the order.
-    @discardableResult
-    private func unlink(at rank: Int) -> Member {
+    private func remove(rank: Int) {
         let former = order.remove(at: rank)
-        undoLog?.record(keeping: former.name.count) { self.set(former.name, score: former.score) }
-        return former
+        guard let position = table.position(of: CacheKey(element: former.name)) else {
+            preconditionFailure("the table has every member of the order")
+        }
+        table.remove(at: position)
+        undoLog?.record(keeping: former.name.count) {
+            self.set(former.name, score: former.score)
+            self.table.moveLast(to: position)
+        }
     }
 
     private func member(at position: Int) -> Member {

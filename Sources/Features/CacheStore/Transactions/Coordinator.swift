@@ -14,6 +14,9 @@ public protocol CoordinatorContext {
     /// Whether the tenant has used up its share of this node's time.
     var isThrottled: Bool { get }
 
+    /// Whether all owners know `rehearsekey`, `amendkey` and the limit of `exportkey`.
+    var canRehearse: Bool { get }
+
     func site(of key: CacheKey) -> Site
     func isWriteThrough(prefix: Int) -> Bool
 
@@ -113,7 +116,8 @@ public final class Coordinator {
         let operations = Array(unit[checks.count...])
         (self.checks, self.operations) = (checks, operations)
         let needsValues = operations.contains { $0.key == nil && !$0.isOnPartition }
-        workspace = needsValues ? Workspace(operations, of: batch, in: context) : nil
+        workspace =
+            needsValues ? Workspace(operations, of: batch, seed: id.number, in: context) : nil
     }
 
     public var surcharge: Surcharge {
@@ -182,7 +186,7 @@ public final class Coordinator {
             }
             guard !isLate else { return finish(.rejected) }
             guard let workspace else { return executeBacked(mayJoin: true) }
-            read(workspace.wantedReads(), as: .fetching(workspace))
+            try fetch(for: workspace)
         case .fetching(let workspace):
             if let error = exchange.firstError { throw error }
             // Many units can get this far before the first of them has been charged for its script.
@@ -236,9 +240,15 @@ public final class Coordinator {
         for index in exchange.parts.indices { exchange.parts[index].isDivisible = true }
     }
 
+    private func fetch(for workspace: Workspace) throws(CommandError) {
+        let reads = workspace.wantedReads()
+        guard context.hold(workspace.heldBytes) else { throw .noRoomForCopies }
+        read(reads, as: .fetching(workspace))
+    }
+
     private func compute(in workspace: Workspace, milliseconds: Int64) throws(CommandError) {
         switch try workspace.run(adding: exchange, now: milliseconds) {
-        case .needsReads: read(workspace.wantedReads(), as: .fetching(workspace))
+        case .needsReads: try fetch(for: workspace)
         case .needsAllKeys:
             notifyLockedNodes(of: .release)
             phase = .unlocking

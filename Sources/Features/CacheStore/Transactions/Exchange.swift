@@ -39,8 +39,8 @@ public struct CommitLimits: Sendable {
 
 /// Operations that a coordinator sends to their sites in parallel, and their replies.
 struct Exchange {
-    /// The operations of a divisible part that one batch carries.
-    private static let batchOperationsMax = 256
+    /// The operations of a divisible part that one batch carries; a keyspace's transactions are small.
+    private static let batchOperationsMax = (volatile: 2_048, backed: 256)
     private static let tooLarge = RESPWriter.encode { $0.error(.replyTooLarge) }
 
     struct Part {
@@ -90,7 +90,9 @@ struct Exchange {
     /// The next batch of each part.
     func batches(like template: Batch, under lock: LockID) -> [(node: NodeID, batch: Batch)] {
         parts.map { part in
-            let sent = part.pending.prefix(part.isDivisible ? Self.batchOperationsMax : .max)
+            let (volatile, backed) = Self.batchOperationsMax
+            let limit = part.site.prefix == nil ? volatile : backed
+            let sent = part.pending.prefix(part.isDivisible ? limit : .max)
             var body = BatchBody()
             for position in sent { body.append(operations[position]) }
             var batch = template

@@ -109,6 +109,10 @@ public struct LockTable: Sendable {
         }
     }
 
+    public func blocksListings(of tenant: TenantID) -> Bool {
+        !isEmpty && blocks([Operation(.partcount, partition: 0)], of: tenant)
+    }
+
     /// Queues a request for a lock, or a batch that is blocked; `nextTurn` returns it exactly once.
     public mutating func enqueue(_ waiter: WaitingBatch, at now: Instant) {
         let (tenant, lock) = (waiter.batch.tenant, waiter.batch.lock?.id)

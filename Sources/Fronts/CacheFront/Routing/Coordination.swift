@@ -9,13 +9,15 @@ internal import MartletSessions
 final class Coordination {
     /// One session's view of the cluster.
     final class Context: CoordinatorContext {
+        let canRehearse: Bool
         private let node: CacheNode
         private let routing: Routing
         private let access: SessionAccess
         private var lease: BudgetLease?
 
-        init(node: CacheNode, routing: Routing, access: SessionAccess) {
-            self.node = node
+        init(on front: CacheFront, routing: Routing, access: SessionAccess) {
+            canRehearse = front.hasScaleLevel
+            node = front.node
             self.routing = routing
             self.access = access
         }

@@ -41,6 +41,9 @@ struct Dispatch {
     private let limits: CommitLimits
     private let hasIsolationLevel: Bool
 
+    /// Whether owners may let the round's scripts use undeclared keys.
+    private let isUnrestricted: Bool
+
     /// The site of each step of the current unit; nil if it has no single one.
     private var sites: [Site?] = []
 
@@ -51,6 +54,7 @@ struct Dispatch {
         self.access = access
         limits = front.node.commitLimits
         hasIsolationLevel = front.hasIsolationLevel
+        isUnrestricted = round.hasScripts && access.isUnrestricted && front.hasScaleLevel
         var pending = round.unansweredSteps()[...]
         var scriptSite: Site?
         while let first = pending.first {
@@ -76,7 +80,7 @@ struct Dispatch {
     }
 
     func batch(of group: Group, version: RESPVersion) -> Batch {
-        Batch(
+        var batch = Batch(
             tenant: access.identity.tenant,
             version: version,
             epoch: routing.ownership.epoch,
@@ -84,6 +88,8 @@ struct Dispatch {
             units: group.units,
             body: group.body.bytes
         )
+        batch.isUnrestricted = isUnrestricted
+        return batch
     }
 
     /// The login and the ACLs may have changed since the unit was queued.
@@ -120,6 +126,9 @@ struct Dispatch {
                 throw .needsIsolationLevel
             }
             return site
+        }
+        if step.keys.isEmpty, isUnrestricted, routing.ownership.members.count == 1 {
+            return routing.site(of: nil, in: step.database, partition: step.partition)
         }
         var (common, isShared) = (Site?.none, true)
         for (range, needs) in step.keys {

@@ -58,7 +58,7 @@ final class Round {
     /// The database of the commands that are added next.
     var database: UInt8 = 0
 
-    /// The first steps of the units whose scripts have turned out to use undeclared keys.
+    /// The first steps of the units whose scripts have turned out to need a coordinator.
     var stepsNeedingKeys: Set<Int> = []
     private(set) var hasScripts = false
 

@@ -287,8 +287,12 @@ final class Interpreter {
         if let script, transaction.queue != nil, (try? command.keys(in: request)) != nil {
             transaction.scripts.add(script)
         }
-        if mayRunNow, let script, runHere(script, command, request) { return }
-        try collect(isLast: command == .watch) { $0.add(command, request, script: script) }
+        let attempt = script.flatMap { mayRunNow ? runHere($0, command, request) : nil }
+        if case .done = attempt { return }
+        try collect(isLast: command == .watch) { round in
+            if case .rolledBack = attempt { round.stepsNeedingKeys.insert(round.steps.count) }
+            round.add(command, request, script: script)
+        }
     }
 
     /// Adds a command to the open transaction, or else to the round.
@@ -337,34 +341,17 @@ final class Interpreter {
         }
     }
 
-    /// Returns false if the script needs another node, a keyspace or a coordinator.
-    private func runHere(_ script: Script, _ command: Command, _ request: Request) -> Bool {
+    /// Runs a script on this node's keys, unless it needs another node, a keyspace or a coordinator.
+    private func runHere(_ script: Script, _ command: Command, _ request: Request) -> ScriptAttempt
+    {
         guard let routing, front.hasIsolationLevel,
-            let operation = Operation(command, request, database: client.database),
-            !operation.uses.isEmpty,
-            operation.uses.allSatisfy({
-                routing.rules.backing(for: $0.key) == nil
-                    && access.allowsAnyCommand($0.access, on: $0.key.bytes, under: nil)
-            })
-        else { return false }
-        let (tenant, now) = (access.identity.tenant, now)
-        let surcharge = node.state.withLock { state -> Surcharge? in
-            for (key, _) in operation.uses {
-                guard state.serves(key, isWrite: operation.isWrite, by: routing, at: now) else {
-                    return nil
-                }
-            }
-            return state.store.run(
-                script,
-                as: operation,
-                of: tenant,
-                now: now.milliseconds,
-                scripts: state.scripts,
-                reply: &output
-            )
+            let operation = Operation(command, request, database: client.database)
+        else { return .notStarted }
+        let attempt = node.state.withLock { state in
+            state.run(script, as: operation, by: routing, for: access, at: now, reply: &output)
         }
-        if let surcharge { access.charge(surcharge) }
-        return surcharge != nil
+        if case .done(let surcharge) = attempt { access.charge(surcharge) }
+        return attempt
     }
 
     private func enqueue(_ add: (Round) -> Void) throws(CommandError) {
@@ -564,7 +551,7 @@ final class Interpreter {
             return completion(.rejected)
         }
         let id = LockID(coordinator: front.context.shard.node, number: front.context.random.next())
-        let context = Coordination.Context(node: node, routing: routing, access: access)
+        let context = Coordination.Context(on: front, routing: routing, access: access)
         let rewind = ListingRewind(unit, under: routing.rules)
         let coordinator = Coordinator(
             rewind?.operations ?? unit,

@@ -1,7 +1,6 @@
-internal import MartletBytes
-internal import MartletCacheStore
+public import MartletBytes
 internal import MartletController
-internal import MartletRESPWire
+public import MartletRESPWire
 
 /// One call of `SCAN`, which visits the partitions in order and may continue on any node.
 ///
@@ -9,24 +8,36 @@ internal import MartletRESPWire
 /// adapts to their size, so a small cache is listed in one call and a large one wastes little work.
 ///
 ///     position · log2(256 / window): 4 bits · partition: 8 bits
-struct ScanPlan {
+///
+/// A coordinator's `Listings` order a partition by checksums, and mark their cursors with the largest value of
+/// the 4 bits. Either kind of scan continues the other's cursor at the beginning of its partition.
+public struct ScanPlan {
+    private static let checksumMark: UInt64 = 0xf
     private static let partitionCount = CacheOwnership.partitionCount
 
-    let partitions: Range<Int>
+    public let partitions: Range<Int>
     private let position: UInt64
-    private let options: ScanOptions
 
-    init(_ request: Request) throws(CommandError) {
+    /// The lowest checksum that remains in the first partition.
+    let checksum: UInt64
+    let options: ScanOptions
+
+    public init(_ request: Request) throws(CommandError) {
         let cursor = try ScanOptions.cursor(request[1])
         options = try ScanOptions(request, of: .scan)
         let first = Int(cursor & 0xff)
         let window = max(1, Self.partitionCount >> Int(cursor >> 8 & 0xf))
         partitions = first..<min(first + window, Self.partitionCount)
-        position = cursor >> 12
+        let isByChecksum = cursor >> 8 & 0xf == Self.checksumMark
+        (position, checksum) = isByChecksum ? (0, cursor >> 12) : (cursor >> 12, 0)
+    }
+
+    static func cursor(in partition: Int, checksum: UInt32) -> UInt64 {
+        UInt64(checksum) << 12 | checksumMark << 8 | UInt64(partition)
     }
 
     /// The arguments of `partscan` after the partition.
-    func arguments(for partition: Int) -> [ByteSlice] {
+    public func arguments(for partition: Int) -> [ByteSlice] {
         let start = partition == partitions.lowerBound ? position : 0
         let count = min(options.count, max(16, 4 * options.count / partitions.count))
         return [
@@ -36,10 +47,10 @@ struct ScanPlan {
     }
 
     /// Takes the partitions' keys in order, up to the first that has more or until enough were examined.
-    func page(from replies: [Reply]) -> (cursor: UInt64, keys: [ByteSlice]) {
+    public func page(from replies: some Sequence<Reply>) -> (cursor: UInt64, keys: [ByteSlice]) {
         var keys: [ByteSlice] = []
         var (partition, position, examined) = (partitions.lowerBound, Int64(0), Int64(0))
-        for case let parts in replies.map(\.elements) where parts.count == 3 {
+        for case let parts in replies.lazy.map(\.elements) where parts.count == 3 {
             position = parts[0].integer ?? 0
             examined += parts[1].integer ?? 0
             keys += parts[2].elements.compactMap(\.bytes)
