@@ -40,6 +40,13 @@ int64_t sandbox_elapsed(const martlet_lua *sandbox) {
     return wall < WALL_NANOSECONDS_MAX ? wall : WALL_NANOSECONDS_MAX;
 }
 
+void sandbox_use_cpu_clock(martlet_lua *sandbox) {
+    if (sandbox->time.uses_cpu_clock) return;
+    sandbox->time.checked = sandbox_elapsed(sandbox);
+    sandbox->time.cpu_origin = now(CLOCK_THREAD_CPUTIME_ID) - sandbox->time.checked;
+    sandbox->time.uses_cpu_clock = true;
+}
+
 // Reading the CPU clock takes a system call, so a short script never does.
 static bool may_continue(martlet_lua *sandbox) {
     if (sandbox_is_stopped(sandbox)) return false;
@@ -47,11 +54,9 @@ static bool may_continue(martlet_lua *sandbox) {
     int64_t coarse = now(CLOCK_MONOTONIC_COARSE);
     if (coarse < sandbox->time.next_check) return true;
     sandbox->time.next_check = coarse + CHECK_NANOSECONDS;
+    sandbox_use_cpu_clock(sandbox);
     int64_t elapsed = sandbox_elapsed(sandbox);
-    if (!sandbox->time.uses_cpu_clock) {
-        sandbox->time.cpu_origin = now(CLOCK_THREAD_CPUTIME_ID) - elapsed;
-        sandbox->time.uses_cpu_clock = true;
-    } else if (elapsed == sandbox->time.checked) {
+    if (elapsed == sandbox->time.checked) {
         // Commands are timed by the wall clock, so the time in which one was preempted has been exempted too.
         int64_t excess = sandbox->time.cpu_origin - (now(CLOCK_THREAD_CPUTIME_ID) - elapsed);
         sandbox->time.cpu_origin -= excess;

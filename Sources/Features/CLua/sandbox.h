@@ -103,6 +103,9 @@ void *sandbox_allocate(void *sandbox, void *bytes, size_t old_size, size_t size)
 void sandbox_start_limits(martlet_lua *sandbox);
 int64_t sandbox_elapsed(const martlet_lua *sandbox);
 
+/// Until this is called, `sandbox_elapsed` stops at a few milliseconds.
+void sandbox_use_cpu_clock(martlet_lua *sandbox);
+
 /// Has the host execute a request, and stops the script's clock for that time if the host says so.
 void sandbox_execute(martlet_lua *sandbox, martlet_lua_bytes request);
 

@@ -81,6 +81,7 @@ bool sandbox_arm_watchdog(martlet_lua *sandbox) {
     sigaddset(&signals, SIGVTALRM);
     pthread_sigmask(SIG_UNBLOCK, &signals, &sandbox->watchdog.signal_mask);
 
+    sandbox_use_cpu_clock(sandbox);
     int64_t rest = sandbox->job->nanoseconds - sandbox_elapsed(sandbox);
     int64_t delay = (rest > 0 ? rest : 0) + GRACE_NANOSECONDS;
     struct itimerspec times = {
