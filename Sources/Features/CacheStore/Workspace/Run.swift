@@ -81,7 +81,7 @@ final class Run: ScriptScope {
         checkLock(on: key, isWrite: isWrite)
         if makeLocal(key, isWrite: isWrite) {
             executeOnScratch(command, request, on: key, reply: &reply)
-            guesses.note(reply, from: start, to: command, request)
+            guesses.note(reply, from: start, to: command, request, on: key)
         } else if command.needsOnlyPresence {
             reply.flag(isPresent(key))
             if isWrite, isVolatile(key) { overwrite(key, isDeleted: true) }
@@ -93,10 +93,13 @@ final class Run: ScriptScope {
                 return guess(command, request, on: key, mayGoOn: guesses.admitStep(), reply: &reply)
             }
             reply.encoded(rehearsed)
-            guesses.note(reply, from: start, to: command, request)
+            guesses.note(reply, from: start, to: command, request, on: key)
         } else {
             want(key, .copyIfSmall)
             let mayGoOn = guesses.admitKey(wantedCount: keys.wanted.count)
+            if mayGoOn, guesses.isRepeated(command, request, on: key) {
+                return executeOnScratch(command, request, on: key, reply: &reply)
+            }
             guess(command, request, on: key, mayGoOn: mayGoOn, reply: &reply)
         }
     }
@@ -286,7 +289,9 @@ final class Run: ScriptScope {
         reply: inout RESPWriter
     ) {
         guard mayGoOn else { return reply.error(Self.notFetched) }
-        if let sample = guesses.reply(to: command, request) { return reply.encoded(sample) }
+        if let sample = guesses.reply(to: command, request, on: key) {
+            return reply.encoded(sample)
+        }
         executeOnScratch(command, request, on: key, reply: &reply)
     }
 
