@@ -119,7 +119,7 @@ def test_deleted_keys_may_be_larger_than_any_copy(cache):
 
 @pytest.mark.parametrize("size", [300, pytest.param(10_000, marks=pytest.mark.long)])
 def test_a_script_follows_an_index(cache, size):
-    fill(cache, "item:{}", [f'{{"kind": {number // 2}}}' for number in range(size)])
+    fill(cache, "item:{}", [f'{{"kind": {number % (size // 2)}}}' for number in range(size)])
     fill(cache, "price:{}", [25] * size)
     cache.sadd("basket", *range(size))
     script = """local total = 0
